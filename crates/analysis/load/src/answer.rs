@@ -2,6 +2,8 @@
 
 use rumormill_harness::Variant;
 use rumormill_protocol::{Product, units};
+use rumormill_metrics::Shortcut;
+use rumormill_protocol::units;
 use rumormill_report::load_test::{Bottleneck, LoadStep, VariantLoad, rate, size, writes_per_second};
 
 use crate::{
@@ -26,6 +28,7 @@ pub(crate) fn answer(variant: &Variant, stepper: &Stepper, command: &str) -> Var
     let mut notes = Vec::from_iter(stepper.collapse_note());
     notes.extend(best.filter(|_| skipping.is_none()).and_then(skipped_note));
     notes.extend(stepper.disturbance_note());
+    notes.extend(Shortcut::sentence(&stepper.shortcuts));
     notes.extend(stepper.invalid_reasons.iter().map(|reason| format!("A kept step is not valid. {reason}")));
     notes.extend(variant.warnings.iter().map(|warning| warning.text.clone()));
     notes.extend(variant.scenario.node.product.map(Product::omissions));

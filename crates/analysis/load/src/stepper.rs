@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_harness::{Progress, Steps};
-use rumormill_metrics::{Family, Limit, VariantResult, VerdictStatus};
+use rumormill_metrics::{Family, Limit, Shortcut, VariantResult, VerdictStatus};
 use rumormill_report::load_test::{LoadStep, rate, writes_per_second};
 use rumormill_scenario::Scenario;
 
@@ -43,6 +43,8 @@ pub(crate) struct Stepper {
     pub(crate) boots: Vec<BootScenario>,
     /// The reasons why kept steps are invalid, such as an incomplete boot.
     pub(crate) invalid_reasons: Vec<String>,
+    /// The shortcuts of real nodes in the step with the most of them.
+    pub(crate) shortcuts: Vec<Shortcut>,
     /// The rates after which the cluster did not recover.
     collapses: Vec<f64>,
     /// The largest share of the cores that other programs used in a disturbed step.
@@ -76,6 +78,7 @@ impl Stepper {
             is_too_slow: false,
             boots: Vec::new(),
             invalid_reasons: Vec::new(),
+            shortcuts: Vec::new(),
             collapses: Vec::new(),
             foreign_share: 0.0,
             disturbed_steps: 0,
@@ -174,6 +177,9 @@ impl Stepper {
             self.is_too_slow = write_limits.any(|limit| limit.problem_with(result).is_some());
         }
         self.steps.push(step);
+        if result.shortcuts.len() > self.shortcuts.len() {
+            self.shortcuts.clone_from(&result.shortcuts);
+        }
         self.note_verdict(result);
         if !has_recovered && !self.is_finished() {
             self.collapses.push(trial.rate);

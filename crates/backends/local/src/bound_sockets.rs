@@ -2,12 +2,15 @@ use std::net::{IpAddr, SocketAddr, UdpSocket};
 
 use rumormill_harness::ClusterError;
 
-use crate::socket::{Binder, Buffers, PortRange};
+use crate::{
+    batch::NodeSocket,
+    socket::{Binder, Buffers, PortRange},
+};
 
 /// Bound sockets for nodes that do not exist yet. So all nodes can learn the addresses of the others before
 /// they start.
 pub struct BoundSockets {
-    pub(crate) sockets: Vec<UdpSocket>,
+    pub(crate) sockets: Vec<NodeSocket>,
     pub(crate) addresses: Vec<SocketAddr>,
     pub(crate) buffers: Buffers,
 }
@@ -34,21 +37,8 @@ impl BoundSockets {
     /// # Errors
     /// If the operating system refuses a socket.
     pub fn bind(nodes: usize, address: IpAddr, ports: Option<PortRange>) -> Result<Self, ClusterError> {
-        let mut bound =
-            Self { sockets: Vec::new(), addresses: Vec::new(), buffers: Buffers { receive: 0, send: 0 } };
-        let mut binder = Binder::new(address, ports);
-        for node in 0..nodes {
-            let (socket, address, granted) = binder.bind().map_err(|error| {
-                let what = "(each node needs one file descriptor and port)";
-                ClusterError::system(format!("open the UDP socket of node {node} {what}"), error)
-            })?;
-            bound.sockets.push(socket);
-            bound.addresses.push(address);
-            bound.buffers = granted;
-        }
-        let Buffers { receive, send } = bound.buffers;
-        tracing::debug!(nodes, %address, receive_buffer_bytes = receive, send_buffer_bytes = send, "bound the sockets");
-        Ok(bound)
+        let (sockets, buffers) = open(nodes, address, ports)?;
+        Self::from_sockets(sockets, buffers)
     }
 
     /// Like [`bind`](Self::bind), with spare sockets. A firewall that opens the ports of those also opens the ports of all nodes.
@@ -60,24 +50,57 @@ impl BoundSockets {
         address: IpAddr,
         ports: Option<PortRange>,
     ) -> Result<(Self, SpareSockets), ClusterError> {
-        let mut bound = Self::bind(nodes + SpareSockets::COUNT, address, ports)?;
-        let lowest = bound.remove_least(i32::from);
-        let highest = bound.remove_least(|port| -i32::from(port));
-        let inner = bound.remove_least(i32::from);
-        Ok((bound, SpareSockets { lowest, highest, inner }))
+        let (mut sockets, buffers) = open(nodes + SpareSockets::COUNT, address, ports)?;
+        let lowest = remove_least(&mut sockets, i32::from);
+        let highest = remove_least(&mut sockets, |port| -i32::from(port));
+        let inner = remove_least(&mut sockets, i32::from);
+        Ok((Self::from_sockets(sockets, buffers)?, SpareSockets { lowest, highest, inner }))
     }
 
-    /// Removes the socket whose port has the lowest rank.
-    fn remove_least(&mut self, rank: fn(u16) -> i32) -> UdpSocket {
-        let indexes = 0..self.addresses.len();
-        let index =
-            indexes.min_by_key(|&index| rank(self.addresses[index].port())).expect("the spares were bound");
-        self.addresses.remove(index);
-        self.sockets.remove(index)
+    fn from_sockets(sockets: Vec<PlainSocket>, buffers: Buffers) -> Result<Self, ClusterError> {
+        let addresses = sockets.iter().map(|plain| plain.address).collect();
+        let sockets: Result<_, _> = sockets.into_iter().map(|plain| NodeSocket::new(plain.socket)).collect();
+        let sockets =
+            sockets.map_err(|error| ClusterError::system("set the options of a UDP socket", error))?;
+        Ok(Self { sockets, addresses, buffers })
     }
 
     /// The addresses of the nodes.
     pub fn addresses(&self) -> &[SocketAddr] {
         &self.addresses
     }
+}
+
+/// A socket without offloads.
+struct PlainSocket {
+    socket: UdpSocket,
+    address: SocketAddr,
+}
+
+/// Returns the sockets, and the buffers that the kernel granted.
+fn open(
+    count: usize,
+    address: IpAddr,
+    ports: Option<PortRange>,
+) -> Result<(Vec<PlainSocket>, Buffers), ClusterError> {
+    let mut sockets = Vec::new();
+    let mut buffers = Buffers { receive: 0, send: 0 };
+    let mut binder = Binder::new(address, ports);
+    for node in 0..count {
+        let (socket, address, granted) = binder.bind().map_err(|error| {
+            let what = "(each node needs one file descriptor and port)";
+            ClusterError::system(format!("open the UDP socket of node {node} {what}"), error)
+        })?;
+        sockets.push(PlainSocket { socket, address });
+        buffers = granted;
+    }
+    let Buffers { receive, send } = buffers;
+    tracing::debug!(nodes = count, %address, receive_buffer_bytes = receive, send_buffer_bytes = send, "bound the sockets");
+    Ok((sockets, buffers))
+}
+
+/// Removes the socket whose port has the lowest rank.
+fn remove_least(sockets: &mut Vec<PlainSocket>, rank: fn(u16) -> i32) -> UdpSocket {
+    let least = (0..sockets.len()).min_by_key(|&index| rank(sockets[index].address.port()));
+    sockets.remove(least.expect("the spares were bound")).socket
 }

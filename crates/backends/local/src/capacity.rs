@@ -313,7 +313,7 @@ fn cores(scenario: &Scenario, needs: &Needs, machine: &Resources) -> ResourceChe
         return ResourceCheck { verdict: Grade::Tight, fix: Some(fix), ..row };
     }
     let workload = &scenario.workload;
-    let writes = if needs.write_cores > 0.0 {
+    let writes = if needs.writes.cores(workload.writes_per_second) > 0.0 {
         let size = units::bytes(workload.write_bytes as f64);
         format!(" with {} writes/s of {size}", workload.writes_per_second)
     } else {
@@ -336,12 +336,13 @@ fn cores(scenario: &Scenario, needs: &Needs, machine: &Resources) -> ResourceChe
 /// The writes per second at which the nodes need `usable_cores`, rounded down to two significant digits. `None` if the nodes need more
 /// without any writes.
 fn fitting_rate(scenario: &Scenario, needs: &Needs, usable_cores: f64) -> Option<f64> {
-    let left = usable_cores - (needs.cores? - needs.write_cores);
-    if left <= 0.0 || needs.write_cores == 0.0 {
+    let write_cores = needs.writes.cores(scenario.workload.writes_per_second);
+    let left = usable_cores - (needs.cores? - write_cores);
+    if left <= 0.0 || write_cores == 0.0 {
         return None;
     }
-    let thousandths = (scenario.workload.writes_per_second * 1_000.0) as usize;
-    Some(scale_down(thousandths, left / needs.write_cores) as f64 / 1_000.0).filter(|rate| *rate > 0.0)
+    let thousandths = (needs.writes.writes_per_second(left) * 1_000.0) as usize;
+    Some(scale_down(thousandths, 1.0) as f64 / 1_000.0).filter(|rate| *rate > 0.0)
 }
 
 /// The traffic of full state or digests, if the protocol sends them periodically.
@@ -400,7 +401,7 @@ pub(crate) fn scale_down(count: usize, share: f64) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{FAST_MACHINE, builder, footprint};
+    use crate::testing::{SLOW_MACHINE, builder, footprint};
 
     fn scenario(settings: &[&str]) -> Scenario {
         let mut builder = builder("idle");
@@ -434,7 +435,7 @@ mod tests {
             &scenario,
             &footprint(&scenario),
             machine,
-            FAST_MACHINE,
+            SLOW_MACHINE,
         )
     }
 
@@ -491,13 +492,13 @@ mod tests {
         let size = "workload.write_bytes=1000";
         let sentence =
             refusal(&["workload.writes_per_second=3000", size], false, &machine()).expect("too many");
-        // A write takes 100 × (2 × 21.4 µs + 21 µs), and 1.29 cores are left for writes.
+        // 1.29 cores are left for writes. Batches take 100 × 150 × 50 µs of them, and each write 100 × (5 µs + 7.2 µs).
         assert!(
-            sentence.contains("3000 writes/s of 1.00 kB") && sentence.contains("use --rate 200,"),
+            sentence.contains("3000 writes/s of 1.00 kB") && sentence.contains("use --rate 440,"),
             "{sentence}"
         );
         let fits = |size| {
-            let rows = examine(&["workload.writes_per_second=200", size], &machine());
+            let rows = examine(&["workload.writes_per_second=440", size], &machine());
             rows.iter().all(|row| row.verdict == Grade::Fits)
         };
         assert!(fits(size) && !fits("workload.write_bytes=10000"));

@@ -1,6 +1,6 @@
 use std::{
     io,
-    net::{SocketAddr, UdpSocket},
+    net::SocketAddr,
     sync::{
         Arc,
         mpsc::{Receiver, SyncSender, sync_channel},
@@ -11,11 +11,12 @@ use std::{
 
 use quinn_proto::EndpointConfig;
 use rumormill_harness::{
-    Action, BootStamps, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, NodeSnapshot,
+    Action, BootStamps, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Look, NodeLook,
     TimedEvent,
 };
+use rumormill_metrics::Shortcut;
 use rumormill_net::{
-    Credentials, QuicTemplate,
+    Credentials, QuicTemplate, TrafficCounters,
     tls::real::{Authority, CRYPTO_PROVIDER, identify},
     transport,
 };
@@ -23,11 +24,14 @@ use rumormill_protocol::{IpVersion, NodeId, Time};
 use tokio::sync::mpsc;
 
 use crate::{
+    batch::NodeSocket,
     bound_sockets::BoundSockets,
     kernel::KernelWatch,
-    shard::{self, ClusterContext, Question, ShardRequest},
+    node::LocalNode,
+    shard::{self, ClusterContext, ShardRequest, Timing},
     socket::Buffers,
     spec::LocalSpec,
+    survey::Fold,
 };
 
 /// Interval at which a waiting cluster checks its shards.
@@ -53,6 +57,7 @@ pub struct LocalCluster {
     buffers: Buffers,
     shards: Vec<ShardThread>,
     watch: KernelWatch,
+    shortcuts: Vec<Shortcut>,
 }
 
 /// The nodes of one process in a cluster that spans several processes. Node numbers are those of the whole
@@ -100,6 +105,9 @@ impl LocalCluster {
         let credentials = credentials(&authority, first, spec.nodes, shards)?;
         let host = addresses.first().map_or(spec.network.ip.loopback(), SocketAddr::ip);
         let watch = KernelWatch::begin(host, book.iter().copied().collect());
+        let shares_stores = spec.boot_goal.is_some_and(|goal| goal.traits.shares_stores);
+        let mut shortcuts = Vec::from_iter(shares_stores.then_some(Shortcut::SharedStores));
+        shortcuts.push(Shortcut::SharedCertificateChecks);
         let epoch = Instant::now();
         let transport = transport(spec.idle_timeout, spec.links.ack_delay);
         let context = Arc::new(ClusterContext {
@@ -127,8 +135,16 @@ impl LocalCluster {
             .enumerate()
             .map(|(number, sockets)| ShardThread::start(number, context.clone(), sockets))
             .collect();
-        let mut cluster =
-            Self { epoch, first: first.index(), addresses, authority, buffers, shards: Vec::new(), watch };
+        let mut cluster = Self {
+            epoch,
+            first: first.index(),
+            addresses,
+            authority,
+            buffers,
+            shards: Vec::new(),
+            watch,
+            shortcuts,
+        };
         let mut ready = Vec::new();
         for shard in started {
             let (shard, start_result) = shard?;
@@ -150,18 +166,46 @@ impl LocalCluster {
     }
 
     /// Sends a question to all shards, and waits for all answers. They are in the order of the shards.
-    fn ask<T>(&self, question: impl Fn(SyncSender<T>) -> Question) -> Result<Vec<T>, ClusterError> {
+    fn ask<T>(&self, question: impl Fn(SyncSender<T>) -> ShardRequest) -> Result<Vec<T>, ClusterError> {
         let receivers: Result<Vec<Receiver<T>>, ClusterError> = self
             .shards
             .iter()
             .map(|shard| {
                 let (reply, answer) = sync_channel(1);
-                shard.send(ShardRequest::Ask(question(reply)))?;
+                shard.send(question(reply))?;
                 Ok(answer)
             })
             .collect();
         let answers = self.shards.iter().zip(receivers?);
         answers.map(|(shard, answer)| answer.recv().map_err(|_| shard.shard_lost_error())).collect()
+    }
+
+    /// Lets each shard visit its nodes. Returns what each shard has collected.
+    fn survey<A: Default + Send + 'static>(
+        &self,
+        visit: impl Fn(&mut A, Time, &LocalNode) + Clone + Send + 'static,
+    ) -> Result<Vec<A>, ClusterError> {
+        self.ask(|reply| {
+            ShardRequest::Survey(Box::new(Fold { answers: A::default(), visit: visit.clone(), reply }))
+        })
+    }
+
+    /// Reads one value of each node, in the order of node numbers.
+    fn read_nodes<T: Send + 'static>(
+        &self,
+        read: impl Fn(Time, &LocalNode) -> T + Clone + Send + 'static,
+    ) -> Result<Vec<T>, ClusterError> {
+        self.survey(move |values: &mut Vec<T>, now, node| values.push(read(now, node))).map(in_node_order)
+    }
+
+    /// The lag and the stalls of all shards.
+    fn timing(&self) -> Result<Timing, ClusterError> {
+        let mut all = Timing::default();
+        for shard in self.ask(ShardRequest::Timing)? {
+            all.lag.add(&shard.lag);
+            all.stalls.extend(shard.stalls);
+        }
+        Ok(all)
     }
 
     fn check(&self) -> Result<(), ClusterError> {
@@ -185,6 +229,7 @@ impl Cluster for LocalCluster {
             socket_receive_buffer_bytes: Some(self.buffers.receive as u64),
             socket_send_buffer_bytes: Some(self.buffers.send as u64),
             crypto_provider: Some(CRYPTO_PROVIDER.into()),
+            shortcuts: self.shortcuts.clone(),
             ..Capabilities::default()
         }
     }
@@ -214,52 +259,54 @@ impl Cluster for LocalCluster {
 
     fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
         // This function cannot fail. The next call that can fail reports a shard that has ended.
-        let Ok(events) = self.ask(Question::Events) else { return };
+        let Ok(events) = self.ask(ShardRequest::Events) else { return };
         for event in events.into_iter().flatten() {
             into(event);
         }
     }
 
     fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
-        let answers = self.ask(Question::CounterSnapshot)?;
+        let nodes = self.read_nodes(|now, node| node.snapshot(now))?;
         let kernel = self.watch.look();
-        let mut snapshot = CounterSnapshot {
-            nodes: vec![NodeSnapshot::default(); self.addresses.len()],
+        let Timing { lag, stalls } = self.timing()?;
+        let interface = kernel.interface;
+        Ok(CounterSnapshot {
+            nodes,
+            lag,
+            stalls,
             kernel_drops: kernel.drops,
-            interface: kernel.interface,
+            interface,
             ..CounterSnapshot::default()
-        };
-        let shards = answers.len();
-        for (number, shard) in answers.into_iter().enumerate() {
-            snapshot.lag.add(&shard.lag);
-            snapshot.stalls.extend(shard.stalls);
-            for (index, node) in shard.nodes.into_iter().enumerate() {
-                snapshot.nodes[index * shards + number] = node;
-            }
+        })
+    }
+
+    fn look(&mut self) -> Result<Look, ClusterError> {
+        let answers = self.survey(|(sent, looks): &mut (TrafficCounters, Vec<NodeLook>), now, node| {
+            let snapshot = node.snapshot(now);
+            sent.add(&snapshot.traffic_counters);
+            looks.push(snapshot.look());
+        })?;
+        let mut sent = TrafficCounters::default();
+        for (shard_sent, _) in &answers {
+            sent.add(shard_sent);
         }
-        Ok(snapshot)
+        let nodes = in_node_order(answers.into_iter().map(|(_, looks)| looks).collect());
+        Ok(Look { sent, nodes, lag: self.timing()?.lag, kernel_drops: self.watch.look().drops })
     }
 
     fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
-        let answers = self.ask(|reply| Question::SentBytes { ip, reply })?;
-        let shards = answers.len();
-        Ok((0..self.addresses.len()).map(|index| answers[index % shards][index / shards]).collect())
+        self.read_nodes(move |now, node| node.snapshot(now).traffic_counters.wire_bytes(ip))
     }
 
     fn boot_stamps(&mut self) -> Result<Vec<BootStamps>, ClusterError> {
-        let answers = self.ask(Question::BootStamps)?;
-        let shards = answers.len();
-        Ok((0..self.addresses.len()).map(|index| answers[index % shards][index / shards]).collect())
+        self.read_nodes(|_, node| node.boot_stamps)
     }
 
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
         let members: Arc<[NodeId]> = members.into();
         let writers: Arc<[NodeId]> = writers.into();
-        let mut inspections = self
-            .ask(|reply| Question::Inspect { members: members.clone(), writers: writers.clone(), reply })?
-            .concat();
-        inspections.sort_unstable_by_key(|inspection| inspection.node);
-        Ok(inspections)
+        let answers = self.read_nodes(move |_, node| node.lifecycle.inspect(&members, &writers))?;
+        Ok(answers.into_iter().flatten().collect())
     }
 }
 
@@ -280,7 +327,7 @@ impl ShardThread {
     fn start(
         number: usize,
         context: Arc<ClusterContext>,
-        sockets: Vec<(NodeId, UdpSocket)>,
+        sockets: Vec<(NodeId, NodeSocket)>,
     ) -> Result<(Self, Receiver<io::Result<()>>), ClusterError> {
         let name = format!("shard-{number}");
         let (requests, inbox) = mpsc::unbounded_channel();
@@ -300,6 +347,14 @@ impl ShardThread {
     fn shard_lost_error(&self) -> ClusterError {
         ClusterError::Lost(self.name.clone())
     }
+}
+
+/// Joins the values of all shards. The shards got their nodes in turn, like cards.
+fn in_node_order<T>(by_shard: Vec<Vec<T>>) -> Vec<T> {
+    let mut all = Vec::with_capacity(by_shard.iter().map(Vec::len).sum());
+    let mut shards: Vec<_> = by_shard.into_iter().map(Vec::into_iter).collect();
+    all.extend((0..shards.len()).cycle().map_while(|shard| shards[shard].next()));
+    all
 }
 
 /// Creates the certificates of all nodes on several threads, in the order of their numbers.

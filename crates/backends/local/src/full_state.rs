@@ -84,10 +84,10 @@ mod tests {
     use rumormill_node::{NodeSettings, StateMode};
 
     use super::*;
-    use crate::testing::{FAST_MACHINE, builder, footprint};
+    use crate::testing::{SLOW_MACHINE, builder, footprint};
 
     fn reduced(scenario: &Scenario, cores: u32) -> Option<Reduction> {
-        reduction(scenario, &footprint(scenario), cores.into(), FAST_MACHINE)
+        reduction(scenario, &footprint(scenario), cores.into(), SLOW_MACHINE)
     }
 
     fn exchange(scenario: &Scenario) -> StateExchange {

@@ -11,7 +11,7 @@ use rumormill_harness::Interface;
 mod counters;
 mod sockets;
 
-use counters::{Device, LOOPBACK, counter, counter_in_list, find_device};
+use counters::{Device, LOOPBACK, counter, counter_in_list, find_device, sockets_in_use};
 use sockets::Sockets;
 
 /// Reads the kernel's counters since the start of a cluster.
@@ -22,6 +22,9 @@ pub(crate) struct KernelWatch {
     /// Addresses of the cluster's sockets.
     cluster_addresses: BTreeSet<SocketAddr>,
     begin: KernelCounters,
+    /// The last list of all sockets. The kernel needs 50 ms to list 10,000, so the list is read again only if the stamp has changed.
+    sockets: Sockets,
+    stamp: Option<SocketsStamp>,
 }
 
 /// The kernel's counters since the start of the cluster.
@@ -32,16 +35,23 @@ pub(crate) struct KernelReport {
     pub(crate) interface: Option<Interface>,
 }
 
-/// The kernel's tables about network traffic (`/proc/net`) at one moment. A table that cannot be read is empty.
+/// The kernel's short tables about network traffic (`/proc/net`) at one moment. A table that cannot be read is empty.
 #[derive(Default)]
 struct Tables {
     dev: String,
-    udp: String,
-    udp6: String,
     raw: String,
     raw6: String,
     snmp: String,
     snmp6: String,
+    sockstat: String,
+    sockstat6: String,
+}
+
+/// Counters that change with the relevant parts of the lists of all UDP sockets.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct SocketsStamp {
+    open_sockets: u64,
+    receive_errors: u64,
 }
 
 /// The relevant values of the tables.
@@ -58,13 +68,36 @@ struct KernelCounters {
 impl KernelWatch {
     pub(crate) fn begin(host: IpAddr, ours: BTreeSet<SocketAddr>) -> Self {
         let device = find_device(host, &table("route"), &table("if_inet6"));
-        let mut watch = Self { host, device, cluster_addresses: ours, begin: KernelCounters::default() };
-        watch.begin = watch.state(&Tables::read());
+        let mut watch = Self::new(host, device, ours);
+        let tables = watch.read();
+        watch.begin = watch.state(&tables);
         watch
     }
 
-    pub(crate) fn look(&self) -> KernelReport {
-        self.compare(&Tables::read())
+    fn new(host: IpAddr, device: Option<String>, cluster_addresses: BTreeSet<SocketAddr>) -> Self {
+        let begin = KernelCounters::default();
+        Self { host, device, cluster_addresses, begin, sockets: Sockets::default(), stamp: None }
+    }
+
+    pub(crate) fn look(&mut self) -> KernelReport {
+        let tables = self.read();
+        self.compare(&tables)
+    }
+
+    fn read(&mut self) -> Tables {
+        let tables = Tables::read();
+        self.update_sockets(&tables, table);
+        tables
+    }
+
+    /// Lists the sockets with `read_table`, unless the last list still holds.
+    fn update_sockets(&mut self, tables: &Tables, read_table: impl Fn(&str) -> String) {
+        // A kernel without these counters seems to have no sockets.
+        let stamp = Some(tables.sockets_stamp()).filter(|stamp| stamp.open_sockets > 0);
+        if std::mem::replace(&mut self.stamp, stamp) != stamp || stamp.is_none() {
+            self.sockets =
+                Sockets::parse(self.host, &read_table("udp"), &read_table("udp6"), &self.cluster_addresses);
+        }
     }
 
     fn compare(&self, tables: &Tables) -> KernelReport {
@@ -93,7 +126,7 @@ impl KernelWatch {
 
     fn state(&self, tables: &Tables) -> KernelCounters {
         KernelCounters {
-            sockets: Sockets::parse(self.host, &tables.udp, &tables.udp6, &self.cluster_addresses),
+            sockets: self.sockets.clone(),
             dropped_before: self.device(tables).map_or(0, |device| device.dropped),
             raw_sockets: tables.raw.lines().skip(1).chain(tables.raw6.lines().skip(1)).count(),
             tcp_segments: counter(&tables.snmp, "Tcp:", "OutSegs"),
@@ -132,12 +165,20 @@ impl Tables {
     fn read() -> Self {
         Self {
             dev: table("dev"),
-            udp: table("udp"),
-            udp6: table("udp6"),
             raw: table("raw"),
             raw6: table("raw6"),
             snmp: table("snmp"),
             snmp6: table("snmp6"),
+            sockstat: table("sockstat"),
+            sockstat6: table("sockstat6"),
+        }
+    }
+
+    fn sockets_stamp(&self) -> SocketsStamp {
+        SocketsStamp {
+            open_sockets: sockets_in_use(&self.sockstat, "UDP:") + sockets_in_use(&self.sockstat6, "UDP6:"),
+            receive_errors: counter(&self.snmp, "Udp:", "InErrors")
+                + counter_in_list(&self.snmp6, "Udp6InErrors"),
         }
     }
 }
@@ -163,76 +204,92 @@ mod tests {
         )
     }
 
-    fn tables(sockets: &[String], tcp: u32, icmp6: u32) -> Tables {
-        Tables {
-            dev: "head\nhead\n    lo: 1 2 0 0 0 0 0 0 3000 40 0 0 0 0 0 0\n".into(),
-            udp: format!("{HEADER}{}", sockets.concat()),
-            raw: HEADER.into(),
-            snmp: format!("Icmp: InMsgs OutMsgs\nIcmp: 1 7\nTcp: MaxConn OutSegs\nTcp: -1 {tcp}\n"),
-            snmp6: format!("Icmp6InMsgs 4\nIcmp6OutMsgs \t{icmp6}\n"),
-            ..Tables::default()
-        }
+    const OURS: &str = "0100007F:C3B1";
+
+    /// The kernel at one moment.
+    struct Kernel {
+        tables: Tables,
+        udp: String,
     }
 
-    fn watch(tables: &Tables) -> KernelWatch {
-        let ours = BTreeSet::from([SocketAddr::from(([127, 0, 0, 1], 0xc3b1))]);
-        let host = IpAddr::from([127, 0, 0, 1]);
-        let mut watch = KernelWatch {
-            host,
-            device: Some("lo".into()),
-            cluster_addresses: ours,
-            begin: KernelCounters::default(),
+    fn kernel(sockets: &[String], udp_errors: u32, tcp: u32, icmp6: u32) -> Kernel {
+        let tables = Tables {
+            dev: "head\nhead\n    lo: 1 2 0 0 0 0 0 0 3000 40 0 0 0 0 0 0\n".into(),
+            raw: HEADER.into(),
+            snmp: format!(
+                "Icmp: InMsgs OutMsgs\nIcmp: 1 7\nTcp: MaxConn OutSegs\nTcp: -1 {tcp}\nUdp: NoPorts InErrors\nUdp: 3 {udp_errors}\n"
+            ),
+            snmp6: format!("Icmp6InMsgs 4\nIcmp6OutMsgs \t{icmp6}\n"),
+            sockstat: format!("TCP: inuse 4 orphan 0\nUDP: inuse {} mem 9\n", sockets.len()),
+            ..Tables::default()
         };
-        watch.begin = watch.state(tables);
-        watch
+        Kernel { tables, udp: format!("{HEADER}{}", sockets.concat()) }
+    }
+
+    /// The report of a watch on loopback that began with `before`.
+    fn report(before: &Kernel, after: &Kernel) -> KernelReport {
+        let ours = BTreeSet::from([SocketAddr::from(([127, 0, 0, 1], 0xc3b1))]);
+        let mut watch = KernelWatch::new([127, 0, 0, 1].into(), Some("lo".into()), ours);
+        let list = |watch: &mut KernelWatch, kernel: &Kernel| {
+            watch.update_sockets(&kernel.tables, |name| {
+                if name == "udp" { kernel.udp.clone() } else { String::new() }
+            });
+        };
+        list(&mut watch, before);
+        watch.begin = watch.state(&before.tables);
+        list(&mut watch, after);
+        watch.compare(&after.tables)
     }
 
     #[test]
     fn an_idle_machine_has_no_other_senders() {
-        let quiet = |drops| tables(&[udp("0100007F:C3B1", 9, drops)], 5, 5);
-        let report = watch(&quiet(2)).compare(&quiet(19));
+        let quiet = |drops| kernel(&[udp(OURS, 9, drops)], drops, 5, 5);
+        let report = report(&quiet(2), &quiet(19));
         assert_eq!(report.drops, 17);
         assert_eq!(report.interface, Some(Interface { wire_bytes: 3_000, packets: 40, others: None }));
     }
 
     #[test]
+    fn the_sockets_are_not_listed_again_without_a_drop_or_a_new_socket() {
+        let quiet = kernel(&[udp(OURS, 9, 0)], 0, 5, 5);
+        let mut watch = KernelWatch::new([127, 0, 0, 1].into(), None, BTreeSet::new());
+        watch.update_sockets(&quiet.tables, |_| quiet.udp.clone());
+        watch.update_sockets(&kernel(&[udp(OURS, 9, 0)], 0, 6, 6).tables, |name| panic!("{name} was read"));
+    }
+
+    #[test]
     fn other_senders_are_named_if_they_were_there_at_either_moment() {
-        let ours = udp("0100007F:C3B1", 9, 0);
-        let others = |before: &Tables, after: &Tables| {
-            watch(before).compare(after).interface.and_then(|interface| interface.others)
-        };
-        let before = tables(&[ours.clone(), udp("00000000:0035", 10, 0)], 5, 5);
-        let after = tables(&[ours.clone(), udp("0100007F:0036", 11, 0)], 5, 5);
-        assert_eq!(others(&before, &after), Some("2 UDP sockets of other programs".into()));
-        assert_eq!(others(&before, &before), Some("1 UDP socket of other programs".into()));
-        let busy = tables(std::slice::from_ref(&ours), 6, 6);
-        let quiet = tables(&[ours], 5, 5);
+        let ours = udp(OURS, 9, 0);
+        let others = |before, after| report(before, after).interface.and_then(|interface| interface.others);
+        let quiet = kernel(std::slice::from_ref(&ours), 0, 5, 5);
+        let one = kernel(&[ours.clone(), udp("00000000:0035", 10, 0)], 0, 5, 5);
+        let two = kernel(&[ours.clone(), udp("0100007F:0036", 11, 0), udp("0100007F:0037", 12, 0)], 0, 5, 5);
+        assert_eq!(others(&one, &two), Some("3 UDP sockets of other programs".into()));
+        assert_eq!(others(&one, &quiet), Some("1 UDP socket of other programs".into()));
+        assert_eq!(others(&quiet, &one), Some("1 UDP socket of other programs".into()));
+        let busy = kernel(&[ours], 0, 6, 6);
         assert_eq!(
             others(&quiet, &busy),
             Some("TCP connections of this network namespace and ICMP messages".into())
         );
-        let raw = Tables { raw6: format!("{HEADER}one\n"), ..tables(&[], 5, 6) };
+        let mut raw = kernel(&[], 0, 5, 6);
+        raw.tables.raw6 = format!("{HEADER}one\n");
         assert_eq!(others(&quiet, &raw), Some("1 raw socket and ICMP messages".into()));
     }
 
     #[test]
     fn packets_between_nodes_of_one_host_count_on_the_loopback_interface() {
-        let watch = KernelWatch {
-            host: IpAddr::from([10, 77, 0, 1]),
-            device: Some("eth0".into()),
-            cluster_addresses: BTreeSet::new(),
-            begin: KernelCounters::default(),
-        };
-        let tables = tables(&[], 0, 0);
-        let eth0 = "  eth0: 1 2 0 0 0 0 0 0 1140 10 0 0 0 0 0 0\n";
-        let both = Tables { dev: tables.dev.clone() + eth0, ..tables };
-        let report = watch.compare(&both).interface.map(|report| (report.wire_bytes, report.packets));
+        let watch = KernelWatch::new([10, 77, 0, 1].into(), Some("eth0".into()), BTreeSet::new());
+        let mut tables = kernel(&[], 0, 0, 0).tables;
+        tables.dev += "  eth0: 1 2 0 0 0 0 0 0 1140 10 0 0 0 0 0 0\n";
+        let report = watch.compare(&tables).interface.map(|report| (report.wire_bytes, report.packets));
         assert_eq!(report, Some((3_000 + 1_140 - 10 * 14, 50)));
     }
 
     #[test]
     fn without_the_kernels_tables_there_are_no_counters() {
-        let report = watch(&Tables::default()).compare(&Tables::default());
+        let empty = Kernel { tables: Tables::default(), udp: String::new() };
+        let report = report(&empty, &empty);
         assert_eq!((report.drops, report.interface), (0, None));
     }
 }

@@ -6,6 +6,7 @@
 //! connections of a node, and creates the certificates.
 
 mod backend;
+mod batch;
 mod bound_sockets;
 mod capacity;
 mod cluster;
@@ -20,8 +21,11 @@ mod shard_state;
 mod share_check;
 mod socket;
 mod spec;
+mod survey;
 #[cfg(test)]
 mod testing;
+mod wakeups;
+mod write_cost;
 
 pub use backend::Local;
 pub use bound_sockets::{BoundSockets, SpareSockets};

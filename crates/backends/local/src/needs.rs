@@ -8,7 +8,7 @@ use rumormill_harness::SPARE_DESCRIPTORS;
 use rumormill_protocol::{Footprint, units};
 use rumormill_scenario::{Boot, Scenario};
 
-use crate::{PacketCost, packet_cost::LARGE_BYTES};
+use crate::{PacketCost, write_cost::WriteCost};
 
 /// Memory of a process without nodes, and of a node without connections.
 const PROCESS_BYTES: f64 = 20e6;
@@ -24,11 +24,7 @@ const APPLIED_MAX: f64 = 8_192.0;
 
 /// Nodes need this many times the CPU time of a small measured packet for each of their packets, at both ends together. They also wake
 /// up, run QUIC and the protocol, and miss the caches.
-pub(crate) const PACKET_FACTOR: f64 = 7.0;
-/// The same for a packet that spreads a write. Such packets often share a wake-up and an acknowledgement.
-const WRITE_PACKET_FACTOR: f64 = 5.0;
-/// Each 1,200 B of a value cost this many times the CPU time of a large measured packet, at each node that receives it.
-const VALUE_FACTOR: f64 = 3.5;
+pub(crate) const PACKET_FACTOR: f64 = 6.0;
 
 /// CPU time of a handshake at both ends, on the reference machine.
 const HANDSHAKE_SECONDS: f64 = 800e-6;
@@ -52,7 +48,7 @@ pub struct Needs {
     /// Cores that are busy during the measured phase, without full state. `None` if there is no estimate.
     pub cores: Option<f64>,
     /// The part of these cores that spreads writes.
-    pub(crate) write_cores: f64,
+    pub(crate) writes: WriteCost,
     /// CPU time of all handshakes during the boot.
     boot_cpu_seconds: f64,
     settle: Duration,
@@ -72,7 +68,7 @@ impl Needs {
                 + nodes as f64 * (NODE_BYTES + ends * Footprint::CONNECTION_BYTES)
                 + state_bytes(scenario, processes),
             cores: cores(scenario, footprint, cost),
-            write_cores: write_cores(scenario, footprint, cost),
+            writes: WriteCost::new(scenario, footprint, cost),
             boot_cpu_seconds: nodes as f64 * ends / 2.0 * HANDSHAKE_SECONDS * cost.slowdown(),
             settle: SETTLE_WINDOWS * Duration::from_secs(1).max(2 * scenario.node.traits.period),
             phases: phases.warm_up + phases.measure + phases.cool_down,
@@ -137,33 +133,19 @@ pub(crate) fn cores(scenario: &Scenario, footprint: &Footprint, cost: PacketCost
         .map(|fault| fault.nodes.count(nodes))
         .sum();
     let failures_per_second = failures as f64 / scenario.phases.measure.as_secs_f64();
-    let packets_per_second = rates.packets_per_second - rates.write_packets_per_second;
-    let for_packets = packets_per_second * PACKET_FACTOR * cost.small_seconds;
+    let for_packets = rates.idle_packets_per_second * PACKET_FACTOR * cost.small_seconds;
     let for_members = HANDSHAKE_SECONDS * rates.handshakes_per_second + FAILURE_SECONDS * failures_per_second;
-    Some(
-        nodes as f64 * (for_packets + for_members * cost.slowdown()) + write_cores(scenario, footprint, cost),
-    )
-}
-
-/// Cores that spread writes. 0 if full state or digests carry them.
-fn write_cores(scenario: &Scenario, footprint: &Footprint, cost: PacketCost) -> f64 {
-    let packets_per_second = footprint.packet_rates.map_or(0.0, |rates| rates.write_packets_per_second);
-    if packets_per_second == 0.0 {
-        return 0.0;
-    }
-    let bytes_per_second = scenario.workload.writes_per_second * scenario.workload.write_bytes as f64;
-    let for_packets = packets_per_second * WRITE_PACKET_FACTOR * cost.small_seconds;
-    let for_values = bytes_per_second / LARGE_BYTES as f64 * VALUE_FACTOR * cost.large_seconds;
-    scenario.cluster.nodes as f64 * (for_packets + for_values)
+    let for_writes = WriteCost::new(scenario, footprint, cost).cores(scenario.workload.writes_per_second);
+    Some(nodes as f64 * (for_packets + for_members * cost.slowdown()) + for_writes)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{FAST_MACHINE, builder, footprint};
+    use crate::testing::{SLOW_MACHINE, builder, footprint};
 
     fn needs(preset: &str, settings: &[&str]) -> Needs {
-        needs_on(FAST_MACHINE, preset, settings)
+        needs_on(SLOW_MACHINE, preset, settings)
     }
 
     fn needs_on(cost: PacketCost, preset: &str, settings: &[&str]) -> Needs {
@@ -197,22 +179,20 @@ mod tests {
     }
 
     #[test]
-    fn the_estimate_of_cores_matches_measurements_on_the_reference_machine() {
-        for (nodes, writes_per_second, write_bytes, measured) in [
-            (10_000, 0, 64, 1.48),
-            (100, 100, 64, 0.76),
-            (100, 100, 1_024, 0.87),
-            (100, 20, 10_000, 0.58),
-            (1_000, 8, 1_024, 1.16),
-        ] {
+    fn the_estimate_of_cores_matches_measurements() {
+        // An AMD EPYC with 2.45 GHz.
+        let cost = PacketCost { small_seconds: 5.2e-6, large_seconds: 5.7e-6 };
+        for (nodes, writes_per_second, write_bytes, measured) in
+            [(10_000, 0, 64, 0.45), (100, 400, 1_000, 0.73), (100, 900, 1_000, 0.99), (100, 5_000, 64, 1.77)]
+        {
             let settings = [
                 format!("cluster.nodes={nodes}"),
                 format!("workload.writes_per_second={writes_per_second}"),
                 format!("workload.write_bytes={write_bytes}"),
             ];
-            let needs = needs_on(PacketCost::REFERENCE, "idle", &settings.each_ref().map(String::as_str));
+            let needs = needs_on(cost, "idle", &settings.each_ref().map(String::as_str));
             let ratio = needs.cores.expect("it is estimated") / measured;
-            assert!((0.7..1.15).contains(&ratio), "{settings:?}: {ratio}");
+            assert!((0.85..1.2).contains(&ratio), "{settings:?}: {ratio}");
         }
     }
 

@@ -1,20 +1,12 @@
-use std::rc::Rc;
-
-use bytes::BytesMut;
 use rumormill_harness::{Action, BootStamps, NodeSnapshot, TimedEvent};
 use rumormill_metrics::is_member;
 use rumormill_net::{Lifecycle, NodeGeneration, QuicNode, QuicTemplate};
 use rumormill_protocol::{Command, NodeId, Time};
-use tokio::net::UdpSocket;
 
 use crate::{
     port::Port,
     shard_state::{EVENTS_MAX, ShardState},
 };
-
-/// Maximum number of packets that a node reads before it acts. So one acknowledgement covers many packets,
-/// and a busy node does not block its shard.
-const BATCH: usize = 64;
 
 /// A node with its socket. It exists for the whole run, and each restart creates a new [`QuicNode`].
 pub(crate) struct LocalNode {
@@ -47,25 +39,22 @@ impl LocalNode {
         }
     }
 
-    pub(crate) const fn socket(&self) -> &Rc<UdpSocket> {
-        self.port.socket()
-    }
-
     /// Whether the node must be woken for incoming packets. A crashed node discards them, so neither the kernel
     /// nor the peers notice the crash.
-    pub(crate) const fn reads(&self) -> bool {
+    const fn reads(&self) -> bool {
         !self.lifecycle.is_paused() && !self.port.is_blocked()
     }
 
-    /// The next time at which the node must be woken, apart from incoming packets.
-    pub(crate) fn deadline(&self) -> Option<Time> {
+    /// Sends the last packets of the node. The shard calls this after each other call. Returns the time at which the node must be woken.
+    pub(crate) fn finish(&mut self, shard: &mut ShardState) -> Option<Time> {
+        self.port.hand_over(&mut shard.train);
         self.lifecycle.poll_timeout().into_iter().chain(self.port.poll_timeout()).min()
     }
 
-    /// Handles incoming packets and expired timeouts. Returns whether more packets may wait in the socket.
-    pub(crate) fn wake(&mut self, now: Time, shard: &mut ShardState) -> bool {
-        self.port.flush(now);
-        let received = if self.reads() { self.receive(now, shard) } else { 0 };
+    /// Handles incoming packets and expired timeouts.
+    pub(crate) fn wake(&mut self, now: Time, shard: &mut ShardState) {
+        self.port.flush(now, &mut shard.train);
+        let has_received = self.reads() && self.receive(now, shard);
         self.allow_dials(now, shard);
         let due = self.lifecycle.poll_timeout().filter(|&deadline| deadline <= now);
         if let Some(deadline) = due
@@ -74,10 +63,9 @@ impl LocalNode {
             shard.record_lateness(now - deadline.max(self.awake_since));
             current.handle_timeout(own_time);
         }
-        if received > 0 || due.is_some() {
+        if has_received || due.is_some() {
             self.transmit(now, shard);
         }
-        received == BATCH
     }
 
     /// Starts dials, because the shard allows them.
@@ -113,7 +101,7 @@ impl LocalNode {
             Action::Resume => self.resume(now, shard),
             Action::Block { .. } => self.block(now, shard),
             Action::Unblock => {
-                self.port.unblock(now);
+                self.port.unblock(now, &mut shard.train);
                 self.handle_blocked(now, false, shard);
                 self.wake(now, shard);
             }
@@ -130,7 +118,7 @@ impl LocalNode {
 
     pub(crate) fn snapshot(&self, now: Time) -> NodeSnapshot {
         let mut snapshot = self.lifecycle.snapshot(now);
-        self.port.egress.add_traffic_to(now, &mut snapshot.traffic_counters);
+        self.port.add_traffic_to(now, &mut snapshot.traffic_counters);
         snapshot
     }
 
@@ -177,16 +165,18 @@ impl LocalNode {
         }
     }
 
-    /// Reads a batch of packets, and returns their number.
-    fn receive(&mut self, now: Time, shard: &mut ShardState) -> usize {
-        for received in 0..BATCH {
-            let Some((size, from)) = self.port.receive(&mut shard.incoming[..]) else { return received };
-            if let Some((current, own_time)) = self.lifecycle.running_mut(now) {
+    /// Reads waiting packets. Returns whether there were any.
+    fn receive(&mut self, now: Time, shard: &mut ShardState) -> bool {
+        let mut has_received = false;
+        let mut running = self.lifecycle.running_mut(now);
+        self.port.receive(&mut shard.inbox, |from, packet| {
+            has_received = true;
+            if let Some((current, own_time)) = &mut running {
                 // There are no congestion marks (ECN), because nodes send all packets without ECN.
-                current.handle_datagram(own_time, from, None, BytesMut::from(&shard.incoming[..size]));
+                current.handle_datagram(*own_time, from, None, packet);
             }
-        }
-        BATCH
+        });
+        has_received
     }
 
     /// Sends all packets of the node and records its events.
@@ -194,7 +184,7 @@ impl LocalNode {
         let node = self.lifecycle.node();
         let Some((current, own_time)) = self.lifecycle.running_mut(now) else { return };
         while let Some(transmit) = current.poll_transmit(own_time, &mut shard.packet) {
-            self.port.send(now, transmit.destination, &shard.packet[..transmit.size]);
+            self.port.send(now, transmit.destination, &shard.packet[..transmit.size], &mut shard.train);
         }
         shard.count_dials(self.dials, current.dials());
         self.dials = current.dials();

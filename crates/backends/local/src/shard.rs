@@ -1,30 +1,43 @@
+//! The loop that drives all nodes of one thread.
+
 use std::{
-    cell::{Cell, RefCell},
+    collections::VecDeque,
     future::poll_fn,
-    io, panic,
-    rc::Rc,
+    io,
+    pin::pin,
     sync::{Arc, mpsc::SyncSender},
     time::Duration,
 };
 
-use rumormill_harness::{Action, BootStamps, Inspection, NodeSnapshot, Pulse, Stall, TimedEvent};
+use rumormill_harness::{Action, Pulse, Stall, TimedEvent};
 use rumormill_metrics::{Histogram, INITIAL_WRITE};
-use rumormill_net::{NetworkConfig, QuicTemplate};
-use rumormill_protocol::{Command, IpVersion, NodeId, Purpose, Time, stream};
+use rumormill_net::{Egress, NetworkConfig, QuicTemplate};
+use rumormill_protocol::{Command, NodeId, Purpose, Time, stream};
 use tokio::{
-    net::UdpSocket,
     runtime::Builder,
-    sync::{Notify, mpsc},
-    task::{JoinSet, LocalSet, yield_now},
-    time::{MissedTickBehavior, interval, sleep_until},
+    sync::mpsc::{UnboundedReceiver, error::TryRecvError},
+    task::{coop::unconstrained, yield_now},
+    time::{Instant, sleep_until},
 };
 
 use crate::{
     BootGoal,
+    batch::NodeSocket,
     node::LocalNode,
     port::{Numbers, Port},
-    shard_state::{CONCURRENT_DIALERS, ShardState},
+    shard_state::ShardState,
+    survey::Survey,
+    wakeups::Wakeups,
 };
+
+/// The longest time for which one turn of the loop wakes nodes, and for which it continues a survey.
+const TURN: Duration = Duration::from_millis(1);
+
+/// The longest time for which a loop that never sleeps does not look for new packets.
+const YIELD_INTERVAL: Duration = Duration::from_millis(2);
+
+/// The number of nodes that may start to dial in one turn.
+const DIALERS_PER_TURN: usize = 8;
 
 /// A write that has waited for its shard longer than this is lost. So the queue of requests stays short, whatever the rate of writes.
 const WRITE_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -35,25 +48,22 @@ const UNSENT_BYTES_MAX: usize = 16 << 20;
 /// The shortest time between two counts of these bytes.
 const UNSENT_COUNT_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Requests from the cluster to a shard. `index` is the position of a node in the shard.
+/// Requests from the cluster to a shard.
 pub(crate) enum ShardRequest {
-    Act { index: usize, action: Action, sent_at: Time },
-    Ask(Question),
-}
-
-/// Requests that have an answer.
-pub(crate) enum Question {
+    /// Acts on the node at the position `index`.
+    Act {
+        index: usize,
+        action: Action,
+        sent_at: Time,
+    },
     Events(SyncSender<Vec<TimedEvent>>),
-    CounterSnapshot(SyncSender<ShardSnapshot>),
-    BootStamps(SyncSender<Vec<BootStamps>>),
-    SentBytes { ip: IpVersion, reply: SyncSender<Vec<u64>> },
-    Inspect { members: Arc<[NodeId]>, writers: Arc<[NodeId]>, reply: SyncSender<Vec<Inspection>> },
+    Timing(SyncSender<Timing>),
+    Survey(Box<dyn Survey>),
 }
 
-/// The counters of a shard.
-pub(crate) struct ShardSnapshot {
-    /// In the order of the nodes' positions.
-    pub(crate) nodes: Vec<NodeSnapshot>,
+/// How late the thread of a shard has been since its start.
+#[derive(Default)]
+pub(crate) struct Timing {
     pub(crate) lag: Histogram,
     pub(crate) stalls: Vec<Stall>,
 }
@@ -67,48 +77,42 @@ pub(crate) struct ClusterContext {
     pub(crate) numbers: Arc<Numbers>,
 }
 
-/// Runs the nodes of a shard on this thread until `requests` closes. Each node has its own task. `ready`
-/// receives the result of the start.
+/// Runs the nodes of a shard on this thread until `requests` closes. `ready` receives the result of the start.
 pub(crate) fn run(
     context: Arc<ClusterContext>,
-    sockets: Vec<(NodeId, std::net::UdpSocket)>,
-    requests: mpsc::UnboundedReceiver<ShardRequest>,
+    sockets: Vec<(NodeId, NodeSocket)>,
+    requests: UnboundedReceiver<ShardRequest>,
     ready: &SyncSender<io::Result<()>>,
 ) {
-    let runtime = match Builder::new_current_thread().enable_io().enable_time().build() {
-        Ok(runtime) => runtime,
-        Err(error) => {
-            // Sending fails only if the start was already cancelled.
-            let _ = ready.send(Err(error));
-            return;
-        }
-    };
-    let tasks = LocalSet::new();
-    tasks.block_on(&runtime, async {
-        match Shard::new(context, sockets, requests) {
-            Ok(shard) => {
-                let _ = ready.send(Ok(()));
-                Rc::new(shard).serve().await;
-            }
-            Err(error) => {
-                let _ = ready.send(Err(error));
-            }
-        }
+    // Sending fails only if the start was already cancelled.
+    let outcome = Builder::new_current_thread().enable_io().enable_time().build().and_then(|runtime| {
+        // The loop shares its time itself, so tokio must not interrupt it after some sockets.
+        runtime.block_on(unconstrained(async {
+            let shard = Shard::new(context, sockets)?;
+            let _ = ready.send(Ok(()));
+            shard.serve(requests).await;
+            Ok(())
+        }))
     });
+    if outcome.is_err() {
+        let _ = ready.send(outcome);
+    }
 }
 
-/// The nodes of one thread. Each node has a task that waits for its packets and timeouts.
+/// The nodes of one thread. One task drives all of them in turns.
 ///
-/// Requests of the cluster come first: each task handles the waiting ones after its own work. Otherwise they would wait until the runtime
-/// has polled all busy nodes.
+/// Each turn begins with the requests of the cluster. So they never wait for all busy nodes.
 struct Shard {
     context: Arc<ClusterContext>,
-    nodes: Vec<NodeTask>,
-    state: RefCell<ShardState>,
-    requests: RefCell<mpsc::UnboundedReceiver<ShardRequest>>,
-    unsent: Cell<UnsentCount>,
+    nodes: Vec<LocalNode>,
+    state: ShardState,
+    wakeups: Wakeups,
+    surveys: VecDeque<Box<dyn Survey>>,
+    /// The number of nodes that the first survey has visited.
+    surveyed: usize,
+    unsent: UnsentCount,
     /// Writes that the shard did not pass to their nodes, because it was overloaded.
-    lost_writes: Cell<u64>,
+    lost_writes: u64,
 }
 
 /// The bytes that waited in the connections of all nodes at one time.
@@ -118,35 +122,27 @@ struct UnsentCount {
     bytes: usize,
 }
 
-struct NodeTask {
-    node: RefCell<LocalNode>,
-    /// Notified if the deadline may have changed.
-    deadline_changed: Notify,
-}
-
 impl Shard {
-    fn new(
-        context: Arc<ClusterContext>,
-        sockets: Vec<(NodeId, std::net::UdpSocket)>,
-        requests: mpsc::UnboundedReceiver<ShardRequest>,
-    ) -> io::Result<Self> {
+    fn new(context: Arc<ClusterContext>, sockets: Vec<(NodeId, NodeSocket)>) -> io::Result<Self> {
         let ClusterContext { template, boot_goal, network, numbers } = &*context;
-        let mut nodes = Vec::new();
+        let wakeups = Wakeups::new(sockets.len());
+        let mut nodes = Vec::with_capacity(sockets.len());
         for (index, (id, socket)) in sockets.into_iter().enumerate() {
-            let seed = stream(template.seed, Purpose::Network, Some(id));
-            let socket = UdpSocket::from_std(socket)?;
-            let port = Port::new(socket, network.clone(), id, seed, numbers.clone());
-            let node = RefCell::new(LocalNode::new(index, port, template, id));
-            nodes.push(NodeTask { node, deadline_changed: Notify::new() });
+            let egress = Egress::new(network.clone(), id, stream(template.seed, Purpose::Network, Some(id)));
+            let port = Port::new(socket, wakeups.socket_waker(index), egress, numbers.clone())?;
+            nodes.push(LocalNode::new(index, port, template, id));
         }
-        let state = RefCell::new(ShardState::new(*boot_goal));
+        let state = ShardState::new(*boot_goal);
+        let unsent = UnsentCount::default();
         Ok(Self {
             context,
             nodes,
             state,
-            requests: RefCell::new(requests),
-            unsent: Cell::default(),
-            lost_writes: Cell::new(0),
+            wakeups,
+            surveys: VecDeque::new(),
+            surveyed: 0,
+            unsent,
+            lost_writes: 0,
         })
     }
 
@@ -154,156 +150,147 @@ impl Shard {
         Time::ZERO + self.context.template.epoch.elapsed()
     }
 
-    async fn serve(self: Rc<Self>) {
-        let mut tasks = JoinSet::new();
-        for index in 0..self.nodes.len() {
-            tasks.spawn_local(Rc::clone(&self).run_node(index));
-        }
-        let room = self.state.borrow().dial_capacity_signal();
-        let mut beats = interval(Pulse::EVERY);
-        beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        loop {
+    async fn serve(mut self, mut requests: UnboundedReceiver<ShardRequest>) {
+        let epoch = Instant::from(self.context.template.epoch);
+        let mut alarm = pin!(sleep_until(epoch));
+        let mut yielded_at = Time::ZERO;
+        while self.handle_waiting(&mut requests) {
+            self.turn();
+            let now = self.now();
+            // tokio asks the kernel for readable sockets only while this task waits. With many requests, the `select!` below never waits.
+            if self.has_work() || now.since(yielded_at) >= YIELD_INTERVAL {
+                yielded_at = now;
+                yield_now().await;
+                continue;
+            }
+            let next_beat = now + Pulse::EVERY;
+            let deadline = self.wakeups.next_deadline().map_or(next_beat, |timer| timer.min(next_beat));
+            let wake_at = epoch + (deadline - Time::ZERO);
+            if wake_at != alarm.deadline() {
+                alarm.as_mut().reset(wake_at);
+            }
             tokio::select! {
-                request = poll_fn(|task| self.requests.borrow_mut().poll_recv(task)) => match request {
+                biased;
+                () = poll_fn(|task| self.wakeups.poll_sockets(task)) => {}
+                () = &mut alarm => {}
+                request = requests.recv() => match request {
                     Some(request) => self.handle(request),
                     None => break,
                 },
-                _ = beats.tick() => self.state.borrow_mut().pulse.beat(self.now()),
-                () = room.notified() => {
-                    self.dial();
-                    yield_now().await;
-                }
-                // A task ends only with its shard or by a panic. The panic must be reported.
-                Some(Err(ended)) = tasks.join_next() => panic::resume_unwind(ended.into_panic()),
             }
         }
-        tracing::debug!(nodes = self.nodes.len(), lost_writes = self.lost_writes.get(), "a thread ends");
+        tracing::debug!(nodes = self.nodes.len(), lost_writes = self.lost_writes, "a thread ends");
     }
 
-    /// Wakes one node for packets and timeouts as long as the shard runs.
-    async fn run_node(self: Rc<Self>, index: usize) {
-        let far = Duration::from_secs(86_400 * 365);
-        let epoch = self.context.template.epoch;
-        let task = &self.nodes[index];
-        let socket = task.node.borrow().socket().clone();
-        let mut armed = None;
-        let mut alarm = std::pin::pin!(sleep_until((epoch + far).into()));
-        loop {
-            let deadline = task.node.borrow().deadline();
-            let reads = task.node.borrow().reads();
-            if deadline != armed {
-                let after = deadline.map_or(far, |deadline| deadline - Time::ZERO);
-                alarm.as_mut().reset((epoch + after.min(far)).into());
-                armed = deadline;
-            }
-            tokio::select! {
-                // An error appears again when the socket is read.
-                _ = socket.readable(), if reads => {}
-                () = &mut alarm => {}
-                () = task.deadline_changed.notified() => {}
-            }
-            let has_unread = task.node.borrow_mut().wake(self.now(), &mut self.state.borrow_mut());
-            self.handle_waiting_requests();
-            // A socket that stays readable never suspends this task, so the other nodes would starve.
-            if has_unread {
-                yield_now().await;
+    /// Handles the requests that wait now. Later ones must not keep the nodes from their work. Returns whether the cluster still exists.
+    fn handle_waiting(&mut self, requests: &mut UnboundedReceiver<ShardRequest>) -> bool {
+        for _ in 0..=requests.len() {
+            match requests.try_recv() {
+                Ok(request) => self.handle(request),
+                Err(TryRecvError::Empty) => break,
+                Err(TryRecvError::Disconnected) => return false,
             }
         }
+        true
     }
 
-    /// Handles the requests that wait now. Later ones must not keep the nodes from their work for ever.
-    fn handle_waiting_requests(&self) {
-        let waiting = self.requests.borrow().len();
-        for _ in 0..waiting {
-            let Ok(request) = self.requests.borrow_mut().try_recv() else { return };
-            self.handle(request);
+    fn turn(&mut self) {
+        let began = self.now();
+        self.state.pulse.beat(began);
+        self.wakeups.collect(began);
+        let mut now = began;
+        while now < began + TURN
+            && let Some(index) = self.wakeups.pop()
+        {
+            self.nodes[index].wake(now, &mut self.state);
+            self.finish(index);
+            now = self.now();
         }
+        self.dial();
+        self.continue_survey();
     }
 
-    fn handle(&self, request: ShardRequest) {
+    fn has_work(&self) -> bool {
+        self.wakeups.has_queued_nodes() || self.state.has_next_dialer() || !self.surveys.is_empty()
+    }
+
+    /// Sends the last packets of a node that has acted, and sets its timer.
+    fn finish(&mut self, index: usize) {
+        let deadline = self.nodes[index].finish(&mut self.state);
+        self.wakeups.set_deadline(index, deadline);
+    }
+
+    fn handle(&mut self, request: ShardRequest) {
+        // Sending fails only if the cluster is shutting down.
         match request {
-            ShardRequest::Act { index, action, sent_at } => {
-                let now = self.now();
-                if is_scheduled_write(&action)
-                    && (now.since(sent_at) > WRITE_WAIT_MAX || self.is_congested(now))
-                {
-                    self.lost_writes.set(self.lost_writes.get() + 1);
-                    return;
-                }
-                let task = &self.nodes[index];
-                task.node.borrow_mut().handle(
-                    now,
-                    &self.context.template,
-                    action,
-                    &mut self.state.borrow_mut(),
-                );
-                task.deadline_changed.notify_one();
+            ShardRequest::Act { index, action, sent_at } => self.act(index, action, sent_at),
+            ShardRequest::Events(reply) => {
+                let _ = reply.send(std::mem::take(&mut self.state.events));
             }
-            ShardRequest::Ask(question) => self.answer(question),
+            ShardRequest::Timing(reply) => {
+                // This includes a stall that has just ended.
+                let now = self.now();
+                self.state.pulse.beat(now);
+                let stalls = self.state.pulse.stalls().to_vec();
+                let _ = reply.send(Timing { lag: self.state.lag.clone(), stalls });
+            }
+            ShardRequest::Survey(survey) => self.surveys.push_back(survey),
         }
+    }
+
+    fn act(&mut self, index: usize, action: Action, sent_at: Time) {
+        let now = self.now();
+        if is_scheduled_write(&action) && (now.since(sent_at) > WRITE_WAIT_MAX || self.is_congested(now)) {
+            self.lost_writes += 1;
+            return;
+        }
+        // After a fault, a node may read its socket again.
+        if !matches!(action, Action::Command(_)) {
+            self.wakeups.push(index);
+        }
+        self.nodes[index].handle(now, &self.context.template, action, &mut self.state);
+        self.finish(index);
     }
 
     /// Whether messages pile up because the thread is too slow. They also wait for slow links and paused peers, but then it is not late.
-    fn is_congested(&self, now: Time) -> bool {
-        if !self.state.borrow().is_late() {
+    fn is_congested(&mut self, now: Time) -> bool {
+        if !self.state.is_late() {
             return false;
         }
-        if now.since(self.unsent.get().at) >= UNSENT_COUNT_INTERVAL {
-            let bytes = self.nodes.iter().map(|task| task.node.borrow().unsent_bytes()).sum();
-            self.unsent.set(UnsentCount { at: now, bytes });
+        if now.since(self.unsent.at) >= UNSENT_COUNT_INTERVAL {
+            self.unsent =
+                UnsentCount { at: now, bytes: self.nodes.iter().map(LocalNode::unsent_bytes).sum() };
         }
-        self.unsent.get().bytes > UNSENT_BYTES_MAX
+        self.unsent.bytes > UNSENT_BYTES_MAX
     }
 
     /// Lets some nodes dial while dials are allowed. The node that has waited longest is first.
-    fn dial(&self) {
-        for _ in 0..CONCURRENT_DIALERS {
-            let Some(index) = self.next_dialer() else { return };
-            let task = &self.nodes[index];
-            task.node.borrow_mut().dial(self.now(), &mut self.state.borrow_mut());
-            task.deadline_changed.notify_one();
+    fn dial(&mut self) {
+        for _ in 0..DIALERS_PER_TURN {
+            if !self.state.may_dial() {
+                return;
+            }
+            let Some(index) = self.state.dialers.pop_front() else { return };
+            let now = self.now();
+            self.nodes[index].dial(now, &mut self.state);
+            self.finish(index);
         }
-        self.state.borrow().dial_capacity_signal().notify_one();
     }
 
-    fn next_dialer(&self) -> Option<usize> {
-        let mut state = self.state.borrow_mut();
-        if state.may_dial() { state.dialers.pop_front() } else { None }
-    }
-
-    fn answer(&self, question: Question) {
-        // Sending fails only if the cluster is shutting down.
-        match question {
-            Question::Events(reply) => {
-                let _ = reply.send(std::mem::take(&mut self.state.borrow_mut().events));
-            }
-            Question::CounterSnapshot(reply) => {
-                let now = self.now();
-                let nodes = self.nodes.iter().map(|task| task.node.borrow().snapshot(now)).collect();
-                let mut state = self.state.borrow_mut();
-                // This includes a stall that has just ended.
-                state.pulse.beat(now);
-                let lag = state.lag.clone();
-                let stalls = state.pulse.stalls().to_vec();
-                let _ = reply.send(ShardSnapshot { nodes, lag, stalls });
-            }
-            Question::BootStamps(reply) => {
-                let _ = reply.send(self.nodes.iter().map(|task| task.node.borrow().boot_stamps).collect());
-            }
-            Question::SentBytes { ip, reply } => {
-                let now = self.now();
-                let sent = self
-                    .nodes
-                    .iter()
-                    .map(|task| task.node.borrow().snapshot(now).traffic_counters.wire_bytes(ip));
-                let _ = reply.send(sent.collect());
-            }
-            Question::Inspect { members, writers, reply } => {
-                let nodes = self.nodes.iter().map(|task| task.node.borrow());
-                let _ =
-                    reply.send(nodes.filter_map(|node| node.lifecycle.inspect(&members, &writers)).collect());
+    fn continue_survey(&mut self) {
+        let Some(mut survey) = self.surveys.pop_front() else { return };
+        let end = self.now() + TURN;
+        while let Some(node) = self.nodes.get(self.surveyed) {
+            let now = self.now();
+            survey.visit(now, node);
+            self.surveyed += 1;
+            if now >= end {
+                self.surveys.push_front(survey);
+                return;
             }
         }
+        self.surveyed = 0;
+        survey.finish();
     }
 }
 

@@ -1,10 +1,12 @@
-use std::{collections::VecDeque, rc::Rc, time::Duration};
+use std::{collections::VecDeque, time::Duration};
 
 use rumormill_harness::{Pulse, TimedEvent};
 use rumormill_metrics::Histogram;
-use tokio::sync::Notify;
 
-use crate::BootGoal;
+use crate::{
+    BootGoal,
+    batch::{Inbox, Train},
+};
 
 /// Maximum number of events that a shard stores until they are drained. Each takes 24 B.
 pub(crate) const EVENTS_MAX: usize = 1 << 25;
@@ -22,9 +24,6 @@ const LATENESS_THRESHOLD: Duration = Duration::from_millis(20);
 /// still boot.
 const DIALS_LATE_MAX: usize = 8;
 
-/// Number of nodes that may start to dial before other tasks run.
-pub(crate) const CONCURRENT_DIALERS: usize = 8;
-
 /// State that the nodes of a shard share. The node that currently acts can change it.
 pub(crate) struct ShardState {
     /// Nodes note when they reach it.
@@ -37,16 +36,15 @@ pub(crate) struct ShardState {
     pub(crate) pulse: Pulse,
     /// Buffer for the outgoing packet.
     pub(crate) packet: Vec<u8>,
-    /// Buffer for the incoming packet.
-    pub(crate) incoming: Box<[u8; 2_048]>,
+    /// The packets of the acting node that the kernel has not got yet.
+    pub(crate) train: Train,
+    pub(crate) inbox: Inbox,
     /// Positions of nodes that wait to dial. Each node appears at most once.
     pub(crate) dialers: VecDeque<usize>,
     /// Dials in progress, for all nodes together.
     dials: usize,
     /// Lateness of the last timeout.
     lateness: Duration,
-    /// Notified when more dials may be possible.
-    dial_capacity_signal: Rc<Notify>,
 }
 
 impl ShardState {
@@ -57,11 +55,11 @@ impl ShardState {
             lag: Histogram::default(),
             pulse: Pulse::default(),
             packet: Vec::new(),
-            incoming: Box::new([0; 2_048]),
+            train: Train::default(),
+            inbox: Inbox::new(),
             dialers: VecDeque::new(),
             dials: 0,
             lateness: Duration::ZERO,
-            dial_capacity_signal: Rc::default(),
         }
     }
 
@@ -78,23 +76,17 @@ impl ShardState {
     /// Records how late a node was for its timeout.
     pub(crate) fn record_lateness(&mut self, lateness: Duration) {
         self.lag.record(lateness);
-        let was_late = std::mem::replace(&mut self.lateness, lateness) > LATENESS_THRESHOLD;
-        if was_late && lateness <= LATENESS_THRESHOLD {
-            self.dial_capacity_signal.notify_one();
-        }
+        self.lateness = lateness;
     }
 
-    /// Notified when more dials may be possible.
-    pub(crate) fn dial_capacity_signal(&self) -> Rc<Notify> {
-        self.dial_capacity_signal.clone()
+    /// Whether a node waits to dial, and may do so now.
+    pub(crate) fn has_next_dialer(&self) -> bool {
+        !self.dialers.is_empty() && self.may_dial()
     }
 
     /// Updates the total number of dials, after the number of one node changed from `before` to `now`.
-    pub(crate) fn count_dials(&mut self, before: usize, now: usize) {
+    pub(crate) const fn count_dials(&mut self, before: usize, now: usize) {
         self.dials = self.dials + now - before;
-        if now < before {
-            self.dial_capacity_signal.notify_one();
-        }
     }
 }
 

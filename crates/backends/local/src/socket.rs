@@ -67,8 +67,7 @@ impl Binder {
         Self { address, ports: ports.map(|ports| ports.first..=ports.last) }
     }
 
-    /// Creates a UDP socket. Returns the socket, its address and the granted buffers. Each read returns one
-    /// packet, because the kernel coalesces packets only on request.
+    /// Creates a UDP socket. Returns the socket, its address and the granted buffers.
     pub(crate) fn bind(&mut self) -> io::Result<(UdpSocket, SocketAddr, Buffers)> {
         let socket =
             Socket::new(Domain::for_address((self.address, 0).into()), Type::DGRAM, Some(Protocol::UDP))?;

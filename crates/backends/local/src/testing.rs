@@ -6,9 +6,9 @@ use rumormill_scenario::{Scenario, ScenarioBuilder};
 
 use crate::{PacketCost, needs::PACKET_FACTOR};
 
-/// A machine on which a packet of idle nodes takes 30 µs. Tests never measure the real one.
-pub(crate) const FAST_MACHINE: PacketCost =
-    PacketCost { small_seconds: 30e-6 / PACKET_FACTOR, ..PacketCost::REFERENCE };
+/// A machine on which a packet of idle nodes takes 60 µs. Tests never measure the real one.
+pub(crate) const SLOW_MACHINE: PacketCost =
+    PacketCost { small_seconds: 60e-6 / PACKET_FACTOR, ..PacketCost::REFERENCE };
 
 /// A builder with the keys of a preset.
 pub(crate) fn builder(preset: &str) -> ScenarioBuilder {

@@ -65,7 +65,8 @@ pub struct Bandwidth {
     pub packets_per_node_per_second: f64,
     /// Messages of the protocol.
     pub messages_per_node_per_second: f64,
-    /// Bytes that the kernel counted in the measured phase, for the whole cluster.
+    /// Bytes that the kernel counted in the measured phase, for the whole cluster. The headers that segmentation offload hides from it are
+    /// added.
     pub kernel_wire_bytes: Option<u64>,
     /// The reason why the kernel's count is missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]

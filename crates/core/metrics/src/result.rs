@@ -5,6 +5,7 @@ mod environment;
 mod fleet;
 mod reduction;
 mod replication;
+mod shortcut;
 mod spread;
 mod staleness;
 mod summary;
@@ -19,8 +20,8 @@ use rumormill_scenario::BackendKind;
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    anomaly::*, environment::*, fleet::*, reduction::*, replication::*, spread::*, staleness::*, summary::*,
-    transport::*, verdict::*, zones::*,
+    anomaly::*, environment::*, fleet::*, reduction::*, replication::*, shortcut::*, spread::*, staleness::*,
+    summary::*, transport::*, verdict::*, zones::*,
 };
 use crate::{
     Bandwidth, BootResult, Churn, Conflicts, ConsensusResult, Convergence, Detection, Difference,
@@ -111,6 +112,9 @@ pub struct VariantResult {
     /// TCP's congestion control between programs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub congestion_control: Option<String>,
+    /// The reasons why real nodes were cheaper than separate processes. Each node always has its own socket.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub shortcuts: Vec<Shortcut>,
     /// Backend in which the nodes ran.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "world")]

@@ -5,7 +5,7 @@ use rumormill_protocol::{IpVersion, Time, Unreported};
 use rumormill_scenario::Scenario;
 use serde::{Deserialize, Serialize};
 
-use crate::{Histogram, Stall};
+use crate::{Histogram, Shortcut, Stall};
 
 /// The counters of a cluster at one moment.
 #[derive(Clone, Debug, Default)]
@@ -124,6 +124,8 @@ pub struct Capabilities {
     pub socket_send_buffer_bytes: Option<u64>,
     /// The crypto provider that QUIC uses.
     pub crypto_provider: Option<String>,
+    /// The shortcuts that the nodes take in each run.
+    pub shortcuts: Vec<Shortcut>,
 }
 
 impl Capabilities {

@@ -4,5 +4,6 @@
 //! simulator. It produces packets of the same size without encryption. Both create [`Credentials`](crate::Credentials) and have a
 //! function that identifies the peer of a connection.
 
+mod certificate_checks;
 pub mod null;
 pub mod real;

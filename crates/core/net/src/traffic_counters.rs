@@ -74,6 +74,9 @@ pub struct TrafficCounters {
     pub copied_quic_bytes: u64,
     /// Packets that the operating system refused to send. They are lost, and do not count in `packets`.
     pub send_refused: u64,
+    /// Packets that crossed the kernel together with an earlier one (segmentation offload). They count in `packets`, but the kernel counts
+    /// neither them nor their headers.
+    pub offloaded_packets: u64,
     /// Packets received that belong to no connection and open none.
     pub garbage_packets: u64,
     /// Messages received that could not be decoded.
@@ -123,7 +126,8 @@ macro_rules! parts {
             overflows,
             handshakes_failed,
             udp_wire_bytes,
-            missing_header_bytes
+            missing_header_bytes,
+            offloaded_packets
         )
     };
     ($traffic_counters:expr, $($single:ident),+) => {{

@@ -27,10 +27,13 @@ pub struct Footprint {
 /// The traffic of one node that takes CPU time.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct PacketRates {
-    /// Packets that the node sends per second.
-    pub packets_per_second: f64,
-    /// The part of these packets that spreads writes. Each further packet of a long value is missing.
-    pub write_packets_per_second: f64,
+    /// Packets that the node sends per second without writes.
+    pub idle_packets_per_second: f64,
+    /// Packets that the node sends for each write in the cluster, without the further packets of a long value. 0 if full state or digests
+    /// carry the writes.
+    pub packets_per_write: f64,
+    /// The greatest rate of these packets. At higher rates, writes share packets.
+    pub write_packets_per_second_max: f64,
     /// Connections that the node dials per second.
     pub handshakes_per_second: f64,
 }

@@ -331,6 +331,8 @@ pub struct ProtocolTraits {
     pub boots_with_history: bool,
     /// Whether zstd compresses messages, and their [`Sizes`](crate::Sizes) show how much it saves.
     pub uses_zstd: bool,
+    /// Whether the nodes of one process keep one copy of equal state.
+    pub shares_stores: bool,
     /// Maximum length of a written value, in bytes. `None` if it is [`MAX_VALUE_BYTES`](crate::MAX_VALUE_BYTES).
     pub write_bytes_max: Option<usize>,
     /// The cause of this limit, as the end of a sentence such as `memberlist accepts at most 440 in a user event of 512 bytes`. It can

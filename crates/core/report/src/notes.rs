@@ -1,6 +1,6 @@
 use std::{cmp::Reverse, collections::BTreeSet};
 
-use rumormill_metrics::{LastTimes, MembershipResult, RunResult, VariantResult, VerdictStatus};
+use rumormill_metrics::{LastTimes, MembershipResult, RunResult, Shortcut, VariantResult, VerdictStatus};
 use rumormill_protocol::{
     text::{list, paragraph},
     units,
@@ -46,6 +46,7 @@ pub(crate) fn notes(result: &RunResult, detail: Detail) -> String {
             "  check    ",
             if detail == Detail::Full { sentences_by_variant(variants, kernel) } else { Vec::new() },
         ),
+        ("  nodes    ", sentences_by_variant(variants, |variant| Shortcut::sentence(&variant.shortcuts))),
         ("  agents   ", sentences_by_variant(variants, agents)),
     ] {
         for sentence in sentences {

@@ -274,6 +274,7 @@ impl Settings for NodeSettings {
             shares_paths: self.writes_share_a_tree(),
             has_consensus: true,
             boots_with_history: true,
+            shares_stores: true,
             uses_zstd: self.compression == Compression::Zstd,
             ..ProtocolTraits::default()
         }

@@ -94,6 +94,12 @@ pub(super) fn counter_in_list(table: &str, name: &str) -> u64 {
     number.and_then(|number| number.parse().ok()).unwrap_or(0)
 }
 
+/// The number of open sockets of a protocol. Its line in `table` looks like `UDP: inuse 3 mem 2`. 0 if the line is missing.
+pub(super) fn sockets_in_use(table: &str, protocol: &str) -> u64 {
+    let line = table.lines().find_map(|line| line.strip_prefix(protocol));
+    counter_in_list(line.unwrap_or_default(), "inuse")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -4,7 +4,7 @@ use std::{
 };
 
 /// The UDP sockets of this network namespace.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Sockets {
     /// Packets that the cluster's sockets dropped because of a full buffer.
     pub(super) drops: u64,

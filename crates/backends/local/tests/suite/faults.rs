@@ -252,10 +252,10 @@ fn the_interface_carries_at_least_what_the_nodes_sent() {
         let now = snapshot(&mut cluster);
         let after = now.interface.expect("the counters were readable before");
         let sent: u64 = now.nodes.iter().map(|node| node.traffic_counters.kernel_bytes(ip)).sum();
-        assert!(after.wire_bytes - before.wire_bytes >= sent, "{sent} bytes on {ip}");
-        assert!(
-            after.packets - before.packets
-                >= now.nodes.iter().map(|node| node.traffic_counters.packets).sum()
-        );
+        let packets: u64 = now.nodes.iter().map(|node| node.traffic_counters.packets).sum();
+        let offloaded: u64 = now.nodes.iter().map(|node| node.traffic_counters.offloaded_packets).sum();
+        let counted = after.wire_bytes - before.wire_bytes + offloaded * ip.header_bytes();
+        assert!(counted >= sent, "{sent} bytes on {ip}");
+        assert!(after.packets - before.packets + offloaded >= packets);
     }
 }

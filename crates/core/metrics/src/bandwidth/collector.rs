@@ -46,8 +46,13 @@ pub(crate) fn finish(end: &End<'_>, faults: &[FaultReport], writes: u64, details
         };
         bandwidth.add_cost(scenario.run.price_per_gb, across, !faults.is_empty());
     }
+    let mut total = TrafficCounters::default();
+    for traffic_counters in counters_by_node {
+        total.add(traffic_counters);
+    }
+    let offloaded_header_bytes = total.offloaded_packets * scenario.network.ip.header_bytes();
     match kernel_wire_bytes(&traffic.before.snapshot, &traffic.after.snapshot, end.capabilities.real_time) {
-        Ok(bytes) => bandwidth.kernel_wire_bytes = Some(bytes),
+        Ok(bytes) => bandwidth.kernel_wire_bytes = Some(bytes + offloaded_header_bytes),
         Err(why) => bandwidth.kernel_wire_bytes_reason = Some(why.to_string()),
     }
     bandwidth.writes_applied = traffic.parts.iter().map(|part| part.applied_writes).sum();
@@ -55,10 +60,6 @@ pub(crate) fn finish(end: &End<'_>, faults: &[FaultReport], writes: u64, details
         let control: u64 = CONTROL.iter().map(|cause| traffic.messages(*cause)).sum();
         control as f64 / writes as f64
     });
-    let mut total = TrafficCounters::default();
-    for traffic_counters in counters_by_node {
-        total.add(traffic_counters);
-    }
     if scenario.node.traits.uses_zstd && bandwidth.reported_wire_bytes > 0 {
         let saved = total.departed().saved_bytes as f64;
         bandwidth.zstd_saved_share = Some(saved / (bandwidth.reported_wire_bytes as f64 + saved));

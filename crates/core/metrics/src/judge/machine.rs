@@ -215,7 +215,8 @@ fn memory(Machine { nodes, load, .. }: Machine<'_>) -> Vec<Problem> {
 
 fn packets(verdict: &mut Verdict, variant: &VariantResult, strange: u64, held_up: bool, fits: Option<u64>) {
     let dropped = variant.transport.kernel_drops;
-    let packets = variant.transport.packets_sent;
+    // The kernel counts packets that cross it together as one, also when it drops them.
+    let packets = variant.transport.packets_sent.saturating_sub(variant.transport.offloaded_packets);
     let full = format!(
         "The kernel dropped {} of {} packets because socket buffers were full.",
         count(dropped),

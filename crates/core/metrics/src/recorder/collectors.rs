@@ -4,7 +4,7 @@ use rumormill_protocol::Time;
 use rumormill_scenario::Scenario;
 
 use crate::{
-    Opinions, VariantResult, bandwidth,
+    Opinions, Shortcut, VariantResult, bandwidth,
     churn::ChurnCollector,
     collector::{Collector, Details, End, Observation},
     conflicts::ConflictsCollector,
@@ -103,6 +103,8 @@ impl Collectors {
         let detection = self.detection.finish(end, details).with_recovery(&faults, end);
         let convergence = self.convergence.finish(end, details);
         let lag = traffic.after.snapshot.lag.since(&traffic.before.snapshot.lag);
+        let transport = traffic.transport();
+        let offload = (transport.offloaded_packets > 0).then_some(Shortcut::SegmentationOffload);
         VariantResult {
             election: self.election.finish(end, details),
             consensus: self.consensus.finish(end, details),
@@ -116,7 +118,8 @@ impl Collectors {
             bandwidth: bandwidth::finish(end, &faults, convergence.writes, details),
             wire_parts: bandwidth::wire_parts(end),
             seed_differences: bandwidth::seed_differences(traffic, detection.false_suspicions),
-            transport: traffic.transport(),
+            transport,
+            shortcuts: end.capabilities.shortcuts.iter().copied().chain(offload).collect(),
             utilization: utilization::finish(end),
             checks_per_period: checks_per_period(
                 &traffic.counters_by_node,

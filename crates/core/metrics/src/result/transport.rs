@@ -15,6 +15,9 @@ pub struct TransportCounts {
     pub messages_dropped: u64,
     /// Packets sent.
     pub packets_sent: u64,
+    /// Part of `packets_sent`: packets that crossed the kernel together with an earlier one (segmentation offload).
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub offloaded_packets: u64,
     /// Packets received.
     pub packets_received: u64,
     /// Packets dropped because the sender's queue for `network.rate` was full.
@@ -29,6 +32,10 @@ pub struct TransportCounts {
     pub garbage_packets: u64,
     /// Messages received that could not be decoded.
     pub garbage_messages: u64,
+}
+
+const fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 impl TransportCounts {
@@ -48,6 +55,7 @@ impl TransportCounts {
             overflows: total.overflows,
             messages_dropped,
             packets_sent: total.packets,
+            offloaded_packets: total.offloaded_packets,
             packets_received: total.packets_received,
             crowded_out: total.crowded_out,
             downlink_drops: total.downlink_drops,

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use super::certificate_checks::remembering;
 use crate::{Credentials, node_named, server_name};
 use ::ring::{hkdf, hmac};
 use quinn_proto::{
@@ -226,9 +227,11 @@ fn serial_number(node: NodeId) -> SerialNumber {
 
 /// Only one cipher suite and one key exchange, so that all handshakes have the same size.
 fn provider() -> CryptoProvider {
+    let defaults = ring::default_provider();
     CryptoProvider {
+        signature_verification_algorithms: remembering(defaults.signature_verification_algorithms),
         cipher_suites: vec![ring::cipher_suite::TLS13_AES_128_GCM_SHA256],
         kx_groups: vec![ring::kx_group::X25519],
-        ..ring::default_provider()
+        ..defaults
     }
 }

@@ -19,6 +19,8 @@ const ACK_DELAY: Duration = Duration::from_millis(2);
 const PACKETS_PER_PROBE: f64 = 3.1;
 /// Packets per node for each write that follows a tree: one packet and its acknowledgement.
 const PACKETS_PER_WRITE_ON_A_TREE: f64 = 2.0;
+/// Packets per node for each batch interval, if each link of the tree has a batch.
+const PACKETS_PER_BATCH_INTERVAL: f64 = 3.0;
 /// Packets per node for each other write. It arrives over most connections.
 const PACKETS_PER_WRITE: f64 = 7.0;
 
@@ -64,27 +66,30 @@ impl ProtocolSpec for Node {
 }
 
 fn packet_rates(node: &NodeSettings, cluster: &ClusterShape) -> PacketRates {
-    // Partners probe less often while all of them answer. The machine must also suffice while they do not.
-    let probes_per_second = 1.0 / node.protocol_period.as_secs_f64();
-    // Writes that are flushed together for a partner share packets.
-    let flushes_per_second = node.partners as f64 / node.gossip_interval.as_secs_f64();
-    let writes_per_second = cluster.writes_per_second;
-    let write_packets_per_second = match node.state {
-        StateMode::Delta if node.writes_share_a_tree() => writes_per_second * PACKETS_PER_WRITE_ON_A_TREE,
-        StateMode::Delta if node.dissemination == DisseminationMode::Periodic => {
-            (writes_per_second * PACKETS_PER_WRITE).min(PACKETS_PER_WRITE / node.full_interval.as_secs_f64())
+    let periods_per_probe = match node.kind_of_peers() {
+        Peers::Sticky => PERIODS_PER_PROBE,
+        Peers::Uniform => 1,
+    };
+    let probes_per_second = 1.0 / (node.protocol_period * periods_per_probe).as_secs_f64();
+    let (packets_per_write, write_packets_per_second_max) = match node.state {
+        StateMode::Delta if node.writes_share_a_tree() => {
+            (PACKETS_PER_WRITE_ON_A_TREE, PACKETS_PER_BATCH_INTERVAL / node.batch_interval.as_secs_f64())
         }
-        StateMode::Delta => (writes_per_second * PACKETS_PER_WRITE).min(flushes_per_second),
-        // Full state and digests carry the writes.
-        StateMode::Full | StateMode::Digest => 0.0,
+        StateMode::Delta if node.dissemination == DisseminationMode::Periodic => {
+            (PACKETS_PER_WRITE, PACKETS_PER_WRITE / node.full_interval.as_secs_f64())
+        }
+        // Writes that are flushed together for a partner share packets.
+        StateMode::Delta => (PACKETS_PER_WRITE, node.partners as f64 / node.gossip_interval.as_secs_f64()),
+        StateMode::Full | StateMode::Digest => (0.0, 0.0),
     };
     let unconnected_share = match node.kind_of_peers() {
         Peers::Sticky => 0.0,
         Peers::Uniform => 1.0 - (connections_kept(cluster.nodes) as f64 / cluster.nodes as f64).min(1.0),
     };
     PacketRates {
-        packets_per_second: PACKETS_PER_PROBE * probes_per_second + write_packets_per_second,
-        write_packets_per_second,
+        idle_packets_per_second: PACKETS_PER_PROBE * probes_per_second,
+        packets_per_write,
+        write_packets_per_second_max,
         handshakes_per_second: unconnected_share * probes_per_second,
     }
 }

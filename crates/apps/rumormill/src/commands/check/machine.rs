@@ -159,8 +159,8 @@ mod tests {
         let matrix = builder.into_matrix().expect("a valid scenario");
         let available = Resources { descriptors: Some(descriptors), cores: 2.0, ..Resources::default() };
         let factory = registry.named("protocol", RUMORMILL).expect("our own node");
-        // With this cost, a packet of idle nodes takes 30 µs.
-        let cost = PacketCost { small_seconds: 30e-6 / 7.0, ..PacketCost::REFERENCE };
+        // With this cost, a packet of idle nodes takes 60 µs.
+        let cost = PacketCost { small_seconds: 60e-6 / 6.0, ..PacketCost::REFERENCE };
         MachineCheck::new(
             &matrix.cells[0],
             factory,

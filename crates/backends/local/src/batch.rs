@@ -1,0 +1,201 @@
+//! Moves several packets to or from the kernel with one system call.
+
+use std::{
+    io::{self, IoSliceMut},
+    net::{SocketAddr, UdpSocket},
+    os::fd::{AsRawFd, RawFd},
+};
+
+use bytes::BytesMut;
+use quinn_udp::{BATCH_SIZE, RecvMeta, Transmit, UdpSocketState};
+use rumormill_net::MAX_PACKET_BYTES;
+
+const FULL_PACKET_BYTES: usize = MAX_PACKET_BYTES as usize;
+
+/// The number of datagrams that one call reads.
+pub(crate) const SLOTS: usize = if BATCH_SIZE < 16 { BATCH_SIZE } else { 16 };
+/// The room for one datagram. With receive offload, a datagram is a whole train.
+const SLOT_BYTES: usize = 1 << 16;
+
+/// The maximum number of packets in a train. They must fit into a UDP datagram of 64 kB.
+const TRAIN_PACKETS_MAX: usize = 48;
+
+/// The bit that marks the long header of QUIC's handshake packets (RFC 9000, section 17.2).
+const LONG_HEADER: u8 = 0x80;
+
+/// The socket of a node, with offloads switched on.
+pub(crate) struct NodeSocket {
+    pub(crate) socket: UdpSocket,
+    pub(crate) address: SocketAddr,
+    offloads: UdpSocketState,
+}
+
+impl NodeSocket {
+    pub(crate) fn new(socket: UdpSocket) -> io::Result<Self> {
+        let offloads = UdpSocketState::new((&socket).into())?;
+        let address = socket.local_addr()?;
+        // A network card would merge packets that no node has counted as a train. The kernel would then count their drops as one.
+        #[cfg(target_os = "linux")]
+        if !address.ip().is_loopback() && offloads.gro_segments() > 1 {
+            nix::sys::socket::setsockopt(&socket, nix::sys::socket::sockopt::UdpGroSegment, &false)?;
+        }
+        Ok(Self { socket, address, offloads })
+    }
+
+    /// The maximum length of a train to this address.
+    ///
+    /// Only the loopback interface gets trains. It counts each one as one packet, whereas network cards differ.
+    fn train_packets_max(&self, destination: SocketAddr) -> usize {
+        let stays_on_host = destination.ip().is_loopback() || destination.ip() == self.address.ip();
+        if stays_on_host { self.offloads.max_gso_segments().min(TRAIN_PACKETS_MAX) } else { 1 }
+    }
+}
+
+impl AsRawFd for NodeSocket {
+    fn as_raw_fd(&self) -> RawFd {
+        self.socket.as_raw_fd()
+    }
+}
+
+/// The buffers into which all nodes of a shard read.
+pub(crate) struct Inbox {
+    bytes: Box<[u8]>,
+    datagrams: [RecvMeta; SLOTS],
+    filled: usize,
+}
+
+impl Inbox {
+    pub(crate) fn new() -> Self {
+        Self { bytes: vec![0; SLOTS * SLOT_BYTES].into(), datagrams: [RecvMeta::default(); SLOTS], filled: 0 }
+    }
+
+    /// Replaces the content with the datagrams that wait in a socket. Returns whether more may wait.
+    pub(crate) fn fill(&mut self, from: &NodeSocket) -> bool {
+        let mut slots = self.bytes.chunks_exact_mut(SLOT_BYTES);
+        let mut buffers: [IoSliceMut<'_>; SLOTS] =
+            std::array::from_fn(|_| IoSliceMut::new(slots.next().unwrap_or_default()));
+        self.filled =
+            from.offloads.recv((&from.socket).into(), &mut buffers, &mut self.datagrams).unwrap_or(0);
+        self.filled == SLOTS
+    }
+
+    /// Passes on each packet with the address of its sender.
+    pub(crate) fn for_each_packet(&self, mut deliver: impl FnMut(SocketAddr, BytesMut)) {
+        for (datagram, slot) in self.datagrams[..self.filled].iter().zip(self.bytes.chunks_exact(SLOT_BYTES))
+        {
+            let mut train = BytesMut::from(&slot[..datagram.len]);
+            while datagram.stride > 0 && train.len() > datagram.stride {
+                deliver(datagram.addr, train.split_to(datagram.stride));
+            }
+            deliver(datagram.addr, train);
+        }
+    }
+}
+
+/// Consecutive packets of one node to one address, which cross the kernel together (segmentation offload). All but the last one are full.
+#[derive(Default)]
+pub(crate) struct Train {
+    destination: Option<SocketAddr>,
+    bytes: Vec<u8>,
+}
+
+/// What the kernel did with a train.
+pub(crate) enum Departure {
+    /// It took all packets. It does not count `offloaded_packets` of them, nor their headers.
+    Accepted { offloaded_packets: u64 },
+    /// It refused all packets.
+    Refused { destination: SocketAddr, packet_bytes: Vec<usize> },
+}
+
+impl Train {
+    /// Whether a packet to this address can follow the present ones.
+    pub(crate) fn has_room(&self, socket: &NodeSocket, destination: SocketAddr) -> bool {
+        // Handshakes gain nothing from trains. Without them, the kernel counts each packet of a quiet cluster.
+        self.destination == Some(destination)
+            && self.bytes.len().is_multiple_of(FULL_PACKET_BYTES)
+            && self.bytes.first().is_some_and(|first| first & LONG_HEADER == 0)
+            && self.bytes.len() / FULL_PACKET_BYTES < socket.train_packets_max(destination)
+    }
+
+    /// Adds a packet. The train must be empty or [have room](Self::has_room).
+    pub(crate) fn push(&mut self, destination: SocketAddr, packet: &[u8]) {
+        debug_assert!(packet.len() <= FULL_PACKET_BYTES, "QUIC keeps to its packet size");
+        self.destination = Some(destination);
+        self.bytes.extend_from_slice(packet);
+    }
+
+    /// Gives the packets to the kernel. Returns `None` if there were none.
+    pub(crate) fn depart(&mut self, from: &NodeSocket) -> Option<Departure> {
+        let destination = self.destination.take()?;
+        let packets = self.bytes.chunks(FULL_PACKET_BYTES);
+        let outcome = if packets.len() == 1 {
+            from.socket.send_to(&self.bytes, destination).map(drop)
+        } else {
+            let segment_size = Some(FULL_PACKET_BYTES);
+            let transmit =
+                Transmit { destination, ecn: None, contents: &self.bytes, segment_size, src_ip: None };
+            from.offloads.try_send((&from.socket).into(), &transmit)
+        };
+        let departure = match outcome {
+            Ok(()) => Departure::Accepted { offloaded_packets: packets.len() as u64 - 1 },
+            Err(_) => Departure::Refused { destination, packet_bytes: packets.map(<[u8]>::len).collect() },
+        };
+        self.bytes.clear();
+        Some(departure)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{net::Ipv4Addr, time::Duration};
+
+    use super::*;
+
+    fn socket() -> NodeSocket {
+        NodeSocket::new(UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port"))
+            .expect("a UDP socket")
+    }
+
+    /// Sends two full packets and a short one. Returns them.
+    fn send_three(sender: &NodeSocket, destination: SocketAddr) -> Vec<Vec<u8>> {
+        let packets = vec![vec![1; FULL_PACKET_BYTES], vec![2; FULL_PACKET_BYTES], vec![3; 40]];
+        let mut train = Train::default();
+        for packet in &packets {
+            if !train.has_room(sender, destination) {
+                train.depart(sender);
+            }
+            train.push(destination, packet);
+        }
+        assert!(!train.has_room(sender, destination), "a short packet ends a train");
+        assert!(matches!(train.depart(sender), Some(Departure::Accepted { .. })));
+        packets
+    }
+
+    #[test]
+    fn an_ordinary_socket_receives_a_train_as_single_packets() {
+        let receiver = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
+        receiver.set_read_timeout(Some(Duration::from_secs(60))).expect("a valid timeout");
+        for packet in send_three(&socket(), receiver.local_addr().expect("it is bound")) {
+            let mut buffer = [0; 4_096];
+            let length = receiver.recv(&mut buffer).expect("the packet arrives");
+            assert_eq!(buffer[..length], packet);
+        }
+    }
+
+    #[test]
+    fn the_inbox_splits_a_train_into_its_packets() {
+        let sender = socket();
+        let receiver = socket();
+        let sent = send_three(&sender, receiver.address);
+        let mut inbox = Inbox::new();
+        let mut received = Vec::new();
+        while received.len() < sent.len() {
+            inbox.fill(&receiver);
+            inbox.for_each_packet(|from, packet| {
+                assert_eq!(from, sender.address);
+                received.push(packet.to_vec());
+            });
+        }
+        assert_eq!(received, sent);
+    }
+}

@@ -1,0 +1,103 @@
+//! Checks the authority's signature of each certificate once for all nodes of a process.
+//!
+//! A node shows its certificate to 8 partners, and each check takes a fifth of a handshake. Names, dates and the signatures of the
+//! handshake itself are checked each time.
+
+use std::{
+    collections::BTreeSet,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
+use ring::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
+use rustls::{
+    crypto::WebPkiSupportedAlgorithms,
+    pki_types::{AlgorithmIdentifier, InvalidSignature, SignatureVerificationAlgorithm},
+};
+use webpki::ring::ED25519;
+
+/// The number of remembered signatures. With more, all are forgotten.
+const REMEMBERED_MAX: usize = 1 << 18;
+
+type Fingerprint = [u8; SHA256_OUTPUT_LEN];
+
+static REMEMBERED_ED25519: Remembering = Remembering { valid: Mutex::new(BTreeSet::new()) };
+
+/// `algorithms` with another check of certificates. The schemes that a handshake offers stay the same.
+pub(super) fn remembering(algorithms: WebPkiSupportedAlgorithms) -> WebPkiSupportedAlgorithms {
+    static FOR_CERTIFICATES: [&dyn SignatureVerificationAlgorithm; 1] = [&REMEMBERED_ED25519];
+    WebPkiSupportedAlgorithms { all: &FOR_CERTIFICATES, ..algorithms }
+}
+
+/// Ed25519 that remembers valid signatures.
+#[derive(Debug)]
+struct Remembering {
+    valid: Mutex<BTreeSet<Fingerprint>>,
+}
+
+impl Remembering {
+    fn valid(&self) -> MutexGuard<'_, BTreeSet<Fingerprint>> {
+        self.valid.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl SignatureVerificationAlgorithm for Remembering {
+    fn verify_signature(
+        &self,
+        public_key: &[u8],
+        message: &[u8],
+        signature: &[u8],
+    ) -> Result<(), InvalidSignature> {
+        let fingerprint = fingerprint([public_key, message, signature]);
+        if self.valid().contains(&fingerprint) {
+            return Ok(());
+        }
+        ED25519.verify_signature(public_key, message, signature)?;
+        let mut valid = self.valid();
+        if valid.len() >= REMEMBERED_MAX {
+            valid.clear();
+        }
+        valid.insert(fingerprint);
+        Ok(())
+    }
+
+    fn public_key_alg_id(&self) -> AlgorithmIdentifier {
+        ED25519.public_key_alg_id()
+    }
+
+    fn signature_alg_id(&self) -> AlgorithmIdentifier {
+        ED25519.signature_alg_id()
+    }
+}
+
+fn fingerprint(parts: [&[u8]; 3]) -> Fingerprint {
+    let mut hash = Context::new(&SHA256);
+    for part in parts {
+        hash.update(&(part.len() as u64).to_le_bytes());
+        hash.update(part);
+    }
+    hash.finish().as_ref().try_into().expect("the length is that of the hash")
+}
+
+#[cfg(test)]
+mod tests {
+    use ring::signature::{Ed25519KeyPair, KeyPair};
+
+    use super::*;
+
+    #[test]
+    fn a_remembered_signature_holds_only_for_its_key_and_message() {
+        let [signer, other] =
+            [1, 2].map(|seed| Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).expect("32 bytes"));
+        let signature = signer.sign(b"n1");
+        let is_valid = |key: &Ed25519KeyPair, message: &[u8]| {
+            REMEMBERED_ED25519
+                .verify_signature(key.public_key().as_ref(), message, signature.as_ref())
+                .is_ok()
+        };
+        for _ in 0..2 {
+            assert!(is_valid(&signer, b"n1"));
+            assert!(!is_valid(&signer, b"n2"));
+            assert!(!is_valid(&other, b"n1"));
+        }
+    }
+}
