@@ -10,17 +10,17 @@
 #
 #   cargo install gungraun-runner --locked --version "$(scripts/instructions.sh --version)"
 set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+source scripts/base-tree.sh
 
 LIMIT_PERCENT=2
 
 main() {
-    local here
-    here=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
     case "${1:-origin/main}" in
-        --version) version "$here" ;;
-        --self-test) self_test "$here" ;;
+        --version) version "$PWD" ;;
+        --self-test) self_test "$PWD" ;;
         -*) echo "usage: scripts/instructions.sh [BASE | --self-test | --version]" >&2; return 2 ;;
-        *) against "$here" "${1:-origin/main}" ;;
+        *) against "$PWD" "${1:-origin/main}" ;;
     esac
 }
 
@@ -30,11 +30,9 @@ version() {
 
 # against ROOT COMMIT: compares the tree at ROOT with a commit of its repository.
 against() {
-    local root=$1 base
+    local root=$1 base=$BASE_TREE
     scratch
-    base=$scratch/base
-    git -C "$root" worktree add --quiet --detach "$base" "$2"
-    trap "git -C '$root' worktree remove --force '$base'; rm -rf '$scratch'" EXIT
+    check_out_base "$2"
     if [[ ! -f $base/benches/benches/instructions.rs ]]; then
         echo "instructions: $2 has no instruction benchmarks yet: nothing to compare with"
         return

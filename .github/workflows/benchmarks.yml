@@ -4,7 +4,7 @@ name: benchmarks
 
 on:
   pull_request:
-    paths: [".github/workflows/benchmarks.yml", "Cargo.*", "benches/**", "crates/core/net/**", "crates/protocols/node/**", "crates/core/protocol/**", "crates/protocols/models/**", "crates/backends/sim/**", "scripts/instructions.sh"]
+    paths: [".github/workflows/benchmarks.yml", "Cargo.*", "benches/**", "crates/**", "scripts/**"]
 
 permissions:
   contents: read

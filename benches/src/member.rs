@@ -127,7 +127,7 @@ impl BenchNode {
     }
 }
 
-fn contact(number: u32) -> Contact {
+pub(crate) fn contact(number: u32) -> Contact {
     let ip = Ipv4Addr::from(10 << 24 | number & 0xffff);
     Contact { id: NodeId(number), address: (ip, 7_946).into() }
 }

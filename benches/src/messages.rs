@@ -45,6 +45,15 @@ pub fn digest(writers: u32) -> Body {
     })
 }
 
+/// The versions of a cluster in which random nodes have made 10 writes per second for an hour, after their 8 initial writes.
+pub fn hour_old_digest(writers: u32) -> Body {
+    let mut versions: Vec<_> = (0..writers).map(|writer| (NodeId(writer), 8)).collect();
+    for write in 0..10 * 3_600 {
+        versions[(mix(write) % u64::from(writers)) as usize].1 += 1;
+    }
+    Body::Digest(Digest { first: 0, end: u32::MAX, versions: versions.into() })
+}
+
 /// The states of this number of members, in the order of the roster.
 pub fn members(count: u32) -> Body {
     Body::Members {

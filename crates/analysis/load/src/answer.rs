@@ -1,9 +1,8 @@
 //! Puts the steps of a variant into words.
 
 use rumormill_harness::Variant;
-use rumormill_protocol::{Product, units};
 use rumormill_metrics::Shortcut;
-use rumormill_protocol::units;
+use rumormill_protocol::{Product, units};
 use rumormill_report::load_test::{Bottleneck, LoadStep, VariantLoad, rate, size, writes_per_second};
 
 use crate::{

@@ -1,0 +1,141 @@
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use bytes::BytesMut;
+use rumormill_net::{
+    Generation, NodeGeneration, QuicNode, QuicTemplate,
+    tls::real::{Authority, identify},
+    transport,
+};
+use rumormill_node::{Config, Node, NodeSettings};
+use rumormill_protocol::{Command, Entry, Event, LinkConfig, NodeId, Time, WarmBoot, make_nodes};
+
+use crate::{member::contact, messages::entry};
+
+const NODES: [u32; 2] = [0, 1];
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The time between two writes. It is long enough for each write to leave in its own packet.
+const WRITE_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The certificates and settings of two nodes.
+pub struct PairTemplate {
+    quic: QuicTemplate,
+    warm: Arc<WarmBoot>,
+}
+
+impl Default for PairTemplate {
+    fn default() -> Self {
+        let authority = Authority::new().expect("ring can make keys");
+        let credentials = NODES.map(|node| authority.credentials(NodeId(node)).expect("ring can make keys"));
+        let roster = NODES.map(contact);
+        let links = LinkConfig::default();
+        let quic = QuicTemplate {
+            seed: 1,
+            make: make_nodes::<Node>(Arc::new(Config::from(&NodeSettings::default()))),
+            transport: transport(IDLE_TIMEOUT, links.ack_delay),
+            links,
+            epoch: Instant::now(),
+            endpoint: authority.endpoint_config(),
+            credentials: Box::new(move |node| credentials[node.index()].clone()),
+            identify,
+            book: roster.map(|contact| contact.address).into(),
+        };
+        Self { quic, warm: Arc::new(WarmBoot::new(roster.to_vec(), Vec::new())) }
+    }
+}
+
+/// Two nodes with real QUIC and TLS, in virtual time. Their packets arrive immediately, without the kernel.
+pub struct NodePair {
+    nodes: [QuicNode; 2],
+    now: Time,
+    packet: Vec<u8>,
+    written: u64,
+    applied: u64,
+}
+
+impl NodePair {
+    /// Starts both nodes, and runs them until their handshake is complete.
+    pub fn connect(template: &PairTemplate) -> Self {
+        let nodes =
+            NODES.map(|node| QuicNode::new(&template.quic, Generation::first(NodeId(node)), Time::ZERO));
+        let mut pair = Self { nodes, now: Time::ZERO, packet: Vec::new(), written: 0, applied: 0 };
+        for node in &mut pair.nodes {
+            node.handle_command(Time::ZERO, Command::Warm(template.warm.clone()));
+        }
+        pair.exchange();
+        while pair.nodes.iter().any(|node| node.links_up() == 0) {
+            assert!(pair.now < Time::ZERO + IDLE_TIMEOUT, "the nodes connect");
+            pair.run_for(WRITE_INTERVAL);
+        }
+        pair
+    }
+
+    /// Lets the first node write a value of 128 B. The second node applies and acknowledges it.
+    ///
+    /// # Panics
+    /// If the write does not arrive.
+    pub fn write(&mut self) {
+        self.written += 1;
+        let Entry { key, value, .. } = entry(0, self.written);
+        self.nodes[0].handle_command(self.now, Command::Put { number: 1, key, value });
+        self.run_for(WRITE_INTERVAL);
+        assert_eq!(self.applied, self.written, "each write arrives");
+    }
+
+    fn run_for(&mut self, time: Duration) {
+        let end = self.now + time;
+        self.exchange();
+        while let Some(due) =
+            self.nodes.iter().filter_map(QuicNode::poll_timeout).min().filter(|&due| due <= end)
+        {
+            self.now = self.now.max(due);
+            for node in self.nodes.iter_mut().filter(|node| node.poll_timeout() == Some(due)) {
+                node.handle_timeout(self.now);
+            }
+            self.exchange();
+        }
+        self.now = end;
+    }
+
+    /// Passes on packets until both nodes are silent.
+    fn exchange(&mut self) {
+        let [first, second] = &mut self.nodes;
+        while pass(first, second, self.now, &mut self.packet)
+            + pass(second, first, self.now, &mut self.packet)
+            > 0
+        {}
+        while first.poll_event().is_some() {}
+        while let Some(event) = second.poll_event() {
+            self.applied += u64::from(matches!(event, Event::Applied(_)));
+        }
+    }
+}
+
+/// Gives all packets of one node to the other. Returns their number.
+fn pass(from: &mut QuicNode, to: &mut QuicNode, now: Time, packet: &mut Vec<u8>) -> usize {
+    let mut packets = 0;
+    while let Some(transmit) = from.poll_transmit(now, packet) {
+        to.handle_datagram(now, from.address(), None, BytesMut::from(&packet[..transmit.size]));
+        packets += 1;
+    }
+    packets
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_write_takes_one_packet_and_its_acknowledgement() {
+        let mut pair = NodePair::connect(&PairTemplate::default());
+        let packets =
+            |pair: &NodePair| pair.nodes.iter().map(|node| node.traffic_counters().packets).sum::<u64>();
+        let before = packets(&pair);
+        (0..1_000).for_each(|_| pair.write());
+        // The nodes also probe each other.
+        assert!((2_000..2_500).contains(&(packets(&pair) - before)), "{}", packets(&pair) - before);
+    }
+}

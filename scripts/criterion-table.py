@@ -1,0 +1,77 @@
+#!/usr/bin/env python3
+"""Prints the times that criterion has saved, as one table.
+
+    scripts/criterion-table.py DIR                   the times in DIR, such as target/criterion
+    scripts/criterion-table.py DIR --base BASE_DIR   also the times of another commit, and the change
+    scripts/criterion-table.py DIR --expect PAGE     exit code 1 if a benchmark that this Markdown page lists has no time
+
+No time is too long for this script. It fails only if DIR has no times, or if a listed benchmark is missing.
+"""
+
+import argparse
+import json
+import pathlib
+import re
+import sys
+
+# A row of the page's table of benchmarks: the program, and the names of its benchmarks.
+LISTED = re.compile(r"^\| `--bench \w+` \| (.*?) \|", re.M)
+UNITS = [("s", 1e9), ("ms", 1e6), ("µs", 1e3), ("ns", 1)]
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("directory", type=pathlib.Path)
+    parser.add_argument("--base", type=pathlib.Path)
+    parser.add_argument("--expect", type=pathlib.Path)
+    options = parser.parse_args()
+    times = times_ns(options.directory)
+    if not times:
+        return f"criterion-table: {options.directory} has no times"
+    base = times_ns(options.base) if options.base else None
+    print(f"{'benchmark':<40}{'time':>10}" + ("" if base is None else f"{'base':>10}{'change':>10}"))
+    for name in sorted(times | (base or {})):
+        row = f"{name:<40}{duration(times.get(name)):>10}"
+        if base is not None:
+            row += f"{duration(base.get(name)):>10}{change(base.get(name), times.get(name)):>10}"
+        print(row)
+    if options.expect:
+        return find_missing(options.expect, times)
+    return None
+
+
+def times_ns(directory):
+    """The median time of one iteration, by the name of the benchmark."""
+    times = {}
+    for description in directory.glob("**/new/benchmark.json"):
+        estimates = json.loads(description.with_name("estimates.json").read_text())
+        times[json.loads(description.read_text())["full_id"]] = estimates["median"]["point_estimate"]
+    return times
+
+
+def find_missing(page, times):
+    """An error message, or None if each listed name is a benchmark or a group of them."""
+    listed = [name for cell in LISTED.findall(page.read_text()) for name in re.findall("`(.*?)`", cell)]
+    if not listed:
+        return f"criterion-table: {page} lists no benchmarks"
+    measured = set(times) | {name.split("/")[0] for name in times}
+    missing = [name for name in listed if name not in measured]
+    return f"criterion-table: {page} lists benchmarks that have no time: {', '.join(missing)}" if missing else None
+
+
+def duration(nanoseconds):
+    if nanoseconds is None:
+        return "-"
+    unit, size = next((unit for unit in UNITS if nanoseconds >= unit[1]), UNITS[-1])
+    value = nanoseconds / size
+    return f"{value:.{2 if value < 10 else 1 if value < 100 else 0}f} {unit}"
+
+
+def change(before, after):
+    if before is None:
+        return "new"
+    return "removed" if after is None else f"{(after / before - 1) * 100:+.0f} %"
+
+
+if __name__ == "__main__":
+    sys.exit(main())

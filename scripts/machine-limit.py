@@ -1,0 +1,158 @@
+#!/usr/bin/env python3
+"""Measures how close real nodes come to the limit of this machine, and prints a table in Markdown. Run it on a quiet machine.
+
+    scripts/machine-limit.py --out DIR                    three runs of each row, in about 15 minutes
+    scripts/machine-limit.py --out DIR --base PROGRAM     also the boot of another version of rumormill
+    scripts/machine-limit.py --out DIR --largest 10000    also the largest idle cluster, in steps of 2,500 nodes from this size
+
+The limit is the floor of benches/benches/floor, which the script measures directly before each run. DIR keeps all measurements in
+measurements.json, and a second call makes only the missing ones. RUMORMILL names the program. Without it the script builds one.
+"""
+
+import argparse
+import json
+import os
+import pathlib
+import resource
+import subprocess
+import sys
+import tempfile
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent
+IDLE_NODES = 10_000
+LOADED_NODES = [100, 1_000]
+SIZE_STEP = 2_500
+# The largest cluster has a lag below this (p99).
+LAG_MAX_US = 20_000
+# The file descriptors that a process needs besides the sockets of its nodes.
+SPARE_DESCRIPTORS = 100
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--out", type=pathlib.Path, required=True, metavar="DIR")
+    parser.add_argument("--runs", type=int, default=3, help="runs for each row [3]")
+    parser.add_argument("--base", metavar="PROGRAM", help="another version of rumormill")
+    parser.add_argument("--largest", type=int, metavar="NODES", help="the first size to try")
+    parser.add_argument("--base-largest", type=int, metavar="NODES", help="the first size for --base [--largest]")
+    options = parser.parse_args()
+    if "RUMORMILL" not in os.environ:
+        subprocess.run(["cargo", "build", "--release", "--quiet", "-p", "rumormill"], cwd=ROOT, check=True)
+    program = os.environ.get("RUMORMILL", ROOT / "target/release/rumormill")
+    kept = Kept(options.out / "measurements.json")
+    runs = range(1, options.runs + 1)
+
+    rows = []
+    for nodes in LOADED_NODES:
+        loads = [kept.get(f"load {nodes}, run {run}", load, program, nodes, run) for run in runs]
+        rows.append(ratios(f"deliveries of 1 kB per CPU-second, {nodes:,} nodes", loads, "deliveries_per_cpu_second", "floor", ",.0f"))
+    idles = [kept.get(f"idle {IDLE_NODES}, run {run}", idle_beside_others, program, options.base, run) for run in runs]
+    rows.append(ratios(f"cores of {IDLE_NODES:,} idle nodes", idles, "cores", "floor", ".2f"))
+    rows.append(ratios(f"seconds for the boot of {IDLE_NODES:,} nodes", idles, "boot_seconds", "base", ".1f"))
+    if options.largest:
+        sizes = {"nodes": largest(kept, "size", program, options.largest)}
+        if options.base:
+            sizes["base"] = largest(kept, "base size", options.base, options.base_largest or options.largest)
+        rows.append(ratios(f"largest idle cluster with a lag below {LAG_MAX_US // 1000} ms (p99)", [sizes], "nodes", "base", ","))
+
+    print(f"{idles[0]['machine']}\n\n| | rumormill | compared with | ratio |\n|---|--:|--:|--:|")
+    for row in rows:
+        print(f"| {' | '.join(row)} |")
+
+
+class Kept:
+    """The measurements of a directory, by their names."""
+
+    def __init__(self, path):
+        self.path = path
+        self.all = json.loads(path.read_text()) if path.exists() else {}
+
+    def get(self, name, measure, *arguments):
+        if name not in self.all:
+            self.all[name] = measure(*arguments)
+            print(f"{name}: {self.all[name]}", file=sys.stderr)
+            self.path.parent.mkdir(parents=True, exist_ok=True)
+            self.path.write_text(json.dumps(self.all, indent=2) + "\n")
+        return self.all[name]
+
+
+def ratios(title, runs, key, reference, number_format):
+    """The cells of a row. Each has one number for each run."""
+    own = " / ".join(format(run[key], number_format) for run in runs)
+    if not all(run.get(reference) for run in runs):
+        return [title, own, "", ""]
+    others = " / ".join(format(run[reference], number_format) for run in runs)
+    return [title, own, f"{reference}: {others}", " / ".join(f"{run[key] / run[reference]:.2f}" for run in runs)]
+
+
+def floor_seconds(benchmark):
+    """The CPU time of one iteration of a benchmark of the floor."""
+    with tempfile.TemporaryDirectory() as home:
+        command = ["cargo", "bench", "--quiet", "--bench", "floor", "--", "--noplot", "--warm-up-time", "0.5", "--measurement-time", "4", benchmark]
+        subprocess.run(command, cwd=ROOT, env=os.environ | {"CRITERION_HOME": home}, stdout=subprocess.DEVNULL, check=True)
+        [estimates] = pathlib.Path(home).glob("**/new/estimates.json")
+        return json.loads(estimates.read_text())["median"]["point_estimate"] / 1e9
+
+
+def rumormill(program, *arguments):
+    """The result of a command. It can be saturated (exit code 3)."""
+    with tempfile.TemporaryDirectory() as home:
+        command = [program, *map(str, arguments), "--json", "--quiet", "--out", f"{home}/result"]
+        ended = subprocess.run(command, stdout=subprocess.PIPE, text=True)
+    if ended.returncode not in (0, 3):
+        sys.exit(f"machine-limit: {' '.join(map(str, command))} ended with exit code {ended.returncode}")
+    return json.loads(ended.stdout)
+
+
+def load(program, nodes, seed):
+    floor = (nodes - 1) / floor_seconds(f"write to {nodes} nodes")
+    [variant] = rumormill(program, "load", "--nodes", nodes, "--seed", seed)["variants"]
+    rate = variant["sustained_writes_per_second"]
+    if rate == 0:
+        sys.exit(f"machine-limit: {nodes} nodes sustain no rate: {variant['answer']}")
+    step = [step for step in variant["steps"] if step["offered_per_second"] == rate][-1]
+    return {"writes_per_second": rate, "deliveries_per_cpu_second": step["deliveries_per_cpu_second"], "floor": floor}
+
+
+def idle(program, nodes, seed=1):
+    descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    processes = [] if nodes + SPARE_DESCRIPTORS <= descriptors else ["--processes", -(-nodes // (descriptors - SPARE_DESCRIPTORS))]
+    result = rumormill(program, "run", "--preset", "idle", "--nodes", nodes, "--duration", "15s", "--seed", seed, "--force", *processes)
+    [variant] = result["variants"]
+    return {
+        "machine": f"{result['environment']['cpu_model']}, {result['environment']['cores']} cores",
+        "verdict": variant["verdict"]["status"],
+        "cores": variant["cpu_seconds"] / variant["wall_seconds"],
+        "boot_seconds": variant["boot"]["seconds"],
+        "lag_p99_us": variant["scheduler_lag_us"]["p99"],
+        "peak_rss_bytes": variant["peak_rss_bytes"],
+    }
+
+
+def idle_beside_others(program, base, seed):
+    """An idle cluster, with the cores of the floor and the boot of the other version."""
+    floor = floor_seconds(f"probe among {IDLE_NODES} nodes") * IDLE_NODES
+    measured = idle(program, IDLE_NODES, seed) | {"floor": floor}
+    if base:
+        measured["base_run"] = idle(base, IDLE_NODES, seed)
+        measured["base"] = measured["base_run"]["boot_seconds"]
+    return measured
+
+
+def largest(kept, name, program, first):
+    """The size at which the next one is too late. The search goes up or down from `first`."""
+
+    def fits(nodes):
+        run = kept.get(f"{name} {nodes}", idle, program, nodes)
+        return run["verdict"] == "valid" and run["lag_p99_us"] < LAG_MAX_US
+
+    nodes = first
+    while nodes > 0 and not fits(nodes):
+        nodes -= SIZE_STEP
+    while fits(nodes + SIZE_STEP):
+        nodes += SIZE_STEP
+    return nodes
+
+
+if __name__ == "__main__":
+    main()
