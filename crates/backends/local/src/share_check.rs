@@ -90,14 +90,14 @@ impl ShareCheck {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{FAST_MACHINE, builder, footprint};
+    use crate::testing::{SLOW_MACHINE, builder, footprint};
 
     fn refusal(settings: &[&str], agents: usize, machine: &Resources) -> String {
         let mut builder = builder("idle");
         settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
         let scenario = builder.finish().expect("a valid scenario");
         let check = ShareCheck { agents, force: false };
-        check.refusal(&scenario, &footprint(&scenario), machine, FAST_MACHINE).unwrap_or_default()
+        check.refusal(&scenario, &footprint(&scenario), machine, SLOW_MACHINE).unwrap_or_default()
     }
 
     #[test]

@@ -249,7 +249,7 @@ impl Protocol for Memberlist {
                     self.relay_ping(now, sequence, target, from);
                 }
                 MemberlistMessage::Ack { sequence, .. } => {
-                    self.handle_ack(now, self.table.latest(from), sequence, is_on_stream)
+                    self.handle_ack(now, self.table.latest(from), sequence, is_on_stream);
                 }
                 MemberlistMessage::Nack { sequence } => self.prober.handle_nack(sequence),
                 MemberlistMessage::Suspect(verdict) => self.suspect(now, verdict),

@@ -337,10 +337,7 @@ fn simulated_cassandra_nodes_match_real_ones() {
         let [real, sim] = [&real, &sim].map(|v| {
             let [span] = &v.detection.false_death_spans[..] else { panic!("one false death") };
             // The long pause begins after 82 s.
-            assert!(
-                span.from_us > 82_000_000 && v.detection.false_dead_pairs + 1 == v.nodes as u64,
-                "{span:?}"
-            );
+            assert!(span.from_us > 82_000_000 && v.detection.false_dead_pairs + 1 == v.nodes, "{span:?}");
             units::duration_us(span.until_us.expect("the node returns") - span.from_us)
         });
         rows.push(row([nodes, "a node counts as dead in a pause of 30 s".to_owned(), real, sim]));
