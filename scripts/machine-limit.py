@@ -117,7 +117,8 @@ def load(program, nodes, seed):
 def idle(program, nodes, seed=1):
     descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     processes = [] if nodes + SPARE_DESCRIPTORS <= descriptors else ["--processes", -(-nodes // (descriptors - SPARE_DESCRIPTORS))]
-    result = rumormill(program, "run", "--preset", "idle", "--nodes", nodes, "--duration", "15s", "--seed", seed, "--force", *processes)
+    options = ["--nodes", nodes, "--set", "phases.measure=15s", "--seed", seed, "--force", *processes]
+    result = rumormill(program, "run", "--preset", "idle", *options)
     [variant] = result["variants"]
     return {
         "machine": f"{result['environment']['cpu_model']}, {result['environment']['cores']} cores",
