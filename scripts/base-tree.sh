@@ -3,6 +3,9 @@
 # The files of the other commit. They stay, so the next comparison builds only what differs.
 BASE_TREE=$PWD/target/base
 
+# Cargo chooses the same features for these packages as for `cargo bench`, so both share one build.
+PACKAGES=(-p rumormill -p rumormill-benches)
+
 # check_out_base COMMIT: puts the files of a commit into BASE_TREE.
 check_out_base() {
     local commit

@@ -45,7 +45,7 @@ measure() (
         fi
     done
     ((${#programs[@]} > 0)) || exit 0
-    CARGO_TARGET_DIR=$1/target CRITERION_HOME=$2 cargo bench --quiet -p rumormill-benches "${programs[@]}" -- \
+    CARGO_TARGET_DIR=$1/target CRITERION_HOME=$2 cargo bench --quiet "${PACKAGES[@]}" "${programs[@]}" -- \
         --noplot --warm-up-time 0.2 --measurement-time 0.8 --sample-size 10 --nresamples 2000 >/dev/null 2>"$scratch/errors" ||
         { cat "$scratch/errors"; exit 1; }
 )

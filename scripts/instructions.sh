@@ -52,7 +52,7 @@ count() {
     local tree=$1
     shift
     (cd "$tree" && CARGO_TARGET_DIR=$tree/target GUNGRAUN_HOME=$scratch/counts \
-        cargo bench --quiet -p rumormill-benches --bench instructions -- "$@")
+        cargo bench --quiet "${PACKAGES[@]}" --bench instructions -- "$@")
 }
 
 self_test() {

@@ -17,6 +17,7 @@ import resource
 import subprocess
 import sys
 import tempfile
+import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 IDLE_NODES = 10_000
@@ -55,6 +56,10 @@ def main():
             sizes["base"] = largest(kept, "base size", options.base, options.base_largest or options.largest)
         rows.append(ratios(f"largest idle cluster with a lag below {LAG_MAX_US // 1000} ms (p99)", [sizes], "nodes", "base", ","))
 
+    costs = kept.get("coordinator", coordinator, program)
+    rows.append(["events that a coordinator records per CPU-second", f"{costs['events_per_cpu_second']:,.0f}", "", ""])
+    rows.append(["idle nodes that a coordinator follows with one core", f"{costs['idle_nodes_per_core']:,.0f}", "", ""])
+
     print(f"{idles[0]['machine']}\n\n| | rumormill | compared with | ratio |\n|---|--:|--:|--:|")
     for row in rows:
         print(f"| {' | '.join(row)} |")
@@ -88,19 +93,24 @@ def ratios(title, runs, key, reference, number_format):
 def floor_seconds(benchmark):
     """The CPU time of one iteration of a benchmark of the floor."""
     with tempfile.TemporaryDirectory() as home:
-        command = ["cargo", "bench", "--quiet", "--bench", "floor", "--", "--noplot", "--warm-up-time", "0.5", "--measurement-time", "4", benchmark]
+        command = ["cargo", "bench", "--quiet", "--bench", "floor", "--", "--quiet", "--noplot", "--warm-up-time", "0.5", "--measurement-time", "4", benchmark]
         subprocess.run(command, cwd=ROOT, env=os.environ | {"CRITERION_HOME": home}, stdout=subprocess.DEVNULL, check=True)
         [estimates] = pathlib.Path(home).glob("**/new/estimates.json")
         return json.loads(estimates.read_text())["median"]["point_estimate"] / 1e9
 
 
+def check_exit_code(command, code):
+    """A run can be saturated (exit code 3)."""
+    if code not in (0, 3):
+        sys.exit(f"machine-limit: {' '.join(map(str, command))} ended with exit code {code}")
+
+
 def rumormill(program, *arguments):
-    """The result of a command. It can be saturated (exit code 3)."""
+    """The result of a command."""
     with tempfile.TemporaryDirectory() as home:
         command = [program, *map(str, arguments), "--json", "--quiet", "--out", f"{home}/result"]
         ended = subprocess.run(command, stdout=subprocess.PIPE, text=True)
-    if ended.returncode not in (0, 3):
-        sys.exit(f"machine-limit: {' '.join(map(str, command))} ended with exit code {ended.returncode}")
+    check_exit_code(command, ended.returncode)
     return json.loads(ended.stdout)
 
 
@@ -138,6 +148,29 @@ def idle_beside_others(program, base, seed):
         measured["base_run"] = idle(base, IDLE_NODES, seed)
         measured["base"] = measured["base_run"]["boot_seconds"]
     return measured
+
+
+def coordinator(program):
+    """The work of the coordinator alone, while two agents run the nodes."""
+    nodes, rate, seconds = 100, 1_000, 10
+    loaded, _ = coordinator_seconds(program, nodes, seconds, "--rate", rate, "--set", "workload.write_bytes=64")
+    idle_nodes = 2_000
+    idle_cpu, idle_wall = coordinator_seconds(program, idle_nodes, seconds)
+    return {"events_per_cpu_second": nodes * rate * seconds / loaded, "idle_nodes_per_core": idle_nodes * idle_wall / idle_cpu}
+
+
+def coordinator_seconds(program, nodes, seconds, *options):
+    """The CPU time of the coordinator's own process in a run without a warm-up, and the duration of the run."""
+    arguments = ["run", "--preset", "idle", "--nodes", nodes, "--duration", f"{seconds}s", "--set", "phases.warm_up=0s", *options]
+    with tempfile.TemporaryDirectory() as home:
+        command = [program, *map(str, arguments), "--processes", "2", "--force", "--quiet", "--out", f"{home}/result"]
+        began = time.monotonic()
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
+            # The kernel keeps the times of an ended process until its parent has waited for it.
+            os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT)
+            user_ticks, system_ticks = pathlib.Path(f"/proc/{process.pid}/stat").read_text().rsplit(")", 1)[1].split()[11:13]
+    check_exit_code(command, process.returncode)
+    return (int(user_ticks) + int(system_ticks)) / os.sysconf("SC_CLK_TCK"), time.monotonic() - began
 
 
 def largest(kept, name, program, first):
