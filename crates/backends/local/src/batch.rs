@@ -97,6 +97,7 @@ impl Inbox {
 pub(crate) struct Train {
     destination: Option<SocketAddr>,
     bytes: Vec<u8>,
+    packets: usize,
 }
 
 /// What the kernel did with a train.
@@ -108,18 +109,19 @@ pub(crate) enum Departure {
 }
 
 impl Train {
-    /// Whether a packet to this address can follow the present ones.
-    pub(crate) fn has_room(&self, socket: &NodeSocket, destination: SocketAddr) -> bool {
+    /// Whether a packet to this address can follow the present ones. The answer to a stranger's long datagram can be too long for that.
+    pub(crate) fn has_room(&self, socket: &NodeSocket, destination: SocketAddr, packet: &[u8]) -> bool {
         // Handshakes gain nothing from trains. Without them, the kernel counts each packet of a quiet cluster.
         self.destination == Some(destination)
-            && self.bytes.len().is_multiple_of(FULL_PACKET_BYTES)
+            && packet.len() <= FULL_PACKET_BYTES
+            && self.bytes.len() == self.packets * FULL_PACKET_BYTES
             && self.bytes.first().is_some_and(|first| first & LONG_HEADER == 0)
-            && self.bytes.len() / FULL_PACKET_BYTES < socket.train_packets_max(destination)
+            && self.packets < socket.train_packets_max(destination)
     }
 
     /// Adds a packet. The train must be empty or [have room](Self::has_room).
     pub(crate) fn push(&mut self, destination: SocketAddr, packet: &[u8]) {
-        debug_assert!(packet.len() <= FULL_PACKET_BYTES, "QUIC keeps to its packet size");
+        self.packets += 1;
         self.destination = Some(destination);
         self.bytes.extend_from_slice(packet);
     }
@@ -127,8 +129,9 @@ impl Train {
     /// Gives the packets to the kernel. Returns `None` if there were none.
     pub(crate) fn depart(&mut self, from: &NodeSocket) -> Option<Departure> {
         let destination = self.destination.take()?;
-        let packets = self.bytes.chunks(FULL_PACKET_BYTES);
-        let outcome = if packets.len() == 1 {
+        let is_single = std::mem::take(&mut self.packets) == 1;
+        let packets = self.bytes.chunks(if is_single { usize::MAX } else { FULL_PACKET_BYTES });
+        let outcome = if is_single {
             from.socket.send_to(&self.bytes, destination).map(drop)
         } else {
             let segment_size = Some(FULL_PACKET_BYTES);
@@ -156,17 +159,18 @@ mod tests {
             .expect("a UDP socket")
     }
 
-    /// Sends two full packets and a short one. Returns them.
-    fn send_three(sender: &NodeSocket, destination: SocketAddr) -> Vec<Vec<u8>> {
-        let packets = vec![vec![1; FULL_PACKET_BYTES], vec![2; FULL_PACKET_BYTES], vec![3; 40]];
+    /// Sends full, short and too long packets. Returns them.
+    fn send_packets(sender: &NodeSocket, destination: SocketAddr) -> Vec<Vec<u8>> {
+        let lengths =
+            [FULL_PACKET_BYTES, FULL_PACKET_BYTES, 40, FULL_PACKET_BYTES, 2 * FULL_PACKET_BYTES, 40, 40];
+        let packets: Vec<_> = (1..).zip(lengths).map(|(byte, length)| vec![byte; length]).collect();
         let mut train = Train::default();
         for packet in &packets {
-            if !train.has_room(sender, destination) {
+            if !train.has_room(sender, destination, packet) {
                 train.depart(sender);
             }
             train.push(destination, packet);
         }
-        assert!(!train.has_room(sender, destination), "a short packet ends a train");
         assert!(matches!(train.depart(sender), Some(Departure::Accepted { .. })));
         packets
     }
@@ -175,7 +179,7 @@ mod tests {
     fn an_ordinary_socket_receives_a_train_as_single_packets() {
         let receiver = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
         receiver.set_read_timeout(Some(Duration::from_secs(60))).expect("a valid timeout");
-        for packet in send_three(&socket(), receiver.local_addr().expect("it is bound")) {
+        for packet in send_packets(&socket(), receiver.local_addr().expect("it is bound")) {
             let mut buffer = [0; 4_096];
             let length = receiver.recv(&mut buffer).expect("the packet arrives");
             assert_eq!(buffer[..length], packet);
@@ -186,7 +190,7 @@ mod tests {
     fn the_inbox_splits_a_train_into_its_packets() {
         let sender = socket();
         let receiver = socket();
-        let sent = send_three(&sender, receiver.address);
+        let sent = send_packets(&sender, receiver.address);
         let mut inbox = Inbox::new();
         let mut received = Vec::new();
         while received.len() < sent.len() {

@@ -120,7 +120,7 @@ impl Port {
 
     /// Adds a packet to the train. If it does not fit, the earlier ones leave first.
     fn load(&mut self, destination: SocketAddr, bytes: &[u8], train: &mut Train) {
-        if !train.has_room(self.socket.get_ref(), destination) {
+        if !train.has_room(self.socket.get_ref(), destination, bytes) {
             self.hand_over(train);
         }
         train.push(destination, bytes);
