@@ -9,7 +9,7 @@
 # test compares them and prints the correct table (cargo test -p rumormill-report published).
 #
 # The script keeps result.json of each run. For compare-10000 it also keeps the data of the report, and draws the chart
-# of the README. All runs except `backends`, `gossipsub`, `chitchat` and `cassandra-real` are simulated, so the same code gives the same
+# of the README. All runs except `backends`, `real-load`, `gossipsub`, `chitchat` and `cassandra-real` are simulated, so the same code gives the same
 # values on any machine. Only metrics about the machine itself differ.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -25,6 +25,7 @@ gossipsub 2026-12-23-gossipsub 17 simulated and real gossipsub nodes (needs the 
 chitchat 2026-12-23-chitchat 8 simulated and real chitchat nodes (needs the program of --program chitchat)
 cassandra 2026-12-26-cassandra 1 simulated Cassandra nodes
 cassandra-real 2026-12-26-cassandra 9 real Cassandra nodes (needs scripts/install-cassandra.sh, and 7 GB of memory)
+real-load 2026-12-26-real-load 12 load tests of real nodes (needs the programs of serf, chitchat and libp2p-gossipsub)
 library 2026-12-24-library 3 simulated and real memberlist (needs ./ml, which examples/library/go/README.md builds)
 "
 
@@ -139,6 +140,24 @@ cassandra_with() {
         [[ -n $quick ]] || mkdir -p "$directory"
         keep result.json
     done
+}
+
+real_load() {
+    local results=$directory name rates options
+    # Name of the result, the option that shortens its search, and further options.
+    while read -r name rates options; do
+        [[ -z $quick ]] || rates=--max-rate=10
+        # shellcheck disable=SC2086
+        run load --nodes 20 --set workload.write_bytes=256 --require 'convergence-p99 <= 5s' --duration 10s "$rates" $options
+        directory=$results/$name
+        [[ -n $quick ]] || mkdir -p "$directory"
+        keep load.json
+    done <<END
+rumormill --rate=2500
+chitchat --rate=640 --program chitchat
+libp2p --rate=40 --program libp2p-gossipsub
+serf --max-rate=14 --program serf
+END
 }
 
 library() {

@@ -3,7 +3,10 @@
 
 use rumormill_metrics::{RunResult, Summary, VariantResult};
 use rumormill_protocol::units;
-use rumormill_report::{Detail, comparison};
+use rumormill_report::{
+    Detail, comparison,
+    load_test::{LoadResult, rate},
+};
 
 const README: &str = include_str!("../../../../../README.md");
 const METRICS: &str = include_str!("../../../../../docs/results/MEASUREMENTS.md");
@@ -376,4 +379,32 @@ fn simulated_chitchat_nodes_match_real_ones() {
     assert!(writes.variants.iter().all(|v| v.convergence.writes >= 50));
     assert!(crash.variants.iter().all(|v| v.detection.failures >= 5));
     is_shown(&table(&["metric", "real nodes", "simulated"], rows));
+}
+
+#[test]
+fn the_table_of_real_load_tests_equals_the_kept_results() {
+    let results = [
+        include_str!("../../../../../bench-results/2026-12-26-real-load/rumormill/load.json"),
+        include_str!("../../../../../bench-results/2026-12-26-real-load/chitchat/load.json"),
+        include_str!("../../../../../bench-results/2026-12-26-real-load/libp2p/load.json"),
+        include_str!("../../../../../bench-results/2026-12-26-real-load/serf/load.json"),
+    ];
+    let rows = results.map(|text| {
+        let result: LoadResult = serde_json::from_str(text).expect("a load test");
+        let [variant] = &result.variants[..] else { panic!("one variant") };
+        assert!(result.finished && variant.confirmed, "{}", variant.answer);
+        let mut steps = variant.steps_by_rate().into_iter();
+        let step = steps
+            .find(|step| step.offered_per_second == variant.sustained_writes_per_second)
+            .expect("a step has the rate");
+        let p99 = step.convergence_p99.expect("the step has writes").to_string();
+        row([
+            variant.name.clone(),
+            variant.sustained(),
+            rate(step.delivered_per_second),
+            p99,
+            units::bytes_per_second(step.bandwidth_bytes_per_second),
+        ])
+    });
+    is_shown(&table(&["real nodes", "sustained", "delivered", "p99", "sent per node"], rows));
 }
