@@ -100,7 +100,7 @@ pub(crate) struct Train {
     packets: usize,
 }
 
-/// What the kernel did with a train.
+/// The kernel's answer to a train.
 pub(crate) enum Departure {
     /// It took all packets. It does not count `offloaded_packets` of them, nor their headers.
     Accepted { offloaded_packets: u64 },
@@ -109,7 +109,7 @@ pub(crate) enum Departure {
 }
 
 impl Train {
-    /// Whether a packet to this address can follow the present ones. The answer to a stranger's long datagram can be too long for that.
+    /// Whether a packet to this address can follow the present ones. The answer to a long foreign datagram can be too long for that.
     pub(crate) fn has_room(&self, socket: &NodeSocket, destination: SocketAddr, packet: &[u8]) -> bool {
         // Handshakes gain nothing from trains. Without them, the kernel counts each packet of a quiet cluster.
         self.destination == Some(destination)
