@@ -51,7 +51,8 @@ const TEMPO: [(&str, SettingValue); 10] = joined(&[
 /// Joins lists with `N` items in all.
 const fn joined<T: Copy, const N: usize>(lists: &[&[T]]) -> [T; N] {
     let mut all = [lists[0][0]; N];
-    let (mut list, mut filled) = (0, 0);
+    let mut list = 0;
+    let mut filled = 0;
     while list < lists.len() {
         let mut index = 0;
         while index < lists[list].len() {
