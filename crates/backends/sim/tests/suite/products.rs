@@ -67,6 +67,44 @@ fn a_pod_in_a_crash_loop_is_known_after_each_start() {
     assert_eq!((variant.detection.false_positives, variant.membership.alive_pairs), (0, 16));
 }
 
+/// The tag `life` counts only 9 restarts, which must not look like a restart that nobody noticed.
+#[test]
+fn all_nodes_know_a_node_after_its_twelfth_restart() {
+    let fault = r#"kind = "restart", nodes = [2], for = "2s", every = "10s", during = "115s""#;
+    for protocol in ["alertmanager", "consul"] {
+        let variant = measure_with(protocol, fault, &["cluster.nodes=4", "phases.measure=4m"]);
+        assert_eq!(
+            (variant.membership.old_life_pairs, variant.membership.alive_pairs),
+            (0, 16),
+            "{protocol}"
+        );
+    }
+}
+
+/// moby's `purgeReincarnation` removes the old name from the failed nodes, which are the only ones that `reconnectNode` tries.
+#[test]
+fn docker_swarm_does_not_reconnect_to_the_old_name_of_a_restarted_node() {
+    let reconnects = |fault| sent_by_cause(&measure_with("swarm", fault, &[]), "reconnect");
+    assert_eq!(reconnects(r#"kind = "restart", nodes = [2], for = "1s""#), 0.0);
+    assert!(reconnects(r#"kind = "partition", nodes = [2], for = "20s""#) > 0.0);
+}
+
+/// Every 15 s, Alertmanager joins each `--cluster.peer` that is no member (`refresh` in `cluster/cluster.go`). A reconnect cannot heal this
+/// split, because the pods have new names and addresses.
+#[test]
+fn alertmanager_joins_only_the_peers_that_it_misses() {
+    let faults = r#"kind = "partition", nodes = [2, 3], for = "3m"},
+        {at = "60s", kind = "restart", nodes = [0, 1, 2, 3], over = "60s", for = "5s", address = "new""#;
+    for seed in 1..=6 {
+        let seed = format!("seed={seed}");
+        let settings =
+            ["cluster.nodes=4", "cluster.seeds=4", "phases.measure=4m", "phases.cool_down=5m", &seed];
+        assert_eq!(measure_with("alertmanager", faults, &settings).membership.alive_pairs, 16, "{seed}");
+    }
+    let crash_of_no_peer = r#"kind = "crash", nodes = [7]"#;
+    assert_eq!(sent_by_cause(&measure_with("alertmanager", crash_of_no_peer, &[]), "meet"), 0.0);
+}
+
 /// Weaviate joins again every 30 s while it has fewer members than `RAFT_BOOTSTRAP_EXPECT` (weaviate/weaviate#10698).
 #[test]
 fn weaviate_joins_again_only_while_members_are_missing() {

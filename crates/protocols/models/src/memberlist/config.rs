@@ -110,6 +110,8 @@ choices! {
         Always = "always",
         /// Only while it has fewer than `expected_members`. Source: Weaviate, pull request 10698.
         Missing = "missing",
+        /// Only through the seed nodes that are not among its live members. Source: Alertmanager, `refresh` in `cluster/cluster.go`.
+        SeedMissing = "seed-missing",
     }
 }
 

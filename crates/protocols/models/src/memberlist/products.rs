@@ -326,6 +326,8 @@ pub(super) const PRODUCTS: &[Product] = &[
             RANDOM_NAME,
             seconds("push_pull_interval", 60),
             seconds("reconnect_interval", 10),
+            seconds("rejoin_interval", 15),
+            ("rejoin_when", SettingValue::Name(RejoinWhen::SeedMissing.name())),
         ],
         presets: &["lan"],
         keys: &[

@@ -140,9 +140,24 @@ impl Memberlist {
         }
         if self.exchanges.rejoin_at.is_some_and(|at| at <= now) {
             self.exchanges.rejoin_at = Some(now + self.config.rejoin_interval);
-            let lacks_members = self.table.up_count() < self.config.expected_members;
-            if self.config.rejoin_when == RejoinWhen::Always || lacks_members {
-                self.ask_seeds(now);
+            self.rejoin(now);
+        }
+    }
+
+    /// Joins again through the seed nodes, if `rejoin_when` demands it.
+    fn rejoin(&mut self, now: Time) {
+        match self.config.rejoin_when {
+            RejoinWhen::Missing if self.table.up_count() >= self.config.expected_members => {}
+            RejoinWhen::Always | RejoinWhen::Missing => self.ask_seeds(now),
+            RejoinWhen::SeedMissing => {
+                let table = &self.table;
+                let is_missing = |seed: &Address| {
+                    !table.member(table.latest(table.renaming.node(seed.id()))).state().is_up()
+                };
+                let missing: Vec<_> = self.exchanges.seeds.iter().copied().filter(is_missing).collect();
+                for seed in missing {
+                    self.start_push_pull(seed, PushPullPurpose::Join);
+                }
             }
         }
     }
@@ -161,7 +176,9 @@ impl Memberlist {
             }
             return;
         }
-        let failed: Vec<NodeId> = self.table.failed_members().collect();
+        // Docker Swarm gives up a member whose address has a new name (`purgeReincarnation` in moby).
+        let is_purged = |member: NodeId| is_swarm && self.table.has_successor_at_its_address(member);
+        let failed: Vec<NodeId> = self.table.failed_members().filter(|&member| !is_purged(member)).collect();
         if failed.is_empty() {
             return;
         }

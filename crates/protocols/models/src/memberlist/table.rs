@@ -70,6 +70,14 @@ impl MemberlistTable {
         later.next_back().map_or(node, |(&(_, member), _)| member)
     }
 
+    /// Whether the node of a member has a later name at the same address.
+    pub(super) fn has_successor_at_its_address(&self, member: NodeId) -> bool {
+        let node = self.renaming.node(member);
+        let endpoint = |member| self.renaming.endpoint(self.address(member));
+        let names = self.renamed.range((node, member)..=(node, NodeId(u32::MAX)));
+        names.map(|(&(_, name), _)| name).any(|name| name != member && endpoint(name) == endpoint(member))
+    }
+
     /// The number of members that are alive or suspected, although their node has a later name.
     pub(super) fn old_names_up(&self) -> usize {
         if self.renamed.is_empty() {

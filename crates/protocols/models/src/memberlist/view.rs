@@ -2,7 +2,7 @@
 
 use rumormill_protocol::{Counter, NodeId, Queues, Status, View};
 
-use super::Memberlist;
+use super::{Memberlist, identity::GENERATION_MAX};
 
 impl View for Memberlist {
     fn status(&self, node: NodeId) -> Status {
@@ -10,8 +10,12 @@ impl View for Memberlist {
         if self.missing_services.are_missing(member) { Status::Dead } else { self.member(member).status() }
     }
 
+    /// The highest generation of the tag stands for all later ones.
     fn life(&self, node: NodeId) -> u32 {
-        self.member(self.table.latest(node)).generation()
+        match self.member(self.table.latest(node)).generation() {
+            GENERATION_MAX => u32::MAX,
+            generation => generation,
+        }
     }
 
     fn alive(&self) -> usize {
