@@ -12,6 +12,8 @@ mod guess;
 mod hcl;
 mod lines;
 mod mentions;
+#[cfg(test)]
+mod precedence_tests;
 mod readers;
 mod report;
 mod scan;
@@ -34,7 +36,7 @@ use decision::{Decider, Decision};
 pub use report::Imported;
 pub(crate) use writing::UserConfig;
 pub use writing::{ChangedSetting, SettingsChange, change, changes, nothing_in, shown};
-pub use yaml::yaml_as_json;
+pub use yaml::{YamlError, yaml_as_json};
 
 /// The product whose file is expected if neither the builder nor the files show one.
 const DEFAULT_PRODUCT: &str = "consul";

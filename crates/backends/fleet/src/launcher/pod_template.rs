@@ -21,7 +21,7 @@ impl FromStr for PodTemplate {
     type Err = anyhow::Error;
 
     fn from_str(text: &str) -> anyhow::Result<Self> {
-        let pod = yaml_as_json(text).map_err(anyhow::Error::msg).context("it is no pod in YAML or JSON")?;
+        let pod = yaml_as_json(text).context("it is no pod in YAML or JSON")?;
         let Value::Object(mut patch) = pod else { bail!("it is no pod in YAML or JSON") };
         patch.remove("apiVersion");
         ensure!(patch.remove("kind").is_none_or(|kind| kind == "Pod"), "its kind must be Pod");

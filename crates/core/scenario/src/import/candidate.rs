@@ -31,6 +31,8 @@ pub(super) struct Candidate {
     pub(super) origin: Origin,
     pub(super) value: RawValue,
     pub(super) status: Status,
+    /// See [`Assignment::outer_path`].
+    pub(super) outer_path: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,6 +70,22 @@ impl Candidate {
         self.status = Status::Rejected(reason);
     }
 
+    /// Whether a key of the outermost document has this word, such as `tempo` in `data.tempo.yaml`.
+    pub(super) fn is_under(&self, word: &str) -> bool {
+        self.outer_path.split(|letter: char| !letter.is_ascii_alphanumeric()).any(|part| part == word)
+    }
+
+    /// The value that a key has by default, because the files have this candidate. `name` is the name of that key in the report.
+    pub(super) fn implies(&self, name: &str, path: &str, value: &str) -> Self {
+        Self {
+            name: format!("the default of {name}"),
+            path: path.to_owned(),
+            value: RawValue::Text(value.to_owned()),
+            status: Status::Simulated,
+            ..self.clone()
+        }
+    }
+
     /// Whether the name shows the product. Many programs have a name and a key for encryption.
     pub(super) fn is_distinctive(&self, product: &Product) -> bool {
         let key = product.keys.iter().find(|key| key.path == self.path);
@@ -99,17 +117,16 @@ impl Findings {
     /// If a file is damaged or a template.
     pub(super) fn new(product: &Product, files: &[ConfigFile]) -> Result<Self, ImportError> {
         let reader = Reader::of(product);
-        let has_extension = |file: &ConfigFile| {
-            file.name.rsplit_once('.').is_some_and(|(_, extension)| reader.extensions.contains(&extension))
-        };
+        let is_read = |file: &ConfigFile| reader.reads_in_directory(&file.name);
         // A directory without such files is not the product's own one. It can have manifests, for example.
-        let skips_others = files.iter().any(|file| file.is_in_directory && has_extension(file));
+        let skips_others = files.iter().any(|file| file.is_in_directory && is_read(file));
         let mut ranked = Vec::new();
+        let mut caveats = Vec::new();
         let mut variables = Variables::default();
         let mut file_findings = Vec::new();
         for (index, file) in files.iter().enumerate() {
             let mut words = Words::new(&file.text, product.format);
-            if skips_others && file.is_in_directory && !has_extension(file) {
+            if skips_others && file.is_in_directory && !is_read(file) {
                 file_findings.push(FileFindings { scan: None, words });
                 continue;
             }
@@ -121,9 +138,23 @@ impl Findings {
             };
             let is_all_gossip = reader.is_all_gossip && scan.assignments.iter().any(is_own_key);
             for assignment in &scan.assignments {
-                let Assignment { name, origin, value, lines } = assignment.clone();
+                let Assignment { name, origin, value, lines, outer_path } = assignment.clone();
                 if let (Origin::Variable, RawValue::Text(text)) = (origin, &value) {
                     variables.define(&name, text);
+                }
+                if let Some(caveat) = reader.caveat(assignment) {
+                    let location = Location { file: index, line: words.explain(&name, lines) };
+                    let status = Status::Rejected(caveat.warning);
+                    caveats.push(Candidate {
+                        location,
+                        path: name.clone(),
+                        name,
+                        origin,
+                        value,
+                        status,
+                        outer_path,
+                    });
+                    continue;
                 }
                 let Some(own) = reader.own_name(product, assignment) else { continue };
                 let is_section = reader.in_section(&format!("{}.", own.path)) == Some("");
@@ -138,13 +169,15 @@ impl Findings {
                     continue;
                 }
                 let location = Location { file: index, line: words.explain(&name, lines) };
-                ranked.push((own.rank, Candidate { location, name, path, origin, value, status }));
+                ranked
+                    .push((own.rank, Candidate { location, name, path, origin, value, status, outer_path }));
             }
             file_findings.push(FileFindings { scan: Some(scan), words });
         }
         ranked.sort_by_key(|(rank, _)| *rank);
         let mut candidates: Vec<_> = ranked.into_iter().map(|(_, candidate)| candidate).collect();
         let warnings = (reader.combine)(product, &mut candidates);
+        candidates.append(&mut caveats);
         Ok(Self { candidates, variables, files: file_findings, warnings })
     }
 }

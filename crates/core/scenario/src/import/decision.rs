@@ -89,6 +89,13 @@ impl Decider<'_> {
             }
         }
         self.report_mentions(&findings, &used_variables, &mut report);
+        used_variables.sort();
+        used_variables.dedup();
+        for name in used_variables.iter().filter(|name| findings.variables.is_ambiguous(name)) {
+            report.warnings.push(format!(
+                "The files give {name} different values, and rumormill takes the last one. Use --set if the product gets another."
+            ));
+        }
         report.warnings.append(&mut findings.warnings);
         let values = winners.into_iter().map(|winner| (winner.setting, winner.value)).collect();
         Ok(Decision { values, user_config, report })
@@ -206,7 +213,7 @@ impl Decider<'_> {
         for (file, found) in findings.files.iter().enumerate() {
             for word in found.words.unexplained(self.product, Reader::of(self.product)) {
                 let reason = match &found.scan {
-                    None => "is in a file whose extension does not count in a directory".to_owned(),
+                    None => "is in a file that does not count in a directory".to_owned(),
                     Some(_) if used_variables.contains(&word.text) => continue,
                     Some(scan) if scan.templates.iter().any(|lines| lines.contains(word.line)) => {
                         format!("is in a template: {}", template::ADVICE)

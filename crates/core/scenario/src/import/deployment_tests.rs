@@ -8,15 +8,15 @@ use super::{
     *,
 };
 
-struct Outcome {
+pub(super) struct Outcome {
     product: &'static str,
     /// The settings that differ from the product's defaults, such as `gossip_nodes=4 rejoin_interval=60s`.
-    settings: String,
-    report: String,
+    pub(super) settings: String,
+    pub(super) report: String,
 }
 
 /// Reads files, each with its name and text. A name with a slash is in a directory.
-fn read_all(protocol: &str, files: &[(&str, &str)]) -> Result<Outcome, String> {
+pub(super) fn read_all(protocol: &str, files: &[(&str, &str)]) -> Result<Outcome, String> {
     let mut builder = ScenarioBuilder::new(protocols());
     if !protocol.is_empty() {
         builder.set(&format!("protocol={protocol}")).expect("a protocol");
@@ -36,12 +36,12 @@ fn read_all(protocol: &str, files: &[(&str, &str)]) -> Result<Outcome, String> {
     Ok(Outcome { product, settings: settings.join(" "), report: imported.to_string() })
 }
 
-fn read(protocol: &str, name: &str, text: &str) -> Outcome {
+pub(super) fn read(protocol: &str, name: &str, text: &str) -> Outcome {
     read_all(protocol, &[(name, text)]).unwrap_or_else(|error| panic!("{text}\n{error}"))
 }
 
 /// Checks files without warnings. Each has its product, name and text, the expected settings, and a part of the report.
-fn assert_taken(cases: &[(&str, &str, &str, &str, &str)]) {
+pub(super) fn assert_taken(cases: &[(&str, &str, &str, &str, &str)]) {
     for (protocol, name, text, expected, remark) in cases {
         let Outcome { settings, report, .. } = read(protocol, name, text);
         assert_eq!(settings, *expected, "{text}\n{report}");
@@ -372,7 +372,7 @@ fn the_report_lists_all_outcomes_and_no_secret() {
         "Settings of Consul from --config:\n  d/a.hcl, line 1: encrypt is set\n  d/b.json, line 1: gossip_lan.gossip_nodes = 5\n\
          Not part of the simulation:\n  d/a.hcl, line 2: reconnect_timeout\n\
          Warning: not used:\n  d/a.hcl, line 4: gossip_lan.gossip_nodes gives way to line 1 of d/b.json\n  \
-         d/c.hcl.old, line 2: gossip_nodes is in a file whose extension does not count in a directory\n"
+         d/c.hcl.old, line 2: gossip_nodes is in a file that does not count in a directory\n"
     );
 }
 

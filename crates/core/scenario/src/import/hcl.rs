@@ -187,7 +187,7 @@ impl HclParser<'_> {
         Ok(word.to_owned())
     }
 
-    /// Reads a text in quotes. Of the escapes, only `\n` has a meaning, because the text can be a whole file.
+    /// Reads a text in quotes. The text can be a whole file, with escapes for its line ends and tabs.
     fn quoted(&mut self) -> Result<String, SyntaxError> {
         let line = self.line;
         self.next();
@@ -199,7 +199,7 @@ impl HclParser<'_> {
                 '"' if braces == 0 => return Ok(text),
                 '\n' if braces == 0 => break,
                 '\\' => {
-                    text.extend(self.next().map(|escaped| if escaped == 'n' { '\n' } else { escaped }));
+                    text.extend(self.escaped());
                     continue;
                 }
                 '{' if braces > 0 || !self.is_json && text.ends_with('$') => braces += 1,
@@ -209,6 +209,22 @@ impl HclParser<'_> {
             text.push(next);
         }
         Err(SyntaxError::new(line, "a text has no end: add the missing quote"))
+    }
+
+    /// Reads the character after a backslash, as in RFC 8259, section 7.
+    fn escaped(&mut self) -> Option<char> {
+        Some(match self.next()? {
+            'n' => '\n',
+            'r' => '\r',
+            't' => '\t',
+            'u' => {
+                let (digits, rest) = self.rest.split_at_checked(4)?;
+                let code = u32::from_str_radix(digits, 16).ok()?;
+                self.rest = rest;
+                char::from_u32(code).unwrap_or(char::REPLACEMENT_CHARACTER)
+            }
+            other => other,
+        })
     }
 }
 

@@ -8,7 +8,7 @@ use super::{readers::Reader, tree::Lines};
 const COMMON_WORDS: [&str; 3] = ["name", "node", "enabled"];
 
 /// A name with at least this many letters also counts at the end of a longer word, such as `REDIS_CLUSTER_NODE_TIMEOUT`.
-const DISTINCT_LETTERS_MIN: usize = 11;
+const DISTINCT_LETTERS_MIN: usize = 9;
 
 /// The words of a file outside its comments.
 #[derive(Debug)]
@@ -45,7 +45,7 @@ impl Words {
         for (line, text) in (1..).zip(text.lines()) {
             // A text in quotes can have a whole file, with `\n` between its lines.
             for part in text.split("\\n") {
-                let code = comments.remove(part).replace("${", "$").replace("$(", "$");
+                let code = comments.remove(&part.replace("\\t", " ")).replace("${", "$").replace("$(", "$");
                 let is_separator = |letter: char| !letter.is_ascii_alphanumeric() && !"_-$".contains(letter);
                 // The use of a variable sets nothing.
                 for word in code.split(is_separator).filter(|word| !word.is_empty() && !word.starts_with('$'))

@@ -17,7 +17,7 @@ use rumormill_protocol::{FileFormat, Product, ProductKey};
 use super::{
     candidate::Candidate,
     mentions::letters,
-    scan::{Assignment, Origin},
+    scan::{Assignment, Origin, RawValue},
     value,
 };
 
@@ -40,6 +40,8 @@ pub(super) struct Reader {
     pub(super) products: &'static [&'static str],
     /// The extensions of the files that count in a directory.
     pub(super) extensions: &'static [&'static str],
+    /// The names of files in a directory that have such an extension, but do not count.
+    pub(super) skipped_files: &'static [&'static str],
     /// Other names of keys and tables. If Helm values have a setting twice, the later alias wins.
     pub(super) aliases: &'static [Alias],
     /// The beginnings of all names that belong to gossip. An unknown name with such a beginning is reported.
@@ -50,6 +52,8 @@ pub(super) struct Reader {
     pub(super) unsimulated: &'static str,
     /// The whole names of further settings for gossip that the model lacks, separated by spaces.
     pub(super) unsimulated_elsewhere: &'static str,
+    /// The settings outside the sections whose value can make the simulation wrong.
+    pub(super) caveats: &'static [Caveat],
     /// Whether the product reads keys in any case.
     pub(super) ignores_case: bool,
     /// Whether an unknown key in a section is an error. This fits only if all versions of the product have the same keys.
@@ -57,7 +61,18 @@ pub(super) struct Reader {
     /// Reads a switch. `None` if the product refuses the word.
     pub(super) switch: fn(&str, Origin) -> Option<bool>,
     /// Applies the product's rules about several settings, and returns warnings.
-    pub(super) combine: fn(&Product, &mut [Candidate]) -> Vec<String>,
+    pub(super) combine: fn(&Product, &mut Vec<Candidate>) -> Vec<String>,
+}
+
+/// A setting of a deployment that rumormill does not apply, but warns of.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Caveat {
+    /// The end of its name.
+    ending: &'static str,
+    /// The values that need the warning.
+    values: &'static [&'static str],
+    /// The text that follows the name in a sentence.
+    pub(super) warning: &'static str,
 }
 
 /// Another name of a key, such as an old name, an option, or a key in the values of a Helm chart.
@@ -100,11 +115,13 @@ impl Reader {
     const PLAIN: Self = Self {
         products: &[],
         extensions: &["yaml", "yml", "json", "conf", "env"],
+        skipped_files: &[],
         aliases: &[],
         sections: &[],
         is_all_gossip: false,
         unsimulated: "",
         unsimulated_elsewhere: "",
+        caveats: &[],
         ignores_case: false,
         refuses_unknown: false,
         switch: value::go_switch,
@@ -122,6 +139,8 @@ impl Reader {
         match assignment.origin {
             Origin::Option => rank = usize::MAX,
             Origin::Variable if product.keys.iter().any(ProductKey::is_variable) => {}
+            // The script of a container image writes such a variable into the file.
+            Origin::Variable if self.aliases.iter().any(|alias| alias.name == name) => rank = usize::MAX - 1,
             Origin::Variable => return None,
             Origin::Key(format) => {
                 for (index, alias) in self.aliases.iter().enumerate().filter(|(_, alias)| alias.is_in_values)
@@ -139,6 +158,24 @@ impl Reader {
         }
         let alias = self.aliases.iter().find(|alias| !alias.is_in_values && self.is_same(alias.name, name));
         Some(OwnName { path: alias.map_or(name.as_str(), |alias| alias.path).to_owned(), rank })
+    }
+
+    /// Whether the product reads this file of a directory.
+    pub(super) fn reads_in_directory(&self, path: &str) -> bool {
+        let name = path.rsplit('/').next().unwrap_or(path);
+        let has_extension =
+            name.rsplit_once('.').is_some_and(|(_, extension)| self.extensions.contains(&extension));
+        has_extension && !self.skipped_files.contains(&name)
+    }
+
+    pub(super) fn caveat(&self, assignment: &Assignment) -> Option<&Caveat> {
+        let (RawValue::Text(value) | RawValue::NextWord(Some(value))) = &assignment.value else {
+            return None;
+        };
+        let applies = |caveat: &&Caveat| {
+            assignment.name.ends_with(caveat.ending) && caveat.values.contains(&value.as_str())
+        };
+        self.caveats.iter().find(applies)
     }
 
     /// Whether the product takes two names as the same.

@@ -14,6 +14,9 @@ use super::{
 /// Limit for texts inside texts.
 const NESTING_MAX: usize = 6;
 
+/// The annotation in which `kubectl apply` keeps a copy of an object. The copy can be older than the object.
+const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+
 /// A value that a file gives to a name.
 #[derive(Clone, Debug)]
 pub(super) struct Assignment {
@@ -23,6 +26,8 @@ pub(super) struct Assignment {
     pub(super) value: RawValue,
     /// The name is in one of these lines.
     pub(super) lines: Lines,
+    /// The dotted path in the outermost document that leads to the assignment, such as `data.loki.yaml`.
+    pub(super) outer_path: String,
 }
 
 /// The way in which a value reaches the product.
@@ -63,7 +68,7 @@ pub(super) struct Scan {
 /// If the file is a template, or if it does not have the format that its name promises.
 pub(super) fn scan(name: &str, content: &str, native: FileFormat) -> Result<Scan, SyntaxError> {
     let text = Text::block(1, content.trim_start_matches('\u{feff}'));
-    let mut scanner = Scanner { native, nesting: 0, scan: Scan::default() };
+    let mut scanner = Scanner { native, nesting: 0, outer_path: String::new(), scan: Scan::default() };
     let template_error =
         |line| SyntaxError::new(line, format!("this file is a template: {}", template::ADVICE));
     // The jobs of Nomad have version 2 of HCL, and can start any product.
@@ -127,6 +132,8 @@ struct Scanner {
     native: FileFormat,
     /// Number of texts around the current one.
     nesting: usize,
+    /// The current path in the outermost document.
+    outer_path: String,
     scan: Scan,
 }
 
@@ -149,7 +156,15 @@ impl Place<'_> {
 
 impl Scanner {
     fn add(&mut self, name: &str, origin: Origin, value: RawValue, lines: Lines) {
-        self.scan.assignments.push(Assignment { name: name.to_owned(), origin, value, lines });
+        let outer_path = self.outer_path.clone();
+        self.scan.assignments.push(Assignment { name: name.to_owned(), origin, value, lines, outer_path });
+    }
+
+    /// Notes the path of the next assignments, unless it is one in an inner text.
+    fn enter(&mut self, path: &str) {
+        if self.nesting == 0 {
+            path.clone_into(&mut self.outer_path);
+        }
     }
 
     fn documents(&mut self, source: &Text, documents: &Documents) {
@@ -159,13 +174,14 @@ impl Scanner {
     }
 
     fn tree(&mut self, place: Place<'_>, tree: &Tree) {
+        self.enter(place.path);
         match tree {
             // The value of a line is no file and no command.
             Tree::Text(_) if place.format == FileFormat::Lines => {}
             Tree::Text(text) => self.inner_text(&place.source.part(text)),
             Tree::Table(entries) => {
                 self.name_and_value(place, entries);
-                for entry in entries {
+                for entry in entries.iter().filter(|entry| entry.name != LAST_APPLIED) {
                     self.entry(place, entry);
                 }
             }
@@ -177,6 +193,7 @@ impl Scanner {
                         _ => self.tree(place, item),
                     }
                 }
+                self.enter(place.path);
                 self.words(&words);
             }
         }
@@ -185,6 +202,7 @@ impl Scanner {
     fn entry(&mut self, place: Place<'_>, entry: &Entry) {
         let Entry { line, name, value } = entry;
         let path = if place.path.is_empty() { name.clone() } else { format!("{}.{name}", place.path) };
+        self.enter(&path);
         let lines = place.source.locate(Lines::one(*line));
         let raw = match value {
             Tree::Text(text) => Some(RawValue::Text(text.content.clone())),

@@ -2,7 +2,7 @@
 
 use super::tree::{Lines, Text};
 
-/// The words without their quotes, and without comments. Brackets and commas also separate words, as in `CMD ["a", "b"]`. A quote without
+/// The words without their quotes, and without comments. Operators, brackets and commas also separate words, as in `CMD ["a", "b"]`. A quote without
 /// an end is an ordinary character.
 pub(super) fn words(text: &str) -> Vec<Text> {
     let mut words = Vec::new();
@@ -24,7 +24,9 @@ pub(super) fn words(text: &str) -> Vec<Text> {
                 }
                 None => Some(letter.to_string()),
             },
-            '\\' | '[' | ']' | ',' | ';' => None,
+            '\\' | '[' | ']' | ',' | ';' | '&' | '|' => None,
+            // A subshell ends here. The bracket of `$(` belongs to the word.
+            ')' if word.as_ref().is_none_or(|word| !has_open_bracket(&word.content)) => None,
             _ if letter.is_whitespace() => None,
             _ => Some(letter.to_string()),
         };
@@ -41,6 +43,10 @@ pub(super) fn words(text: &str) -> Vec<Text> {
     }
     words.extend(word);
     words
+}
+
+fn has_open_bracket(word: &str) -> bool {
+    word.matches('(').count() > word.matches(')').count()
 }
 
 /// The position of the next quote that has no backslash before it.

@@ -73,7 +73,9 @@ impl ValueReader<'_> {
                 ));
             }
         };
-        if template::has_mark(&text) {
+        // systemd replaces specifiers such as `%H`.
+        let has_specifier = matches!(self.key.notation, Notation::Name { .. }) && text.contains('%');
+        if template::has_mark(&text) || has_specifier {
             return self.unknown(format!("is a template: {}", template::ADVICE));
         }
         let effect = self.effect(&text, candidate.origin)?;
@@ -158,6 +160,9 @@ impl ValueReader<'_> {
                     least: least.as_millis() as u64,
                     most: most.as_millis() as u64,
                 })
+            }
+            (_, Some(Range::Duration { .. })) if value.is_none() => {
+                "a duration with the units h, m, s or ms, such as \"1m30s\"".to_owned()
             }
             _ => self.allowed.expected_text(),
         };

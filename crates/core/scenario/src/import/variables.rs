@@ -2,7 +2,7 @@
 //!
 //! The values come from the given files. The environment of rumormill is not that of the product, so it does not count.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Limit for the replacements in one value. Variables can name each other.
 const REPLACEMENTS_MAX: usize = 32;
@@ -11,6 +11,8 @@ const REPLACEMENTS_MAX: usize = 32;
 #[derive(Debug, Default)]
 pub(super) struct Variables {
     values: BTreeMap<String, String>,
+    /// The variables that have different values in different places.
+    ambiguous: BTreeSet<String>,
 }
 
 /// A value without variables.
@@ -31,9 +33,17 @@ impl Variables {
     /// Adds a variable, or replaces its value. `NAME=${NAME}` only passes a variable on, and defines nothing.
     pub(super) fn define(&mut self, name: &str, value: &str) {
         let is_own = |rest: &str| split_name(rest.trim_start_matches(['{', '('])).0 == name;
-        if !value.split('$').skip(1).any(is_own) {
-            self.values.insert(name.to_owned(), value.to_owned());
+        if value.split('$').skip(1).any(is_own) {
+            return;
         }
+        if self.values.insert(name.to_owned(), value.to_owned()).is_some_and(|earlier| earlier != value) {
+            self.ambiguous.insert(name.to_owned());
+        }
+    }
+
+    /// Whether the files give a variable different values. rumormill takes the last one, but a shell or Compose can take another.
+    pub(super) fn is_ambiguous(&self, name: &str) -> bool {
+        self.ambiguous.contains(name)
     }
 
     pub(super) fn expand(&self, text: &str) -> Result<Expanded, Undefined> {

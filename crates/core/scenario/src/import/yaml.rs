@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use saphyr_parser::{Event, Parser, ScalarStyle, Span, StrInput};
 use serde_json::Value as Json;
+use thiserror::Error;
 
 use super::tree::{DEPTH_MAX, Entry, Lines, SyntaxError, Text, Tree};
 
@@ -36,14 +37,31 @@ pub(super) fn parse(text: &str) -> Result<Vec<Tree>, SyntaxError> {
     documents(&text)
 }
 
+/// The reason why a text is not one document of YAML or JSON.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+pub enum YamlError {
+    /// The text is damaged.
+    #[error("line {line}: {problem}")]
+    Syntax {
+        /// Line number, from 1.
+        line: usize,
+        /// The problem and its fix.
+        problem: String,
+    },
+    /// The text has this number of documents.
+    #[error("it has {0} documents instead of one")]
+    Documents(usize),
+}
+
 /// Reads one document of YAML or JSON.
 ///
 /// # Errors
-/// If the text is damaged, or has another number of documents. The error is a sentence.
-pub fn yaml_as_json(text: &str) -> Result<Json, String> {
-    let documents = parse(text).map_err(|SyntaxError { line, problem }| format!("line {line}: {problem}"))?;
+/// If the text is damaged, or has another number of documents.
+pub fn yaml_as_json(text: &str) -> Result<Json, YamlError> {
+    let documents =
+        parse(text).map_err(|SyntaxError { line, problem }| YamlError::Syntax { line, problem })?;
     let count = documents.len();
-    let [document] = documents.try_into().map_err(|_| format!("it has {count} documents instead of one"))?;
+    let [document] = documents.try_into().map_err(|_| YamlError::Documents(count))?;
     Ok(to_json(document))
 }
 

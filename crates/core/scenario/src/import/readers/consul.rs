@@ -2,7 +2,7 @@
 
 use rumormill_protocol::Product;
 
-use super::{Alias, Candidate, Reader};
+use super::{Alias, Candidate, Caveat, Origin, Reader};
 use crate::import::candidate::Status;
 
 pub(super) const READER: Reader = Reader {
@@ -17,14 +17,25 @@ pub(super) const READER: Reader = Reader {
     sections: &["gossip_lan.", "gossip_wan."],
     unsimulated_elsewhere: "-dev advertise_reconnect_timeout encrypt_verify_incoming encrypt_verify_outgoing reconnect_timeout \
                   reconnect_timeout_wan segment",
+    caveats: &[Caveat {
+        ending: "CONSUL_GOSSIP_ENCRYPTION",
+        values: &["yes", "true"],
+        warning: "is a variable of a container image: add --set node.encrypt=true if it applies",
+    }],
     ignores_case: true,
     refuses_unknown: true,
     combine,
     ..Reader::PLAIN
 };
 
-/// The chart passes a key if one of its two ways is on. The other one does not switch encryption off.
-fn combine(_: &Product, candidates: &mut [Candidate]) -> Vec<String> {
+fn combine(_: &Product, candidates: &mut Vec<Candidate>) -> Vec<String> {
+    // Checks and watches start other programs, which have their own options.
+    candidates.retain(|candidate| {
+        let is_of_other_program =
+            ["check", "checks", "watches"].iter().any(|table| candidate.is_under(table));
+        !(candidate.origin == Origin::Option && is_of_other_program)
+    });
+    // The chart passes a key if one of its two ways is on. The other one does not switch encryption off.
     for candidate in candidates.iter_mut().filter(|candidate| candidate.name.contains("gossipEncryption.")) {
         if matches!(candidate.text(), Some("" | "false")) {
             candidate.status = Status::Inactive;

@@ -2,7 +2,12 @@
 
 use rumormill_protocol::Product;
 
-use super::{Alias, Candidate, Reader};
+use super::{Alias, Candidate, Caveat, Reader};
+use crate::import::candidate::Status;
+
+/// The table with the defaults of all rings of Loki.
+const COMMON_RING: &str = "common.ring.";
+const COMMON_HEARTBEAT: &str = "common.ring.heartbeat_period";
 
 pub(super) const READER: Reader = Reader {
     products: &["loki", "mimir", "tempo"],
@@ -11,6 +16,9 @@ pub(super) const READER: Reader = Reader {
         Alias::in_values("extraMemberlistConfig.", "memberlist."),
         Alias::in_values("memberlistConfig.", "memberlist."),
         Alias::in_values("structuredConfig.memberlist.", "memberlist."),
+        Alias::in_values("commonConfig.ring.", COMMON_RING),
+        Alias::in_values("config.common.ring.", COMMON_RING),
+        Alias::in_values("structuredConfig.common.ring.", COMMON_RING),
         Alias::in_values("config.ingester.", "ingester."),
         Alias::in_values("loki.ingester.", "ingester."),
         Alias::in_values("structuredConfig.ingester.", "ingester."),
@@ -28,12 +36,40 @@ pub(super) const READER: Reader = Reader {
                   received_messages_queue_size rejoin_seed_nodes stream_timeout tls_ca_path tls_cert_path tls_cipher_suites \
                   tls_enabled tls_insecure_skip_verify tls_key_path tls_min_version tls_server_name transport-debug \
                   watch_prefix_buffer_size zone_aware_routing.instance_availability_zone zone_aware_routing.role",
+    unsimulated_elsewhere: "common.ring.heartbeat_period common.ring.heartbeat_timeout common.ring.instance_addr \
+                            common.ring.instance_availability_zone common.ring.instance_enable_ipv6 common.ring.instance_id \
+                            common.ring.instance_interface_names common.ring.instance_port common.ring.kvstore.prefix \
+                            common.ring.kvstore.store common.ring.num_tokens common.ring.replication_factor \
+                            common.ring.tokens_file_path common.ring.zone_awareness_enabled",
+    caveats: &[Caveat {
+        ending: "ring.kvstore.store",
+        values: &["consul", "etcd", "inmemory"],
+        warning: "keeps a ring without gossip: if it is the ring of the ingesters, add --set node.ring_heartbeat_period=0s",
+    }],
     combine,
     ..Reader::PLAIN
 };
 
+fn combine(product: &Product, candidates: &mut Vec<Candidate>) -> Vec<String> {
+    reject_other_products(product, candidates);
+    reject_extra_config(candidates);
+    if product.name == "loki" {
+        apply_common_ring(product, candidates);
+    }
+    Vec::new()
+}
+
+/// One manifest often has the files of all three products.
+fn reject_other_products(product: &Product, candidates: &mut [Candidate]) {
+    for candidate in candidates.iter_mut().filter(|candidate| !candidate.is_under(product.name)) {
+        if READER.products.iter().any(|other| candidate.is_under(other)) {
+            candidate.reject("belongs to another product");
+        }
+    }
+}
+
 /// Loki's chart reads `extraMemberlistConfig` only if `memberlistConfig` is empty.
-fn combine(_: &Product, candidates: &mut [Candidate]) -> Vec<String> {
+fn reject_extra_config(candidates: &mut [Candidate]) {
     if candidates.iter().any(|candidate| candidate.name.contains("memberlistConfig.")) {
         for candidate in
             candidates.iter_mut().filter(|candidate| candidate.name.contains("extraMemberlistConfig."))
@@ -41,5 +77,28 @@ fn combine(_: &Product, candidates: &mut [Candidate]) -> Vec<String> {
             candidate.reject("has no effect, because the values also have memberlistConfig");
         }
     }
-    Vec::new()
+}
+
+/// With a table `common.ring`, ingesters take its heartbeat of 15 s, unless they have their own (`applyDynamicRingConfigs` in Loki).
+fn apply_common_ring(product: &Product, candidates: &mut Vec<Candidate>) {
+    let Some(own_key) = product.key("ring_heartbeat_period", None) else { return };
+    let is_common = |candidate: &Candidate| {
+        candidate.status == Status::Unsimulated && candidate.path.starts_with(COMMON_RING)
+    };
+    // A later candidate wins.
+    candidates.sort_by_key(|candidate| !is_common(candidate));
+    for candidate in candidates.iter_mut() {
+        if is_common(candidate) && candidate.path == COMMON_HEARTBEAT {
+            own_key.path.clone_into(&mut candidate.path);
+            candidate.status = Status::Simulated;
+        }
+    }
+    let is_heartbeat = |candidate: &Candidate| {
+        let mut keys = product.keys.iter().filter(|key| key.setting == own_key.setting);
+        candidate.is_simulated() && keys.any(|key| key.path == candidate.path)
+    };
+    if !candidates.iter().any(is_heartbeat) {
+        let common = candidates.iter().find(|candidate| is_common(candidate));
+        candidates.extend(common.map(|common| common.implies(COMMON_HEARTBEAT, own_key.path, "15s")));
+    }
 }

@@ -2,10 +2,20 @@
 
 use rumormill_protocol::Product;
 
-use super::{Candidate, Origin, Reader};
+use super::{Candidate, Caveat, Origin, Reader};
 
-pub(super) const READER: Reader =
-    Reader { products: &["metallb"], is_all_gossip: true, ignores_case: true, combine, ..Reader::PLAIN };
+pub(super) const READER: Reader = Reader {
+    products: &["metallb"],
+    is_all_gossip: true,
+    caveats: &[Caveat {
+        ending: "memberlist.enabled",
+        values: &["false"],
+        warning: "switches gossip off, so the simulation does not describe this cluster",
+    }],
+    ignores_case: true,
+    combine: |product, candidates| combine(product, candidates),
+    ..Reader::PLAIN
+};
 
 fn combine(product: &Product, candidates: &mut [Candidate]) -> Vec<String> {
     if candidates.iter().all(|candidate| candidate.origin == Origin::Option) {

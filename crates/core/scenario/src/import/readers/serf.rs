@@ -16,7 +16,7 @@ pub(super) const READER: Reader = Reader {
     unsimulated_elsewhere: "-disable-compression -keyring-file broadcast_timeout enable_compression keyring_file \
                   reconnect_timeout tombstone_timeout",
     ignores_case: true,
-    combine,
+    combine: |product, candidates| combine(product, candidates),
     ..Reader::PLAIN
 };
 

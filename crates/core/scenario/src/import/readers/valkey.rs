@@ -24,7 +24,7 @@ pub(super) const READER: Reader = Reader {
     unsimulated_elsewhere: "include",
     ignores_case: true,
     switch,
-    combine,
+    combine: |product, candidates| combine(product, candidates),
     ..Reader::PLAIN
 };
 

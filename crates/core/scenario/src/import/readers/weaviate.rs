@@ -11,7 +11,7 @@ pub(super) const READER: Reader = Reader {
                   IGNORE_SCHEMA_SYNC SKIP_SCHEMA_REPAIR",
     unsimulated_elsewhere: "RAFT_TIMEOUTS_MULTIPLIER",
     switch,
-    combine,
+    combine: |product, candidates| combine(product, candidates),
     ..Reader::PLAIN
 };
 
