@@ -5,7 +5,7 @@
   scripts/compare-memberlist.py lifeguard   the Go library in virtual time (needs Go 1.25 and memberlist's source)
   scripts/compare-memberlist.py storm       a gossip storm in 1,000 nodes, with and without Lifeguard's suspicion
 
-Each comparison prints means with 95 % confidence intervals and writes its runs to bench-results/2026-12-20-memberlist.
+Each comparison prints means with 95 % confidence intervals and writes its runs to bench-results/memberlist.
 RUMORMILL names the binary. Otherwise target/release/rumormill runs.
 """
 
@@ -20,7 +20,7 @@ import sys
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-KEPT = ROOT / "bench-results/2026-12-20-memberlist"
+KEPT = ROOT / "bench-results/memberlist"
 SIMULATED = ["--on", "sim", "--shards", "1"]
 BINARY = os.environ.get("RUMORMILL", str(ROOT / "target/release/rumormill"))
 

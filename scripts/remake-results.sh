@@ -9,31 +9,32 @@
 # test compares them and prints the correct table (cargo test -p rumormill-report published).
 #
 # The script keeps result.json of each run. For compare-10000 it also keeps the data of the report, and draws the chart
-# of the README. All runs except `backends`, `real-load`, `gossipsub`, `chitchat` and `cassandra-real` are simulated, so the same code gives the same
-# values on any machine. Only metrics about the machine itself differ.
+# of the README. Simulated nodes give the same values on any machine, except for metrics about the machine itself. Real nodes need a
+# machine that runs nothing else.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-# Name, directory, minutes, description.
+# Name, minutes, description. The name is that of a function, and of a directory in bench-results/.
 RESULTS="
-compare-10000 2026-12-25-compare-10000-sim 2 full state, deltas and digests at 10,000 nodes
-state 2026-11-27-state 8 full state, deltas and digests by size, compression and kind of digest
-detection 2026-11-27-detection-against-loss 2 detection and false alarms against loss, 1,000 nodes
-epidemics 2026-11-27-epidemics 1 rounds of push and push-pull on three clocks
-backends 2026-11-27-worlds 4 the same scenario in virtual time and on real nodes
-gossipsub 2026-12-23-gossipsub 17 simulated and real gossipsub nodes (needs the program of --program libp2p-gossipsub)
-chitchat 2026-12-23-chitchat 8 simulated and real chitchat nodes (needs the program of --program chitchat)
-cassandra 2026-12-26-cassandra 1 simulated Cassandra nodes
-cassandra-real 2026-12-26-cassandra 9 real Cassandra nodes (needs scripts/install-cassandra.sh, and 7 GB of memory)
-real-load 2026-12-26-real-load 12 load tests of real nodes (needs the programs of serf, chitchat and libp2p-gossipsub)
-library 2026-12-24-library 3 simulated and real memberlist (needs ./ml, which examples/library/go/README.md builds)
+compare-10000 2 full state, deltas and digests at 10,000 nodes
+state 8 full state, deltas and digests by size, compression and kind of digest
+detection 1 detection and false alarms against loss, 1,000 nodes
+epidemics 1 rounds of push and push-pull on three clocks
+backends 4 the same scenario in virtual time and on real nodes
+real-10000 5 10,000 real nodes: idle, with writes and with crashes (needs 10,100 open files)
+gossipsub 17 simulated and real gossipsub nodes (needs the program of --program libp2p-gossipsub)
+chitchat 8 simulated and real chitchat nodes (needs the program of --program chitchat)
+cassandra 1 simulated Cassandra nodes
+cassandra-real 9 real Cassandra nodes (needs scripts/install-cassandra.sh, and 7 GB of memory)
+real-load 12 load tests of real nodes (needs the programs of serf, chitchat and libp2p-gossipsub)
+library 3 simulated and real memberlist (needs ./ml, which examples/library/go/README.md builds)
 "
 
 main() {
     quick=
     case ${1:-} in
         --list)
-            grep . <<<"$RESULTS" | while read -r name _ minutes what; do
+            grep . <<<"$RESULTS" | while read -r name minutes what; do
                 printf '%-14s %s (%s min)\n' "$name" "$what" "$minutes"
             done
             return
@@ -54,7 +55,7 @@ main() {
     trap "rm -rf '$scratch'" EXIT
     for name in "${names[@]}"; do
         local begun=$SECONDS
-        directory=bench-results/$(grep "^$name " <<<"$RESULTS" | cut -d' ' -f2)
+        directory=bench-results/$name
         "${name//-/_}"
         printf '%s: %d s\n' "$name" "$((SECONDS - begun))"
     done
@@ -88,6 +89,22 @@ epidemics() {
 backends() {
     run compare "$directory/scenario.toml" --backends sim,local --fidelity quic ${quick:+--nodes 40 --duration 115s}
     keep result.json
+}
+
+real_10000() {
+    local results=$directory nodes=10000 preset options
+    [[ -z $quick ]] || nodes=20
+    while read -r preset options; do
+        # shellcheck disable=SC2086
+        run run --preset "$preset" --nodes "$nodes" --duration 30s $options
+        directory=$results/$preset
+        [[ -n $quick ]] || mkdir -p "$directory"
+        keep result.json scenario.toml
+    done <<END
+idle
+writes --rate 1
+crash
+END
 }
 
 gossipsub() {
@@ -126,6 +143,7 @@ cassandra() {
 }
 
 cassandra_real() {
+    directory=bench-results/cassandra
     # Real nodes need too much time and memory for a quick check.
     [[ -n $quick ]] || cassandra_with real --program cassandra
 }

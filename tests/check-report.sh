@@ -30,7 +30,7 @@ main() {
     run run "$home/many.toml" --on sim --out "$home/many"
     # A result without histograms and time series.
     mkdir "$home/bare"
-    cp bench-results/2026-12-25-compare-10000-sim/result.json "$home/bare"
+    cp bench-results/compare-10000/result.json "$home/bare"
     "$rumormill" report "$home/bare" >/dev/null
 
     local runs=("$home/compare" "$home/faults" "$home/epidemic" "$home/bare") python=$home/python/bin/python

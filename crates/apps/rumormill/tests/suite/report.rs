@@ -23,13 +23,13 @@ fn files(directory: &Path) -> BTreeMap<String, Vec<u8>> {
         .collect()
 }
 
-/// If the chart differs, update it with `rumormill report bench-results/2026-12-25-compare-10000-sim
+/// If the chart differs, update it with `rumormill report bench-results/compare-10000
 /// --picture docs/images/compare-10000.svg --chart bandwidth`.
 #[test]
 fn the_chart_in_the_readme_matches_the_kept_result() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
-    let kept = root.join("bench-results/2026-12-25-compare-10000-sim");
+    let kept = root.join("bench-results/compare-10000");
     let (code, printed) = rumormill(
         home.path(),
         &["report", &kept.display().to_string(), "--picture", "p.svg", "--chart", "bandwidth"],
@@ -201,10 +201,7 @@ fn report_regenerates_the_files_of_a_run() {
 #[test]
 fn report_writes_what_a_result_without_its_other_files_allows() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let kept = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/../../../bench-results/2026-12-25-compare-10000-sim/result.json"
-    );
+    let kept = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../bench-results/compare-10000/result.json");
     fs::copy(kept, home.path().join("result.json")).expect("a kept result");
     let (code, printed) = rumormill(home.path(), &["report", "."]);
     assert_eq!(code, Some(0), "{printed}");

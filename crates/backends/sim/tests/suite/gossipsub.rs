@@ -24,7 +24,7 @@ fn copies(settings: &[&str]) -> f64 {
     sum / 3.0
 }
 
-/// 50 real nodes of rust-libp2p (bench-results/2026-12-23-gossipsub).
+/// 50 real nodes of rust-libp2p (bench-results/gossipsub).
 #[test]
 fn nodes_get_as_many_copies_as_those_of_rust_libp2p() {
     let cluster = ["cluster.nodes=50", "cluster.connections=10"];

@@ -22,16 +22,7 @@ macro_rules! kept {
 /// The kept cells of the experiment on state: number of the directory, cluster size, compression and state.
 macro_rules! state {
     ($number:literal, $nodes:literal, $compression:literal, $state:literal) => {
-        kept!(concat!(
-            "2026-11-27-state/",
-            $number,
-            "-nodes=",
-            $nodes,
-            "-compression=",
-            $compression,
-            "-state=",
-            $state
-        ))
+        kept!(concat!("state/", $number, "-nodes=", $nodes, "-compression=", $compression, "-state=", $state))
     };
 }
 
@@ -64,7 +55,7 @@ fn is_shown(table: &str) {
 
 #[test]
 fn the_readme_shows_the_output_of_a_kept_result() {
-    let shown = comparison(&result(kept!("2026-12-25-compare-10000-sim")), &[], Detail::Main);
+    let shown = comparison(&result(kept!("compare-10000")), &[], Detail::Main);
     let block = README.split("```").find(|block| block.starts_with("\nFull state needs "));
     for line in block.expect("README has the output of a command").lines() {
         assert!(
@@ -129,33 +120,33 @@ fn the_table_of_detection_with_loss_equals_the_kept_results() {
         (
             "0 %",
             [
-                kept!("2026-11-27-detection-against-loss/001-loss=0.0/r01"),
-                kept!("2026-11-27-detection-against-loss/001-loss=0.0/r02"),
-                kept!("2026-11-27-detection-against-loss/001-loss=0.0/r03"),
+                kept!("detection/001-loss=0.0/r01"),
+                kept!("detection/001-loss=0.0/r02"),
+                kept!("detection/001-loss=0.0/r03"),
             ],
         ),
         (
             "1 %",
             [
-                kept!("2026-11-27-detection-against-loss/002-loss=0.01/r01"),
-                kept!("2026-11-27-detection-against-loss/002-loss=0.01/r02"),
-                kept!("2026-11-27-detection-against-loss/002-loss=0.01/r03"),
+                kept!("detection/002-loss=0.01/r01"),
+                kept!("detection/002-loss=0.01/r02"),
+                kept!("detection/002-loss=0.01/r03"),
             ],
         ),
         (
             "5 %",
             [
-                kept!("2026-11-27-detection-against-loss/003-loss=0.05/r01"),
-                kept!("2026-11-27-detection-against-loss/003-loss=0.05/r02"),
-                kept!("2026-11-27-detection-against-loss/003-loss=0.05/r03"),
+                kept!("detection/003-loss=0.05/r01"),
+                kept!("detection/003-loss=0.05/r02"),
+                kept!("detection/003-loss=0.05/r03"),
             ],
         ),
         (
             "10 %",
             [
-                kept!("2026-11-27-detection-against-loss/004-loss=0.1/r01"),
-                kept!("2026-11-27-detection-against-loss/004-loss=0.1/r02"),
-                kept!("2026-11-27-detection-against-loss/004-loss=0.1/r03"),
+                kept!("detection/004-loss=0.1/r01"),
+                kept!("detection/004-loss=0.1/r02"),
+                kept!("detection/004-loss=0.1/r03"),
             ],
         ),
     ];
@@ -197,17 +188,17 @@ fn the_table_of_epidemics_equals_the_kept_results() {
         (
             "push",
             [
-                kept!("2026-11-27-epidemics/001-clock=rounds-spread=push"),
-                kept!("2026-11-27-epidemics/003-clock=poisson-spread=push"),
-                kept!("2026-11-27-epidemics/005-clock=periodic-spread=push"),
+                kept!("epidemics/001-clock=rounds-spread=push"),
+                kept!("epidemics/003-clock=poisson-spread=push"),
+                kept!("epidemics/005-clock=periodic-spread=push"),
             ],
         ),
         (
             "push-pull",
             [
-                kept!("2026-11-27-epidemics/002-clock=rounds-spread=push-pull"),
-                kept!("2026-11-27-epidemics/004-clock=poisson-spread=push-pull"),
-                kept!("2026-11-27-epidemics/006-clock=periodic-spread=push-pull"),
+                kept!("epidemics/002-clock=rounds-spread=push-pull"),
+                kept!("epidemics/004-clock=poisson-spread=push-pull"),
+                kept!("epidemics/006-clock=periodic-spread=push-pull"),
             ],
         ),
     ];
@@ -221,7 +212,7 @@ fn the_table_of_epidemics_equals_the_kept_results() {
 
 #[test]
 fn the_table_of_backends_equals_the_kept_result() {
-    let result = result(kept!("2026-11-27-worlds"));
+    let result = result(kept!("backends"));
     let [sim, local] = &result.variants[..] else { panic!("two backends") };
     let of = |name: &str, metric: fn(&VariantResult) -> f64, shown: fn(f64) -> String| {
         let [sim, local] = [sim, local].map(metric);
@@ -249,12 +240,12 @@ fn the_table_of_backends_equals_the_kept_result() {
 fn simulated_gossipsub_nodes_match_real_ones() {
     let mut rows = Vec::new();
     for (name, text, [half, last, copies]) in [
-        ("1 kB", kept!("2026-12-23-gossipsub/1000"), [0.15, 0.15, 0.1]),
-        ("32 kB", kept!("2026-12-23-gossipsub/32000"), [0.15, 0.15, 0.1]),
-        ("96 kB", kept!("2026-12-23-gossipsub/96000"), [0.15, 0.15, 0.1]),
-        ("32 kB, 5 % loss", kept!("2026-12-23-gossipsub/32000-loss"), [0.15, 0.15, 0.1]),
-        ("32 kB over QUIC", kept!("2026-12-23-gossipsub/32000-quic"), [0.25; 3]),
-        ("96 kB over QUIC", kept!("2026-12-23-gossipsub/96000-quic"), [0.25, 0.4, 0.25]),
+        ("1 kB", kept!("gossipsub/1000"), [0.15, 0.15, 0.1]),
+        ("32 kB", kept!("gossipsub/32000"), [0.15, 0.15, 0.1]),
+        ("96 kB", kept!("gossipsub/96000"), [0.15, 0.15, 0.1]),
+        ("32 kB, 5 % loss", kept!("gossipsub/32000-loss"), [0.15, 0.15, 0.1]),
+        ("32 kB over QUIC", kept!("gossipsub/32000-quic"), [0.25; 3]),
+        ("96 kB over QUIC", kept!("gossipsub/96000-quic"), [0.25, 0.4, 0.25]),
     ] {
         let result = result(text);
         let [sim, real] = &result.variants[..] else { panic!("two variants") };
@@ -284,7 +275,7 @@ fn simulated_gossipsub_nodes_match_real_ones() {
 /// Bytes and times differ by at most 10 %.
 #[test]
 fn simulated_memberlist_matches_the_library() {
-    let sizes = [kept!("2026-12-24-library/100"), kept!("2026-12-24-library/1000")].map(result);
+    let sizes = [kept!("library/100"), kept!("library/1000")].map(result);
     let mut rows = Vec::new();
     let time = |us: f64| units::duration_us(us as u64);
     let metrics: [(&str, Read, Show); 4] = [
@@ -316,8 +307,8 @@ type Show = fn(f64) -> String;
 #[test]
 fn simulated_cassandra_nodes_match_real_ones() {
     let sizes = [
-        [kept!("2026-12-26-cassandra/real-6"), kept!("2026-12-26-cassandra/simulated-6")],
-        [kept!("2026-12-26-cassandra/real-12"), kept!("2026-12-26-cassandra/simulated-12")],
+        [kept!("cassandra/real-6"), kept!("cassandra/simulated-6")],
+        [kept!("cassandra/real-12"), kept!("cassandra/simulated-12")],
     ];
     let metrics: [(&str, Read); 3] = [
         ("sent per node and second, idle", |v| {
@@ -351,12 +342,8 @@ fn simulated_cassandra_nodes_match_real_ones() {
 /// Bytes differ by at most 5 %, and times by at most 15 %.
 #[test]
 fn simulated_chitchat_nodes_match_real_ones() {
-    let [idle, writes, crash] = [
-        kept!("2026-12-23-chitchat/idle"),
-        kept!("2026-12-23-chitchat/writes"),
-        kept!("2026-12-23-chitchat/crash"),
-    ]
-    .map(result);
+    let [idle, writes, crash] =
+        [kept!("chitchat/idle"), kept!("chitchat/writes"), kept!("chitchat/crash")].map(result);
     let bytes = |v: &VariantResult| v.bandwidth.wire_bytes_per_node_per_second.mean;
     let metrics: [(&str, &RunResult, Read); 6] = [
         ("sent per node and second, idle", &idle, bytes),
@@ -384,10 +371,10 @@ fn simulated_chitchat_nodes_match_real_ones() {
 #[test]
 fn the_table_of_real_load_tests_equals_the_kept_results() {
     let results = [
-        include_str!("../../../../../bench-results/2026-12-26-real-load/rumormill/load.json"),
-        include_str!("../../../../../bench-results/2026-12-26-real-load/chitchat/load.json"),
-        include_str!("../../../../../bench-results/2026-12-26-real-load/libp2p/load.json"),
-        include_str!("../../../../../bench-results/2026-12-26-real-load/serf/load.json"),
+        include_str!("../../../../../bench-results/real-load/rumormill/load.json"),
+        include_str!("../../../../../bench-results/real-load/chitchat/load.json"),
+        include_str!("../../../../../bench-results/real-load/libp2p/load.json"),
+        include_str!("../../../../../bench-results/real-load/serf/load.json"),
     ];
     let rows = results.map(|text| {
         let result: LoadResult = serde_json::from_str(text).expect("a load test");
