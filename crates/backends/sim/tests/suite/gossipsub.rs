@@ -29,9 +29,9 @@ fn copies(settings: &[&str]) -> f64 {
 fn nodes_get_as_many_copies_as_those_of_rust_libp2p() {
     let cluster = ["cluster.nodes=50", "cluster.connections=10"];
     for (bytes, loss, real) in [
-        ("workload.write_bytes=1000", "network.loss=0", 6.62),
-        ("workload.write_bytes=32000", "network.loss=0", 6.03),
-        ("workload.write_bytes=32000", "network.loss=0.05", 5.19),
+        ("workload.write_bytes=1000", "network.loss=0", 6.57),
+        ("workload.write_bytes=32000", "network.loss=0", 5.74),
+        ("workload.write_bytes=32000", "network.loss=0.05", 4.88),
     ] {
         let simulated = copies(&[&cluster[..], &[bytes, loss]].concat());
         assert!((simulated / real - 1.0).abs() < 0.1, "{bytes}, {loss}: {simulated} instead of {real}");

@@ -234,6 +234,29 @@ fn the_table_of_backends_equals_the_kept_result() {
     is_shown(&table(&["metric", "local", "sim", "difference"], rows));
 }
 
+/// The table shows the load of the machine, which also counts in a run that is not valid.
+#[test]
+fn the_table_of_10_000_real_nodes_equals_the_kept_results() {
+    let runs = [
+        ("idle", kept!("real-10000/idle")),
+        ("one write of 1 kB per second", kept!("real-10000/writes")),
+        ("100 crashes", kept!("real-10000/crash")),
+    ];
+    let rows = runs.map(|(name, text)| {
+        let result: serde_json::Value = serde_json::from_str(text).expect("a result");
+        let variant = &result["variants"][0];
+        let number = |path| variant.pointer(path).and_then(serde_json::Value::as_f64).expect("a number");
+        row([
+            name.to_owned(),
+            result["verdict"]["status"].as_str().expect("a text").to_owned(),
+            format!("{:.2}", number("/cpu_seconds") / number("/wall_seconds")),
+            units::bytes(number("/peak_rss_bytes")),
+            units::duration_us(number("/scheduler_lag_us/p99") as u64),
+        ])
+    });
+    is_shown(&table(&["scenario", "verdict", "cores", "memory", "lag, p99"], rows));
+}
+
 /// Over TCP, times differ by at most 15 %, and copies and bytes by at most 10 %. Over QUIC, all differ by at most 25 %, except the last node of
 /// long messages.
 #[test]
