@@ -57,7 +57,7 @@ def worse(program, old, new):
     """The metrics that `diff` reports as regressions."""
     found = subprocess.run([program, "diff", old, new, "--json"], capture_output=True, text=True)
     rows = json.loads(found.stdout)["diff"]["rows"]
-    return [row["figure"] for row in rows if row["finding"] == "worse"]
+    return [row["metric"] for row in rows if row["finding"] == "worse"]
 
 
 def attempt(program, options, number):

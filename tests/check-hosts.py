@@ -191,11 +191,11 @@ def partition(args):
     expect(code == 3 and any("The network lost" in reason for reason in reasons), f"exit code {code}, {reasons}")
     detection, membership = variant["detection"], variant["membership"]
     side = HOSTS // 2 * NODES_PER_HOST
-    print(f"{detection['false_positives']} of {2 * side} nodes were declared dead; at the end {membership}")
+    print(f"{detection['false_deaths']} of {2 * side} nodes were declared dead; at the end {membership}")
     expect(membership["observers"] == 2 * side, f"some nodes are gone: {membership}")
     # Without further reasons, the machine was fast enough.
     if len(reasons) == 1:
-        expect(detection["false_positives"] >= 2 * side, f"not every node was declared dead: {detection}")
+        expect(detection["false_deaths"] >= 2 * side, f"not every node was declared dead: {detection}")
         expect(membership["wrongly_gone_pairs"] == 2 * side * side, f"some nodes do not consider the other side dead: {membership}")
         expect(membership["alive_pairs"] == 2 * side * side, f"some nodes do not consider their own side alive: {membership}")
     # If only one side declares the other one dead, there are at most side² such pairs.

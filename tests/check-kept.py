@@ -106,7 +106,7 @@ def kept_metrics(name):
     """The paths of the metrics that the kept result has."""
     place = KEPT / LEAGUE / "loss" if name.startswith(LEAGUE) else KEPT / "papers" / name
     [variant] = json.loads((place / "index.json").read_text())["runs"][0]["variants"]
-    return sorted(variant["figures"].keys() - MACHINE_METRICS)
+    return sorted(variant["metrics"].keys() - MACHINE_METRICS)
 
 
 def metric(variant, path):

@@ -45,14 +45,14 @@ PYTHON
     "$python" - "$home/many" <<'PYTHON'
 import csv, json, pathlib, sys
 home = pathlib.Path(sys.argv[1])
-rows = {row["directory"]: row for row in csv.DictReader(open(home / "figures.csv", encoding="utf-8", newline=""))}
+rows = {row["directory"]: row for row in csv.DictReader(open(home / "metrics.csv", encoding="utf-8", newline=""))}
 runs = json.load(open(home / "index.json", encoding="utf-8"))["runs"]
 compared = 0
 for run in runs:
     row = rows.pop(run["directory"])
     variant = json.load(open(home / run["directory"] / "result.json", encoding="utf-8"))["variants"][0]
     assert {key: str(value) for key, value in run["values"].items()}.items() <= row.items(), run
-    for path, value in run["variants"][0]["figures"].items():
+    for path, value in run["variants"][0]["metrics"].items():
         measured = variant
         for key in path.split("."):
             measured = measured[key]

@@ -106,7 +106,7 @@ def counts(scope, settings, row):
 def has_trouble(anomaly, proof, settings, out):
     """Whether the result of these settings has the anomaly of another one."""
     variant = json.loads((out / "result.json").read_text())["variants"][0]
-    anomalies = variant.get("concerns", [])
+    anomalies = variant.get("anomalies", [])
     if anomaly["kind"] in DEATHS:
         with open(out / "events.csv", encoding="utf-8") as events:
             deaths = [row for row in list(csv.reader(events))[1:] if row[3] == "dead" and row[4] == str(anomaly["node"])]
@@ -173,7 +173,7 @@ def check(seed, keep):
         home = pathlib.Path(keep or scratch, str(seed))
         home.mkdir(parents=True, exist_ok=True)
         out = run(settings, home, "usual")
-        anomalies = json.loads((out / "result.json").read_text())["variants"][0].get("concerns", []) if out else []
+        anomalies = json.loads((out / "result.json").read_text())["variants"][0].get("anomalies", []) if out else []
         if not anomalies or anomalies[0]["kind"] in ("slowest-write", "restart-missing"):
             return None
         explained = subprocess.run([PROGRAM, "explain", out, "--json"], capture_output=True, text=True, check=False)

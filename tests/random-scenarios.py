@@ -220,7 +220,7 @@ def scenario(seed):
 
 
 # These parts of the result must not depend on the number of shards.
-SAME = ["event_hash", "bandwidth", "convergence", "staleness", "detection", "membership", "faults", "turnover"]
+SAME = ["event_hash", "bandwidth", "convergence", "staleness", "detection", "membership", "faults", "churn"]
 
 
 def carry_out(command, *codes):
@@ -337,7 +337,7 @@ def check(seed, home):
         variant, printed = measured
         # Without an anomaly, there is nothing to simulate again. Others take as long as the run.
         explained = None
-        if seed % 4 == 1 or not variant.get("concerns"):
+        if seed % 4 == 1 or not variant.get("anomalies"):
             explained = carry_out(["explain", folder / "result"], 0, 2)
         found = wrong(one, variant) + answers.contradictions(variant, printed, explained)
         if seed % 4:

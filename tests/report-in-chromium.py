@@ -119,7 +119,7 @@ def wrong_means(metrics: list[dict], index: dict) -> list[str]:
         own = [variant for run in index["runs"] if run["cell"] == metric["cell"]
                for variant in run["variants"] if variant["name"] == metric["variant"]]
         valid = [variant for variant in own if variant["verdict"] == "valid"] or own
-        expected = statistics.fmean(v["figures"][metric["path"]] for v in valid if metric["path"] in v["figures"])
+        expected = statistics.fmean(v["metrics"][metric["path"]] for v in valid if metric["path"] in v["metrics"])
         if not math.isclose(float(metric["value"]), expected, rel_tol=1e-12):
             wrong.append(f"{metric['cell']} {metric['path']} is {metric['value']}, but {expected} by index.json")
     return wrong

@@ -17,14 +17,12 @@ mod plan;
 mod report;
 mod search;
 mod shrink;
-mod versions;
 mod words;
 
 pub use attempt::Written;
 pub use find::{DurationRate, Find, KeptFind};
 pub use invariant::Invariant;
 pub use ladder::kinds;
-pub use plan::{Unfinished, budget_option};
+pub use plan::Unfinished;
 pub use report::{HuntReport, Outcome, Tested};
 pub use search::{Hunt, News};
-pub use versions::{Regression, Trial, VersionTrial, regressions, trials, unexplained};

@@ -128,6 +128,6 @@ impl fmt::Display for Unfinished {
 }
 
 /// The option that gives a search enough time for work of this estimated duration, such as `--budget 3m`.
-pub fn budget_option(estimate: Duration) -> String {
+pub(crate) fn budget_option(estimate: Duration) -> String {
     format!("--budget {}m", (estimate.as_secs_f64() * BUDGET_MARGIN / 60.0).ceil().max(1.0))
 }

@@ -3,11 +3,11 @@
 use rumormill_harness::Variant;
 use rumormill_metrics::Shortcut;
 use rumormill_protocol::{Product, units};
-use rumormill_report::load_test::{Bottleneck, LoadStep, VariantLoad, rate, size, writes_per_second};
 
 use crate::{
     bottleneck::Diagnosis,
     judge::ARRIVED_MIN,
+    result::{Bottleneck, LoadStep, VariantLoad, rate, size, writes_per_second},
     search::{highest_kept, lowest_broken, mostly_skipped},
     stepper::Stepper,
 };

@@ -4,10 +4,9 @@ use rumormill_metrics::{
     AgentResult, BUSY_WARNING_SHARE, Busiest, LAG_SATURATED_US, LAG_WARNING_US, VariantResult, VerdictStatus,
 };
 use rumormill_protocol::units;
-use rumormill_report::load_test::Bottleneck;
 use rumormill_scenario::BackendKind;
 
-use crate::judge::ARRIVED_MIN;
+use crate::{judge::ARRIVED_MIN, result::Bottleneck};
 
 /// A link or a CPU is the bottleneck from this use on. Writes come at random times, so queues grow before the mean use is 100 %.
 const FULL_SHARE: f64 = 0.7;

@@ -8,10 +8,10 @@ use std::{
 };
 
 use rumormill_harness::{Error, NEW_LOGS};
-use rumormill_report::{PAGE, load_test::LoadResult};
+use rumormill_report::PAGE;
 use rumormill_sweep::files::{Existing, RunDirectory, inventory, result::SCENARIO};
 
-use crate::{LoadOutcome, LoadTest};
+use crate::{LoadOutcome, LoadResult, LoadTest};
 
 /// Limit for the size of a result file.
 const BYTES_MAX: u64 = 16 << 20;

@@ -2,9 +2,11 @@
 
 use rumormill_metrics::{Limit, Summary, VariantResult};
 use rumormill_protocol::units;
-use rumormill_report::load_test::{LoadStep, StepTime};
 
-use crate::search::NextStep;
+use crate::{
+    result::{LoadStep, StepTime},
+    search::NextStep,
+};
 
 /// The share of its deliveries that must arrive in a kept step.
 pub(crate) const ARRIVED_MIN: f64 = 0.99;

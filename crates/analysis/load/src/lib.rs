@@ -2,7 +2,7 @@
 //!
 //! Read [`LoadTest`] first. It boots a cluster, and measures one *step* after the other. Each step is a whole run at one rate.
 //! `search` chooses the rates, `plan` makes the scenario of each step, and `judge` decides whether a step is kept. `answer` then
-//! puts the steps into words.
+//! puts the steps into words. [`LoadResult`] is the content of `load.json`, and makes the table, the charts and the page.
 
 mod answer;
 mod bottleneck;
@@ -12,9 +12,11 @@ mod judge;
 mod limits;
 mod load_test;
 mod plan;
+mod result;
 mod search;
 mod stepper;
 
 pub use defaults::add_defaults;
 pub use limits::{LoadLimits, SustainedLimit};
 pub use load_test::{LoadOutcome, LoadTest};
+pub use result::{Bottleneck, LoadResult, LoadStep, StepTime, VariantLoad, rate, writes_per_second};

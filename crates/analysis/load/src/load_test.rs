@@ -4,12 +4,12 @@ use std::sync::{Arc, Mutex};
 
 use rumormill_harness::{Error, Experiment, Progress, Registry, Variant, environment};
 use rumormill_metrics::Limit;
-use rumormill_report::load_test::{LoadResult, rate};
 use rumormill_scenario::{Scenario, WRITES_PER_SECOND_MAX, changed};
 
 use crate::{
     answer::answer,
     plan::{BootScenario, StepPlan},
+    result::{LoadResult, rate},
     search::RateSearch,
     stepper::Stepper,
 };

@@ -3,7 +3,7 @@
 //! Short steps raise the rate until one is broken. Steps of medium length then halve the gap, and a long step confirms the result. If it is
 //! broken, long steps continue the search, because the shorter ones have been too optimistic.
 
-use rumormill_report::load_test::LoadStep;
+use crate::result::LoadStep;
 
 /// The search ends if the lowest broken rate is at most this factor above the highest kept one.
 const PRECISION: f64 = 1.1;

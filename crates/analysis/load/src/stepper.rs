@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use rumormill_harness::{Progress, Steps};
 use rumormill_metrics::{Family, Limit, Shortcut, VariantResult, VerdictStatus};
-use rumormill_report::load_test::{LoadStep, rate, writes_per_second};
 use rumormill_scenario::Scenario;
 
 use crate::{
     bottleneck::{Diagnosis, diagnose},
     judge::{judge, percentile},
     plan::{BootScenario, StepPlan, changes_cluster},
+    result::{LoadStep, rate, writes_per_second},
     search::{NextStep, RateSearch},
 };
 

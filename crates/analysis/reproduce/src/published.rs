@@ -50,7 +50,6 @@ pub struct Paper {
 #[serde(deny_unknown_fields)]
 pub struct Published {
     /// Short name of the metric, as in `--require`.
-    #[serde(rename = "figure")]
     metric: String,
     /// The values of the matrix to which it belongs.
     #[serde(default)]

@@ -3,10 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use rumormill_harness::Error;
-use rumormill_report::{
-    Index, IndexEntry,
-    load_test::{LoadResult, VariantLoad},
-};
+use rumormill_load::{LoadResult, VariantLoad};
+use rumormill_report::{Index, IndexEntry};
 use rumormill_sweep::files::{Existing, RunDirectory, index, read_text, result::SCENARIO};
 use toml::{Table, Value};
 

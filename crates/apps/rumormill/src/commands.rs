@@ -5,7 +5,6 @@ mod check;
 mod compare;
 mod diff;
 mod explain;
-mod gate;
 mod help;
 mod hunt;
 mod keys;
@@ -15,7 +14,6 @@ mod presets;
 mod report;
 mod reproduce;
 mod run;
-mod tune;
 mod view;
 
 use std::ffi::OsString;
@@ -58,7 +56,7 @@ Examples:
 
 Exit codes:
   0    the result is valid, and diff found no regression
-  1    diff found a regression, or a limit of --require or tune is not kept
+  1    diff found a regression, or a limit of --require is not kept
        load found no rate that keeps its limits
        hunt found a fault that breaks the cluster
        reproduce found a value outside its tolerance, and the file gives no reason
@@ -73,10 +71,9 @@ Ctrl-C ends a run early. The result then contains the measurements so far, and i
 least 1 s later, ends the process immediately.";
 
 /// The commands by purpose.
-const GROUPS: [(&str, &[&str]); 4] = [
+const GROUPS: [(&str, &[&str]); 3] = [
     ("Measure", &["run", "compare", "load", "reproduce"]),
-    ("Understand", &["hunt", "explain", "view", "report"]),
-    ("Improve", &["tune", "diff", "gate"]),
+    ("Understand", &["diff", "report", "view", "hunt", "explain"]),
     ("Look up", &["keys", "check", "completions"]),
 ];
 
@@ -128,12 +125,6 @@ pub(crate) enum CliCommand {
     /// Compares two results, and ends with exit code 1 if anything became worse
     #[command(after_help = diff::EXAMPLES)]
     Diff(diff::DiffArgs),
-    /// Measures two versions of a program in turn, and ends with exit code 1 if the new one is worse
-    #[command(after_help = gate::EXAMPLES, mut_arg("seed", hide), mut_arg("config", hide))]
-    Gate(gate::GateArgs),
-    /// Finds the cheapest settings that keep your limits
-    #[command(after_help = tune::EXAMPLES, mut_arg("duration", hide))]
-    Tune(tune::TuneArgs),
     /// Finds the smallest fault that breaks a cluster
     #[command(after_help = hunt::EXAMPLES, mut_arg("duration", hide))]
     Hunt(hunt::HuntArgs),
@@ -217,13 +208,11 @@ pub(crate) fn dispatch(line: &[OsString], registry: &Registry) -> Result<u8, Err
         CliCommand::Run(args) => run::run(args, registry),
         CliCommand::Load(args) => load::run(args, registry),
         CliCommand::Diff(args) => diff::run(&args, registry),
-        CliCommand::Gate(args) => gate::run(args),
-        CliCommand::Tune(args) => tune::run(&args, registry),
         CliCommand::Hunt(args) => hunt::run(&args, registry),
         CliCommand::Check(args) => check::run(args, registry),
         CliCommand::View(args) => view::run(&args, registry),
         CliCommand::Explain(args) => explain::run(&args, registry),
-        CliCommand::Report(args) => report::run(&args, registry),
+        CliCommand::Report(args) => report::run(&args),
         CliCommand::Reproduce(args) => reproduce::run(&args, registry),
         CliCommand::Agent(args) => agent::run(&args, registry),
         CliCommand::Keys(args) => output::print(&keys::text(&args, registry.protocols())?).map(|()| DONE),
@@ -299,17 +288,17 @@ mod tests {
     fn each_command_has_the_shared_options_that_it_can_use() {
         let parser = Arguments::command();
         for (options, commands) in [
-            ("nodes rate topology set preset protocol", "run compare tune hunt gate check view"),
-            ("duration", "run compare gate check view"),
-            ("seed config", "run compare tune hunt check view"),
-            ("json", "run compare tune hunt gate check explain diff keys"),
-            ("print", "run compare tune hunt"),
-            ("jobs", "run compare tune hunt explain reproduce"),
-            ("out", "run compare tune hunt gate reproduce"),
-            ("quiet", "run compare tune hunt gate reproduce explain"),
-            ("require", "run compare hunt gate diff"),
-            ("library", "run compare hunt gate check view explain"),
-            ("budget", "hunt gate"),
+            ("nodes rate topology set preset protocol", "run compare hunt check view"),
+            ("duration", "run compare check view"),
+            ("seed config", "run compare hunt check view"),
+            ("json", "run compare hunt check explain diff keys"),
+            ("print", "run compare hunt"),
+            ("jobs", "run compare hunt explain reproduce"),
+            ("out", "run compare hunt reproduce"),
+            ("quiet", "run compare hunt reproduce explain"),
+            ("require", "run compare hunt diff"),
+            ("library", "run compare hunt check view explain"),
+            ("budget", "hunt"),
         ] {
             for name in commands.split(' ') {
                 let command = parser.find_subcommand(name).expect("a command");

@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use anyhow::bail;
+use rumormill_diff::ComparedCell;
 use rumormill_harness::Error;
-use rumormill_metrics::{ComparedCell, RunResult};
+use rumormill_metrics::RunResult;
 use rumormill_report::Index;
 use rumormill_sweep::files::{
     index,

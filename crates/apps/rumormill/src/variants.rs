@@ -39,7 +39,6 @@ pub(crate) struct VariantOptions {
     /// Compares one protocol in several backends
     #[arg(
         long,
-        alias = "worlds",
         value_name = "BACKEND,...",
         value_delimiter = ',',
         conflicts_with = "on",

@@ -58,7 +58,7 @@ export function whole(result) {
     spread: median(convergence.t100_us),
     detected: median(detection.all_dead_us),
     cost: rate(bandwidth.wire_bytes_per_node_per_second.mean),
-    wrong: count(detection.false_positives),
+    wrong: count(detection.false_deaths),
   };
 }
 

@@ -21,7 +21,7 @@ export class Replay {
   #isLive;
   #stopped = new Set();
   /** The running nodes that others believe dead, at the end of the known changes. */
-  #misjudged = new Set();
+  #falseDeaths = new Set();
   /** The times since the run began at which there were any. */
   #mistakes = [];
 
@@ -76,10 +76,10 @@ export class Replay {
       if (kind !== STARTED && kind !== STOPPED && kind !== DEAD) continue;
       if (kind === STARTED) this.#stopped.delete(id);
       if (kind === STOPPED) this.#stopped.add(id);
-      const hadAny = this.#misjudged.size > 0;
-      if (kind === DEAD && value > 0 && !this.#stopped.has(id)) this.#misjudged.add(id);
-      else this.#misjudged.delete(id);
-      const hasAny = this.#misjudged.size > 0;
+      const hadAny = this.#falseDeaths.size > 0;
+      if (kind === DEAD && value > 0 && !this.#stopped.has(id)) this.#falseDeaths.add(id);
+      else this.#falseDeaths.delete(id);
+      const hasAny = this.#falseDeaths.size > 0;
       if (hasAny && !hadAny) this.#mistakes.push({ from: at, until: Infinity });
       if (hadAny && !hasAny) this.#mistakes.at(-1).until = at;
     }

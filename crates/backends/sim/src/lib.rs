@@ -54,4 +54,4 @@ mod windows;
 pub use backend::Sim;
 pub use cluster::{NODES_MAX, Threads, address, cluster, node_at, quic_cluster};
 pub use message::Template;
-pub use simulate::{simulate, simulate_all, simulate_each, simulated};
+pub use simulate::{simulate, simulate_each, simulated};

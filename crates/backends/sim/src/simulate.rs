@@ -39,25 +39,8 @@ pub fn simulate(registry: &Registry, preset: &str, settings: &[&str]) -> Result<
     Ok(experiment.measure_variants(registry, &mut Silent)?.0)
 }
 
-/// Simulates many variants at the same time, each on one thread. Passes each result with the number of its variant to `finish`, in any order.
-/// After an interruption, results are missing.
-///
-/// # Errors
-/// If a simulation cannot run. The others still finish.
-pub fn simulate_all(
-    variants: &[Variant],
-    interrupted: &Interrupted,
-    mut finish: impl FnMut(usize, MeasuredVariant),
-) -> Result<(), Error> {
-    let mut failure = None;
-    simulate_each(variants, interrupted, |number, outcome| match outcome {
-        Ok(measured) => finish(number, measured),
-        Err(why) => failure = Some(why),
-    });
-    failure.map_or(Ok(()), Err)
-}
-
-/// Like [`simulate_all`], but also passes each failure to `finish`.
+/// Simulates many variants at the same time, each on one thread. Passes each result or failure with the number of its variant to `finish`, in
+/// any order. After an interruption, results are missing.
 pub fn simulate_each(
     variants: &[Variant],
     interrupted: &Interrupted,

@@ -369,7 +369,7 @@ const BY_CAUSE: &str = "bandwidth.by_cause_bytes_per_node_per_second";
 pub(crate) const CAUSE_PREFIX: &str = "bandwidth-for-";
 
 /// The causes that disseminate writes. Their bytes grow with the number of writes.
-pub(crate) const CAUSES_OF_WRITES: [&str; 3] = ["delta", "announce", "pull"];
+pub const CAUSES_OF_WRITES: [&str; 3] = ["delta", "announce", "pull"];
 
 /// Tables and comparisons leave out a cause below this share of the wire bytes of every variant.
 const SMALL_SHARE: f64 = 0.005;

@@ -60,41 +60,41 @@ impl Churn {
 /// The times of nodes that join or leave together are not independent.
 const ROW: MetricGroup = MetricGroup::new(Family::Churn, Basis::Times, Cases::One);
 const JOIN_OR_LEAVE_ROW: MetricGroup = MetricGroup {
-    is_measured: |variant| variant.turnover.joined + variant.turnover.left > 0,
+    is_measured: |variant| variant.churn.joined + variant.churn.left > 0,
     cases: Cases::Itself,
     ..ROW
 };
-const RESTART_ROW: MetricGroup = MetricGroup { is_measured: |variant| variant.turnover.restarts > 0, ..ROW };
+const RESTART_ROW: MetricGroup = MetricGroup { is_measured: |variant| variant.churn.restarts > 0, ..ROW };
 
-/// The row of `turnover.restarts_declared_dead`.
+/// The row of `churn.restarts_declared_dead`.
 #[rustfmt::skip]
-pub const RESTARTS_DECLARED_DEAD: MetricSpec = RESTART_ROW.one(field!(turnover.restarts_declared_dead), "restarts-dead", "Restarted nodes that were declared dead", Count, Neither, Main);
-/// The row of `turnover.restart_dead_us`.
+pub const RESTARTS_DECLARED_DEAD: MetricSpec = RESTART_ROW.one(field!(churn.restarts_declared_dead), "restarts-dead", "Restarted nodes that were declared dead", Count, Neither, Main);
+/// The row of `churn.restart_dead_us`.
 #[rustfmt::skip]
-pub const RESTART_DEAD: Percentiles = ROW.times(field!(turnover.restart_dead_us), "restart-dead", "A restarted node was declared dead after", Main, Main);
-/// The row of `turnover.restart_missing_us`.
+pub const RESTART_DEAD: Percentiles = ROW.times(field!(churn.restart_dead_us), "restart-dead", "A restarted node was declared dead after", Main, Main);
+/// The row of `churn.restart_missing_us`.
 #[rustfmt::skip]
-pub const RESTART_MISSING: Percentiles = ROW.times(field!(turnover.restart_missing_us), "restart-missing", "A restarted node was missing for", Matrix, Main).measuring_outages().not_compared();
-/// The row of `turnover.known_us`.
+pub const RESTART_MISSING: Percentiles = ROW.times(field!(churn.restart_missing_us), "restart-missing", "A restarted node was missing for", Matrix, Main).measuring_outages().not_compared();
+/// The row of `churn.known_us`.
 #[rustfmt::skip]
-pub const KNOWN: Percentiles = ROW.times(field!(turnover.known_us), "join-known", "All nodes know a new node", Main, Full);
-/// The row of `turnover.knows_us`.
+pub const KNOWN: Percentiles = ROW.times(field!(churn.known_us), "join-known", "All nodes know a new node", Main, Full);
+/// The row of `churn.knows_us`.
 #[rustfmt::skip]
-pub const KNOWS: Percentiles = ROW.times(field!(turnover.knows_us), "join-knows", "A new node knows all nodes", Main, Full);
-/// The row of `turnover.data_us`.
+pub const KNOWS: Percentiles = ROW.times(field!(churn.knows_us), "join-knows", "A new node knows all nodes", Main, Full);
+/// The row of `churn.data_us`.
 #[rustfmt::skip]
-pub const DATA: Percentiles = ROW.times(field!(turnover.data_us), "data", "A new or restarted node has all data", Main, Main);
-/// The row of `turnover.missed_us`.
+pub const DATA: Percentiles = ROW.times(field!(churn.data_us), "data", "A new or restarted node has all data", Main, Main);
+/// The row of `churn.missed_us`.
 #[rustfmt::skip]
-pub const MISSED: Percentiles = ROW.times(field!(turnover.missed_us), "leave-known", "All nodes know that a node left", Main, Full);
+pub const MISSED: Percentiles = ROW.times(field!(churn.missed_us), "leave-known", "All nodes know that a node left", Main, Full);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Nodes that came and went")
-        .with(JOIN_OR_LEAVE_ROW.one(field!(turnover.joined), "joined", "Nodes that joined", Count, Neither, Subject))
-        .with(JOIN_OR_LEAVE_ROW.one(field!(turnover.left), "left", "Nodes that left", Count, Neither, Subject))
-        .with(RESTART_ROW.one(field!(turnover.restarts), "restarts", "Restarts", Count, Neither, Full))
+        .with(JOIN_OR_LEAVE_ROW.one(field!(churn.joined), "joined", "Nodes that joined", Count, Neither, Subject))
+        .with(JOIN_OR_LEAVE_ROW.one(field!(churn.left), "left", "Nodes that left", Count, Neither, Subject))
+        .with(RESTART_ROW.one(field!(churn.restarts), "restarts", "Restarts", Count, Neither, Full))
         .with(RESTARTS_DECLARED_DEAD)
         .with(RESTART_DEAD)
         .with(RESTART_MISSING)

@@ -56,10 +56,9 @@ pub(crate) enum Observation<'a> {
     WronglyDeclaredDead(Pair),
     /// A false death counts. An observer declared a live member dead after the warm-up, or considers it dead when the warm-up or the run
     /// ends. All metrics and stories about false deaths begin here, so that they have the same cases.
-    FalsePositive(Pair),
-    /// An observer gave up a false death, or one of both nodes went down. `began_in_phase` tells whether the alarm about this member began in
-    /// the measured phase.
-    FalseDeathEnded { pair: Pair, began_in_phase: bool },
+    FalseDeath(Pair),
+    /// An observer gave up a false death, or one of both nodes went down.
+    FalseDeathEnded(Pair),
     /// A node joined or restarted.
     Up(NodeId),
     /// A node crashed, left or stopped.

@@ -2,20 +2,20 @@
 
 mod collector;
 mod failures;
+mod false_death_pairs;
 mod false_deaths;
-mod misjudged;
 mod sightings;
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::Unit::{Count, Micros, Plain};
+use rumormill_protocol::Unit::{Count, Micros};
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Basis,
     Better::{Lower, Neither},
     Family, Item, Level,
-    Level::{Compared, Full, Listed, Main, Matrix, Subject},
+    Level::{Compared, Full, Main, Matrix, Subject},
     Metric, MetricSpec, MetricValue, Percentiles, Section, Summary, VariantResult, ZoneDetection,
     field::{Readable, field},
     metric::Cases,
@@ -50,40 +50,18 @@ pub struct Detection {
     pub false_suspicions: u64,
     /// Live nodes that were declared dead by nodes that could reach them, from the beginning of the measured phase to the end of the
     /// run. Also counts live nodes that such a node considered dead or gone at the end.
-    pub false_positives: u64,
-    /// Part of `false_positives`: at least two nodes considered the node dead at the same time.
-    pub false_positives_by_several: u64,
-    /// Part of `false_positives_by_several`: more than a tenth of the live nodes considered the node dead at the
-    /// same time.
-    pub false_positives_by_tenth: u64,
-    /// Part of `false_positives_by_tenth`: more than half of the live nodes considered the node dead at the same
-    /// time.
-    pub false_positives_by_majority: u64,
-    /// The largest number of nodes that considered the same live node dead at the same time.
-    pub false_positive_observers_max: u64,
-    /// When and where live nodes were declared dead, for each pair of zones. Without zones there is at most
-    /// one entry. Nodes that a partition separated do not count.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub false_death_spans: Vec<FalseDeathSpan>,
-    /// When and for how long the nodes of `false_positives` were considered dead.
+    pub false_deaths: u64,
+    /// Part of `false_deaths`: at least two nodes considered the node dead at the same time.
+    pub false_deaths_by_several: u64,
+    /// When and for how long the nodes of `false_deaths` were considered dead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deaths_in_reach: Option<DeathsInReach>,
-    /// Pairs of a live observer and a live node that it declared dead, also across a partition.
-    pub false_dead_pairs: u64,
-    /// Part of `false_dead_pairs`: pairs whose observer was not hit by a fault.
-    pub false_dead_pairs_at_healthy: u64,
     /// How often a node without a fault was declared dead, counted for each observer (Lifeguard's false
     /// positives). A fault with `between` hits the nodes of one group only in the view of the other group.
     pub false_deaths_of_healthy: u64,
     /// Part of `false_deaths_of_healthy`: declarations by observers without a fault (Lifeguard's false
     /// positives at healthy members).
     pub false_deaths_of_healthy_at_healthy: u64,
-    /// The mean number of nodes without a fault that nodes in reach declared dead after an outage. An outage is a fault that nodes survive,
-    /// such as a partition or a pause. Missing if there were fewer than two.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub false_deaths_per_outage: Option<f64>,
-    /// `false_positives` per node and hour.
-    pub false_positives_per_node_hour: f64,
     /// The longest `noticed_50_us` of the partitions. Missing if there were none, or if one was not noticed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partition_50_us: Option<u64>,
@@ -119,32 +97,12 @@ pub struct Detection {
     pub by_zone: BTreeMap<String, ZoneDetection>,
 }
 
-/// The time in which nodes of one zone considered live nodes of another zone, or of their own, dead.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct FalseDeathSpan {
-    /// The zone of the nodes that declared others dead. Missing without zones.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub by_zone: Option<String>,
-    /// The zone of the nodes that were declared dead. Missing without zones.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub of_zone: Option<String>,
-    /// Number of live nodes that were declared dead.
-    pub nodes: u64,
-    /// The first declaration, in microseconds since the beginning of the measured phase.
-    pub from_us: u64,
-    /// The time at which no node was considered dead any more, in microseconds since the beginning of the measured
-    /// phase. Missing if this had not happened when the run ended.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub until_us: Option<u64>,
-}
-
 /// Live nodes that were declared dead while no partition separated them from the observer. The times are those of the healthy
 /// nodes, if there are any. They are in microseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct DeathsInReach {
-    /// Number of these nodes, the same as `false_positives`. A node that was declared dead several times counts once.
+    /// Number of these nodes, the same as `false_deaths`. A node that was declared dead several times counts once.
     pub nodes: u64,
     /// Part of `nodes`: no fault of the scenario hits them.
     pub healthy: u64,
@@ -238,18 +196,9 @@ pub const PARTITION: MetricSpec = CLUSTER_ROW.one(field!(detection.partition_us)
 /// The row of `detection.false_suspicions`.
 #[rustfmt::skip]
 pub const FALSE_SUSPICIONS: MetricSpec = NODE_ROW.one(field!(detection.false_suspicions), "false-suspect", "False suspicions of live nodes", Count, Lower, Main);
-/// The row of `detection.false_positives`.
+/// The row of `detection.false_deaths`.
 #[rustfmt::skip]
-pub const FALSE_POSITIVES: MetricSpec = NODE_ROW.one(field!(detection.false_positives), "false-dead", "False deaths of live nodes", Count, Lower, Matrix);
-/// The row of `detection.false_positives_by_majority`.
-#[rustfmt::skip]
-pub const FALSE_POSITIVES_BY_MAJORITY: MetricSpec = NODE_ROW.one(field!(detection.false_positives_by_majority), "false-dead-majority", "False deaths of live nodes by a majority", Count, Lower, Subject);
-/// The row of `detection.false_positive_observers_max`.
-#[rustfmt::skip]
-pub const FALSE_POSITIVE_OBSERVERS_MAX: MetricSpec = NODE_ROW.one(field!(detection.false_positive_observers_max), "false-dead-observers", "Nodes that believed the same false death, max", Count, Lower, Subject);
-/// The row of `detection.deaths_in_reach.nodes`.
-#[rustfmt::skip]
-pub const DEATHS_IN_REACH: MetricSpec = FAILURE_ROW.one(field!(detection.deaths_in_reach?.nodes), "false-dead-in-reach", "False deaths of live nodes, as in the first sentence", Count, Lower, Listed);
+pub const FALSE_DEATHS: MetricSpec = NODE_ROW.one(field!(detection.false_deaths), "false-dead", "False deaths of live nodes", Count, Lower, Matrix);
 /// The row of `detection.false_deaths_of_healthy`.
 #[rustfmt::skip]
 pub const FALSE_DEATHS_OF_HEALTHY: MetricSpec = PAIR_ROW.one(field!(detection.false_deaths_of_healthy), "false-dead-healthy", "False deaths of nodes without a fault, each observer counted", Count, Lower, Main);
@@ -277,22 +226,14 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(PARTITION_99)
         .with(PARTITION)
         .with(FALSE_SUSPICIONS)
-        .with(FALSE_POSITIVES)
-        .with(NODE_ROW.one(field!(detection.false_positives_by_several), "false-dead-several", "False deaths of live nodes by several nodes", Count, Lower, Full))
-        .with(NODE_ROW.one(field!(detection.false_positives_by_tenth), "false-dead-tenth", "False deaths of live nodes by more than 10 % of the nodes", Count, Lower, Full))
-        .with(FALSE_POSITIVES_BY_MAJORITY)
-        .with(FALSE_POSITIVE_OBSERVERS_MAX)
-        .with(DEATHS_IN_REACH)
+        .with(FALSE_DEATHS)
+        .with(NODE_ROW.one(field!(detection.false_deaths_by_several), "false-dead-several", "False deaths of live nodes by several nodes", Count, Lower, Full))
         .with(FALSE_DEATHS_OF_HEALTHY)
-        .with(NODE_ROW.one(field!(detection.false_deaths_per_outage), "false-dead-per-outage", "False deaths of healthy nodes per outage", Plain, Lower, Subject))
+        .with(PAIR_ROW.one(field!(detection.false_deaths_of_healthy_at_healthy), "false-dead-both-healthy", "False deaths of nodes without a fault, at observers without a fault", Count, Lower, Full))
         .with(CLUSTER_ROW.one(field!(detection.recovery_95_us), "recovery-95", "Recovery of 95 % of the views", Micros, Lower, Subject))
         .with(CLUSTER_ROW.one(field!(detection.recovery_99_us), "recovery-99", "Recovery of 99 % of the views", Micros, Lower, Subject))
         .with(RECOVERY)
         .with(NO_FALSE_DEATH)
-        .with(NODE_ROW.one(field!(detection.false_positives_per_node_hour), "false-dead-rate", "False deaths of live nodes, per node and hour", Plain, Lower, Full))
-        .with(PAIR_ROW.one(field!(detection.false_dead_pairs), "false-dead-pairs", "Live nodes declared dead, each observer counted", Count, Lower, Full))
-        .with(PAIR_ROW.one(field!(detection.false_dead_pairs_at_healthy), "false-dead-pairs-healthy", "The same, observers without a fault", Count, Lower, Full))
-        .with(PAIR_ROW.one(field!(detection.false_deaths_of_healthy_at_healthy), "false-dead-both-healthy", "The same, at observers without a fault", Count, Lower, Full))
 }
 
 /// Maximum number of failures that the main table lists one by one.

@@ -183,7 +183,6 @@ impl VariantResult {
 struct SerializedEpidemic<'a> {
     name: &'a str,
     protocol: &'a str,
-    #[serde(rename = "world")]
     backend: Option<BackendKind>,
     nodes: u64,
     verdict: &'a Verdict,
@@ -299,7 +298,7 @@ mod tests {
         let variant = VariantResult::from_epidemic("epidemic".into(), 1_000, Verdict::default(), epidemic);
         let json = serde_json::to_value(&variant).expect("a variant is plain data");
         let keys: Vec<_> = json.as_object().expect("an object").keys().map(String::as_str).collect();
-        assert_eq!(keys, ["epidemic", "name", "nodes", "protocol", "verdict", "world"]);
+        assert_eq!(keys, ["backend", "epidemic", "name", "nodes", "protocol", "verdict"]);
         for key in ["mean", "sd", "p99"] {
             assert!(json["epidemic"]["rounds_to_50"].get(key).is_some());
         }

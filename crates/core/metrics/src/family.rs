@@ -27,7 +27,6 @@ pub enum Family {
     /// The faults of the scenario.
     Faults,
     /// Nodes that joined, left or restarted.
-    #[serde(rename = "turnover")]
     Churn,
     /// The member lists at the end.
     Membership,

@@ -26,7 +26,6 @@ pub struct Difference {
     /// Name of the reference variant.
     pub reference: String,
     /// Path of the metric in a variant.
-    #[serde(rename = "figure")]
     pub metric: String,
     /// The value in the variant.
     pub value: f64,

@@ -38,7 +38,6 @@ mod reading;
 mod record;
 mod recorder;
 mod recording;
-mod regression;
 mod result;
 mod schema;
 mod series;
@@ -64,7 +63,7 @@ pub use churn::Churn;
 pub use conflicts::Conflicts;
 pub use consensus::{ConsensusResult, OpenReason, OpenSlots};
 pub use convergence::{Convergence, LastTimes, WritesAt};
-pub use detection::{DeathsInReach, Detection, FailureTimes, FalseDeathSpan, RecoveryAtLeast};
+pub use detection::{DeathsInReach, Detection, FailureTimes, RecoveryAtLeast};
 pub use election::ElectionResult;
 pub use epidemic::{EpidemicResult, EpidemicTheory, Milestone, Rounds, StandardErrors, mean};
 pub use event::{Delivery, INITIAL_WRITE, TimedEvent, TransitTimes};
@@ -93,10 +92,6 @@ pub use reading::ParseResultError;
 pub use record::Record;
 pub use recorder::{EarlierRuns, Ending, InitialState, Recent, Recorder};
 pub use recording::{NodeTraffic, OPINIONS_MAX, Opinion, Opinions, Recording};
-pub use regression::{
-    Compared, ComparedCell, ComparedMetric, CountedMetric, Diff, Finding, Growth, Method, VersionAnswer,
-    across, can_answer, diff, growths,
-};
 pub use result::*;
 pub use schema::RESULT_SCHEMA;
 pub use series::{SAMPLES_MAX, Sample, Span, TimeSeries};

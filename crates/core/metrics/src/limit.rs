@@ -145,14 +145,6 @@ impl Limit {
         matches!(self.bound, Bound::Change(_))
     }
 
-    /// The growth that an upper limit for a change allows: 0.1 for `+10%`.
-    pub const fn allowed_growth(&self) -> Option<f64> {
-        match self.bound {
-            Bound::Change(change) if self.is_upper => Some(change),
-            _ => None,
-        }
-    }
-
     /// The limited metric.
     pub const fn metric(&self) -> &Metric {
         &self.metric

@@ -75,7 +75,7 @@ pub enum Level {
     Full,
     /// The main table of a result that has the metric. Most results do not have it, and comparisons leave it out.
     Subject,
-    /// `figures.csv`, `intervals.csv`, and charts of a matrix on request.
+    /// `metrics.csv`, `intervals.csv`, and charts of a matrix on request.
     Listed,
     /// The charts of a matrix, and comparisons of results and of backends.
     Compared,
@@ -174,7 +174,7 @@ impl Metric {
     }
 
     /// The value for comparisons. A cause without bytes has the value 0.
-    pub(crate) fn compared(&self, variant: &VariantResult) -> Option<f64> {
+    pub fn compared(&self, variant: &VariantResult) -> Option<f64> {
         self.value(variant).or_else(|| self.cause().map(|_| 0.0))
     }
 
@@ -189,7 +189,7 @@ impl Metric {
     }
 
     /// Whether the metric counts false suspicions or false deaths.
-    pub(crate) const fn is_false_alarm(&self) -> bool {
+    pub const fn is_false_alarm(&self) -> bool {
         matches!(self.cases, Cases::NodeSeconds | Cases::PairSeconds)
     }
 
@@ -208,7 +208,7 @@ impl Metric {
     }
 
     /// The standard error, as far as the run itself knows it.
-    pub(crate) fn standard_error(&self, variant: &VariantResult) -> Option<f64> {
+    pub fn standard_error(&self, variant: &VariantResult) -> Option<f64> {
         match self.error {
             ErrorEstimate::Recorded => variant.standard_errors.get(&self.path).copied(),
             ErrorEstimate::Repetitions(error) => error(variant),

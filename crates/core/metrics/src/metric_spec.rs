@@ -143,11 +143,6 @@ impl Metric {
     pub fn is(&self, row: MetricSpec) -> bool {
         self.field == row.field.path && self.statistic == row.field.statistic
     }
-
-    /// Whether this is one of the percentiles of a row.
-    pub fn is_one_of(&self, row: Percentiles) -> bool {
-        self.field == row.path()
-    }
 }
 
 impl From<MetricSpec> for Vec<Metric> {

@@ -8,7 +8,7 @@ use rumormill_protocol::{Cause, IpVersion};
 use crate::{
     Histogram, Percentiles, Statistic,
     bandwidth::{CAUSES_OF_WRITES, PACKETS, TCP, WIRE, cause_path},
-    detection::{FALSE_DEATHS_OF_HEALTHY, FALSE_POSITIVES, FALSE_SUSPICIONS},
+    detection::{FALSE_DEATHS, FALSE_DEATHS_OF_HEALTHY, FALSE_SUSPICIONS},
     statistics::{Batch, DIFFERENCE_95, error_of_sum, quantile_error, standard_error, without_writes},
     wire_bytes_by_cause,
 };
@@ -27,7 +27,7 @@ pub(crate) struct PartCounts {
     /// Live nodes that became suspected.
     pub(crate) false_suspicions: u64,
     /// Live nodes that were declared dead.
-    pub(crate) false_positives: u64,
+    pub(crate) false_deaths: u64,
     /// Declarations about nodes without a fault.
     pub(crate) false_deaths_of_healthy: u64,
 }
@@ -142,9 +142,9 @@ fn share_of_causes(counters_by_node: &[TrafficCounters], causes: &[&str]) -> f64
 /// bursts, so the parts of a run differ strongly.
 pub(crate) fn alarm_errors(parts: &[PartCounts]) -> BTreeMap<String, f64> {
     let suspicions = error_of_counts(parts.iter().map(|part| part.false_suspicions));
-    let positives = error_of_counts(parts.iter().map(|part| part.false_positives));
+    let positives = error_of_counts(parts.iter().map(|part| part.false_deaths));
     let healthy_deaths = error_of_counts(parts.iter().map(|part| part.false_deaths_of_healthy));
-    [(FALSE_SUSPICIONS, suspicions), (FALSE_POSITIVES, positives), (FALSE_DEATHS_OF_HEALTHY, healthy_deaths)]
+    [(FALSE_SUSPICIONS, suspicions), (FALSE_DEATHS, positives), (FALSE_DEATHS_OF_HEALTHY, healthy_deaths)]
         .into_iter()
         .filter_map(|(row, error)| Some((row.path(), error?)))
         .collect()
@@ -226,6 +226,6 @@ mod tests {
         let burst: Vec<_> = [0, 0, 40, 0, 0].map(part).into();
         let errors = alarm_errors(&burst);
         assert!((errors[&FALSE_SUSPICIONS.path()] - 40.0).abs() < 1e-9, "{errors:?}");
-        assert!(errors[&FALSE_POSITIVES.path()].abs() < 1e-9, "{errors:?}");
+        assert!(errors[&FALSE_DEATHS.path()].abs() < 1e-9, "{errors:?}");
     }
 }

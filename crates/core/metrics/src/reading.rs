@@ -13,9 +13,14 @@ pub enum ParseResultError {
     Malformed(String),
     /// The result has this later schema version.
     #[error(
-        "schema_version is {0}, but this program reads only versions up to {SCHEMA_VERSION}. Use a newer rumormill"
+        "schema_version is {0}, but this program reads only version {SCHEMA_VERSION}. Use a newer rumormill"
     )]
-    NewerSchema(u32),
+    NewerSchema(u64),
+    /// The result has this earlier schema version.
+    #[error(
+        "schema_version is {0}, but this program reads only version {SCHEMA_VERSION}. Measure it again with its scenario.toml"
+    )]
+    OlderSchema(u64),
     /// A metric is below 0.
     #[error("{path} of \"{variant}\" is {value:e}, below 0")]
     Negative {
@@ -46,12 +51,19 @@ impl RunResult {
     /// Reads the content of `result.json`.
     ///
     /// # Errors
-    /// If the input is no result, has a later schema version, or contains an impossible value.
+    /// If the input is no result, has another schema version, or contains an impossible value.
     pub fn read(json: &Value) -> Result<Self, ParseResultError> {
-        let result = Self::deserialize(json)?;
-        if result.schema_version > SCHEMA_VERSION {
-            return Err(ParseResultError::NewerSchema(result.schema_version));
+        // Other versions have other keys, so the version is checked first.
+        match json["schema_version"].as_u64() {
+            Some(version) if version > SCHEMA_VERSION.into() => {
+                return Err(ParseResultError::NewerSchema(version));
+            }
+            Some(version) if version < SCHEMA_VERSION.into() => {
+                return Err(ParseResultError::OlderSchema(version));
+            }
+            _ => {}
         }
+        let result = Self::deserialize(json)?;
         for variant in &result.variants {
             for (path, value) in [
                 ("measured_seconds".to_owned(), variant.measured_seconds),

@@ -118,10 +118,7 @@ impl<'a> Recorder<'a> {
         }
         for member in self.truth.false_deaths.members().collect::<Vec<_>>() {
             for observer in self.truth.false_deaths.holders(member) {
-                self.observe(
-                    self.truth.measured.start,
-                    Observation::FalsePositive(Pair { observer, member }),
-                );
+                self.observe(self.truth.measured.start, Observation::FalseDeath(Pair { observer, member }));
             }
         }
         self.meter = Some(Meter::new(self.scenario, &self.truth, snapshot, self.applied_writes));

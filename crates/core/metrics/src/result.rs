@@ -30,7 +30,7 @@ use crate::{
 };
 
 /// Version of the field names. It increases if a field is renamed, removed or gets another unit.
-pub const SCHEMA_VERSION: u32 = 1;
+pub const SCHEMA_VERSION: u32 = 2;
 
 /// Version of the measuring method. Results with different versions are not comparable.
 pub const METHOD_VERSION: u32 = 1;
@@ -48,7 +48,6 @@ pub struct RunResult {
     /// Seed of the run.
     pub seed: u64,
     /// Backend in which the nodes ran. If variants differ, this is the backend of the first.
-    #[serde(rename = "world")]
     pub backend: BackendKind,
     /// Name of the scenario.
     pub scenario: String,
@@ -117,7 +116,6 @@ pub struct VariantResult {
     pub shortcuts: Vec<Shortcut>,
     /// Backend in which the nodes ran.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[serde(rename = "world")]
     pub backend: Option<BackendKind>,
     /// Level of detail of simulated connections. Missing for real nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -158,7 +156,7 @@ pub struct VariantResult {
     pub detection: Detection,
     /// Nodes that joined, left or restarted. Missing if there were none.
     #[serde(default, skip_serializing_if = "Churn::is_nothing")]
-    pub turnover: Churn,
+    pub churn: Churn,
     /// The member lists at the end.
     #[serde(default)]
     pub membership: MembershipResult,
@@ -167,7 +165,6 @@ pub struct VariantResult {
     pub faults: Vec<FaultReport>,
     /// The anomalies of the run, the worst first. After ten, only the first one of each further kind follows.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[serde(rename = "concerns")]
     pub anomalies: Vec<Anomaly>,
     /// Whether there was one leader. Missing if nodes elect none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -290,7 +287,7 @@ mod tests {
     #[test]
     fn backends_and_states_are_lower_case_and_missing_hashes_are_left_out() {
         let json = json();
-        assert_eq!(json["world"], "local");
+        assert_eq!(json["backend"], "local");
         assert_eq!(json["verdict"]["status"], "valid");
         assert_eq!(json["variants"][0].get("event_hash"), None);
         assert_eq!(json["variants"][0]["machine_busy_share"], 0.25);

@@ -2,21 +2,15 @@
 
 mod batches;
 mod exact;
-mod holm;
 mod interval;
-mod power;
 mod quantile;
-mod rank;
 mod student;
 
 pub use batches::{BATCHES, Batch, error_of_sum, standard_error, total_without, without_writes};
 pub use exact::fisher;
-pub use holm::holm;
 pub use interval::Interval;
-pub use power::repetitions_needed;
 pub use quantile::quantile_error;
-pub use rank::{mann_whitney, smallest};
-pub use student::{Moderated, student_quantile, student_tail};
+pub use student::{student_quantile, student_tail};
 
 /// The median. For an even number of values, the mean of the two in the middle. `None` without values.
 pub fn median(values: &[f64]) -> Option<f64> {

@@ -61,7 +61,7 @@ mod tests {
     fn files_contain_the_paths_of_gaps() {
         let gaps = Gap::for_partial_views();
         let text = serde_json::to_string(&gaps).expect("gaps are plain data");
-        assert_eq!(text, r#"["detection","membership","turnover","boot.known_pairs"]"#);
+        assert_eq!(text, r#"["detection","membership","churn","boot.known_pairs"]"#);
         assert_eq!(serde_json::from_str::<Vec<Gap>>(&text).expect("written above"), gaps);
     }
 

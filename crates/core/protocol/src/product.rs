@@ -126,13 +126,6 @@ impl Product {
         self.key("preset", None).is_some() && !self.takes("probe_interval")
     }
 
-    /// Whether users can change neither the probes nor the suspicions.
-    pub fn fixes_detector(&self) -> bool {
-        !["probe_interval", "suspicion_mult", "preset"]
-            .iter()
-            .any(|setting| self.key(setting, None).is_some())
-    }
-
     /// The preset with this name if the product has it, and otherwise the default of the product. `None` if it has no presets.
     pub fn preset(&self, requested: Option<&str>) -> Option<&'static str> {
         let known = self.presets.iter().find(|known| Some(**known) == requested);

@@ -2,7 +2,6 @@
 //! believed by mistake, and how long they recovered. The terminal and `result.md` begin with them as sentences, and
 //! `report.html` and charts show them with charts.
 
-mod better;
 mod false_deaths;
 mod missed;
 mod overload;
@@ -24,7 +23,6 @@ use crate::{
     story::duration,
     strategies,
 };
-pub use better::{better, has_two_libraries};
 use false_deaths::false_deaths;
 use overload::overload;
 use questions::{
@@ -107,22 +105,17 @@ fn leading_sentence(result: &RunResult) -> Option<String> {
 
 /// The answer of a comparison, the worst thing that happened, and then all answers as sentences. Metrics that are not valid give no answers.
 pub(crate) fn in_words(result: &RunResult) -> String {
-    let sentences = [overload(result), comparison(result), worst(result), Some(all_answers(result))];
+    let sentences = [overload(result), strategies::answer(result), worst(result), Some(all_answers(result))];
     sentences.into_iter().flatten().filter(|sentence| !sentence.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
 /// The same as [`in_words`] without the worst thing that happened.
 pub(crate) fn without_worst(result: &RunResult) -> String {
-    [overload(result), comparison(result), Some(all_answers(result))]
+    [overload(result), strategies::answer(result), Some(all_answers(result))]
         .into_iter()
         .flatten()
         .collect::<Vec<_>>()
         .join(" ")
-}
-
-/// The answer of a comparison: the savings of deltas, or the better version of a library.
-fn comparison(result: &RunResult) -> Option<String> {
-    strategies::answer(result).or_else(|| better(std::slice::from_ref(result)))
 }
 
 fn all_answers(result: &RunResult) -> String {

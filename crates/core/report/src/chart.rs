@@ -4,14 +4,11 @@
 //! the first [`VARIANTS_MAX`] variants.
 
 mod answer;
-mod before_after;
 mod bytes;
 mod convergence;
 mod distribution;
-mod frame;
-mod growths;
+pub mod frame;
 mod intervals;
-mod load_test;
 mod matrix;
 mod pauses;
 mod percentiles;
@@ -23,31 +20,27 @@ mod standalone;
 mod svg;
 mod timeline;
 mod titles;
-mod tradeoff;
 
 use rumormill_metrics::{Record, VariantResult};
 
 pub(crate) use answer::answer;
-pub use before_after::before_after_chart;
 pub(crate) use bytes::{by_cause, by_layer, totals};
 pub(crate) use convergence::convergence;
 pub(crate) use distribution::distribution;
 pub(crate) use frame::time;
-pub(crate) use growths::growths_chart;
 pub(crate) use intervals::interval_bars;
-pub(crate) use load_test::{load_chart, load_charts};
 pub(crate) use matrix::{BOUND, Lines};
 pub use pauses::{PauseGroup, PauseRow, pause_chart};
 pub(crate) use percentiles::percentiles;
 pub(crate) use rounds::rounds;
-pub(crate) use scale::Scale;
-pub use standalone::{answers_chart, distribution_chart, matrix_chart};
-pub(crate) use svg::{Svg, escape};
+pub use scale::Scale;
+pub use standalone::{answers_chart, arrange, distribution_chart, matrix_chart};
+pub use svg::Svg;
+pub(crate) use svg::escape;
 pub(crate) use timeline::{causes_over_time, timelines};
-pub(crate) use tradeoff::tradeoff;
 
 /// The maximum number of variants in a chart, which is the number of colours.
-pub(crate) const VARIANTS_MAX: usize = 8;
+pub const VARIANTS_MAX: usize = 8;
 
 /// The size of a chart with axes, in CSS pixels. Charts with rows can be higher.
 pub(crate) const WIDTH: f64 = 340.0;
@@ -59,14 +52,17 @@ const POINTS_MAX: usize = 140;
 
 /// A chart with its texts.
 #[derive(Clone, Debug)]
-pub(crate) struct Chart {
+pub struct Chart {
     /// Name of the chart for scripts.
-    pub(crate) kind: &'static str,
-    pub(crate) title: String,
-    pub(crate) caption: String,
+    pub kind: &'static str,
+    /// The line above the chart.
+    pub title: String,
+    /// The sentences below the chart.
+    pub caption: String,
     /// CSS class of a colour, and its meaning.
-    pub(crate) legend: Vec<(String, String)>,
-    pub(crate) svg: Svg,
+    pub legend: Vec<(String, String)>,
+    /// The drawing.
+    pub svg: Svg,
 }
 
 /// A variant in a chart: its position, the variant, and the data to draw.
@@ -88,6 +84,6 @@ fn legend<T>(drawn: &[Drawn<'_, T>]) -> Vec<(String, String)> {
 }
 
 /// CSS class for the colour of a variant, by its position.
-pub(crate) fn colour(index: usize) -> String {
+pub fn colour(index: usize) -> String {
     format!("s{}", index % VARIANTS_MAX)
 }

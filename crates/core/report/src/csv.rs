@@ -9,7 +9,7 @@ pub(crate) const NUMBER_MAX: f64 = 1e15;
 
 /// Formats a field, with quotes if necessary. Control characters are escaped. An apostrophe in front of `=`, `+`, `-`, `@` or a tab
 /// prevents spreadsheets from running the text as a formula.
-pub(crate) fn field(text: &str) -> String {
+pub fn field(text: &str) -> String {
     let mut text = printable_lines(text);
     if text.starts_with(['=', '+', '-', '@', '\t']) && text.parse::<f64>().is_err() {
         text.insert(0, '\'');

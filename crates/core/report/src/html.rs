@@ -59,7 +59,7 @@ pub(crate) fn write(result: &RunResult, json: &str, records: &[Record]) -> Strin
         (charts(variants, records))
         details id="laboratory" {
             summary { "All metrics, the machine and the scenario" }
-            (section("All metrics", "figures", tables::all(&sections(variants), variants)))
+            (section("All metrics", "metrics", tables::all(&sections(variants), variants)))
             (environment::environment(result))
             (scenario(result))
         }
@@ -69,7 +69,7 @@ pub(crate) fn write(result: &RunResult, json: &str, records: &[Record]) -> Strin
 }
 
 /// A complete page. `json` is the result that scripts can read from it.
-pub(crate) fn page(title: &str, body: Markup, json: Option<&str>) -> String {
+pub fn page(title: &str, body: Markup, json: Option<&str>) -> String {
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -188,7 +188,7 @@ fn answer_section(result: &RunResult, records: &[Record]) -> Markup {
                     div {
                         h2 { (answer.question) }
                         @if let Some(headline) = answer.headline() {
-                            p class="figure" { (headline) }
+                            p class="metric" { (headline) }
                         }
                         p { (answer.meaning) }
                     }
@@ -288,7 +288,8 @@ fn chart_grid(charts: &[Chart]) -> Markup {
     }
 }
 
-pub(crate) fn section(title: &str, id: &str, content: Markup) -> Markup {
+/// A part of a page with a heading. `id` is the target of links to it.
+pub fn section(title: &str, id: &str, content: Markup) -> Markup {
     html! {
         section id=(id) {
             h2 { (title) }
@@ -298,7 +299,7 @@ pub(crate) fn section(title: &str, id: &str, content: Markup) -> Markup {
 }
 
 /// A chart with its caption and legend.
-pub(crate) fn figure(chart: &Chart) -> Markup {
+pub fn figure(chart: &Chart) -> Markup {
     html! {
         figure data-chart=(chart.kind) {
             figcaption {

@@ -18,9 +18,6 @@ pub struct Index {
     /// The paths of metrics with a limit. The table shows them too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub limited: Vec<String>,
-    /// Which of two versions of a library is better.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub better: Option<String>,
 }
 
 /// One run.
@@ -58,7 +55,6 @@ pub struct VariantOutline {
     pub leaves_out: Option<String>,
     /// The metrics, by their paths in a variant of `result.json`. Times include events that had not happened
     /// when the run ended.
-    #[serde(rename = "figures")]
     pub metrics: BTreeMap<String, Number>,
     /// The metrics that are lower bounds, because the run ended first.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -76,7 +72,7 @@ impl Index {
     /// File name of the table for the terminal.
     pub(crate) const SUMMARY: &str = "summary.txt";
     /// File name of the table with the metrics of each run.
-    pub(crate) const RUNS: &str = "figures.csv";
+    pub(crate) const RUNS: &str = "metrics.csv";
     /// File name of the table with confidence intervals.
     pub(crate) const INTERVALS: &str = "intervals.csv";
     /// The files that are made from the index.

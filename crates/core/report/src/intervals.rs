@@ -14,7 +14,7 @@ use crate::{
 };
 
 pub(crate) fn write(index: &Index) -> String {
-    let columns = ["variant", "runs", "figure", "mean", "low", "high", "is_bound"].map(str::to_owned);
+    let columns = ["variant", "runs", "metric", "mean", "low", "high", "is_bound"].map(str::to_owned);
     let head: Vec<_> = keys_in_full(index).map(field).chain(columns).collect();
     let mut table = head.join(",") + "\n";
     for row in cells(index).iter().flatten().filter(|row| row.is_valid()) {

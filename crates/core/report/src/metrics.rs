@@ -11,7 +11,7 @@ use rumormill_protocol::Unreported;
 pub const MARK: &str = " !";
 
 /// Marks a lower bound, because the run ended before the event.
-pub(crate) const LOWER_BOUND_MARK: &str = "> ";
+pub const LOWER_BOUND_MARK: &str = "> ";
 
 /// The longest time until all nodes knew of a dead node.
 const SLOWEST: MetricSpec = detection::ALL_DEAD.at(Max);
@@ -21,13 +21,6 @@ const SLOWEST_SHARES: [MetricSpec; 2] = [detection::HALF_DEAD.at(Max), detection
 
 /// The lowest share of nodes that writes reached. Only outages need a row.
 const OUTAGE: MetricSpec = convergence::LOWEST_RELIABILITY;
-
-/// Parts of all false deaths, which have their own row.
-const FALSE_DEATH_PARTS: [MetricSpec; 3] = [
-    detection::FALSE_DEATHS_OF_HEALTHY,
-    detection::FALSE_POSITIVES_BY_MAJORITY,
-    detection::FALSE_POSITIVE_OBSERVERS_MAX,
-];
 
 /// Further main metrics in a comparison of full state with deltas.
 const STRATEGY_METRICS: [MetricSpec; 4] =
@@ -141,11 +134,11 @@ pub(crate) fn key_metrics(variants: &[VariantResult]) -> Vec<Metric> {
     if !variants.iter().any(|variant| variant.convergence.has_outage()) {
         metrics.retain(|metric| !metric.is(OUTAGE));
     }
-    let no_false_deaths = variants.iter().all(|variant| variant.detection.false_positives == 0);
+    let no_false_deaths = variants.iter().all(|variant| variant.detection.false_deaths == 0);
     metrics.retain(|metric| {
         let is_main = metric.level >= Level::Main || metric.level == Level::Subject;
         let has_cases = variants.iter().any(|variant| metric.cases(variant).is_none_or(|cases| cases > 0.0));
-        is_main && has_cases && !(no_false_deaths && is_among(metric, &FALSE_DEATH_PARTS))
+        is_main && has_cases && !(no_false_deaths && metric.is(detection::FALSE_DEATHS_OF_HEALTHY))
     });
     metrics
 }

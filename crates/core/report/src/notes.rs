@@ -5,7 +5,6 @@ use rumormill_protocol::{
     text::{list, paragraph},
     units,
 };
-use rumormill_scenario::FaultKind;
 
 /// The meaning of a status for the metrics, as a sentence.
 pub(crate) const fn consequence(status: VerdictStatus) -> &'static str {
@@ -40,7 +39,6 @@ pub(crate) fn notes(result: &RunResult, detail: Detail) -> String {
             "  writes   ",
             if explains_writes { sentences_by_variant(variants, last_delivery) } else { Vec::new() },
         ),
-        ("  deaths   ", sentences_by_variant(variants, false_deaths)),
         ("  members  ", sentences_by_variant(variants, |variant| wrong_beliefs(&variant.membership))),
         (
             "  check    ",
@@ -97,29 +95,6 @@ fn last_delivery(variant: &VariantResult) -> Option<String> {
         units::duration_us(all),
         list(&named)
     ))
-}
-
-/// When and in which zones live nodes were considered dead. Leaves out nodes that a partition separates. `None` if
-/// there were no others.
-fn false_deaths(variant: &VariantResult) -> Option<String> {
-    let spans = &variant.detection.false_death_spans;
-    let from = units::duration_us(spans.iter().map(|span| span.from_us).min()?);
-    // `None` if a node was still considered dead when the run ended.
-    let until: Option<Vec<u64>> = spans.iter().map(|span| span.until_us).collect();
-    let time = match until.and_then(|times| times.into_iter().max()) {
-        Some(until) => format!("Between {from} and {}", units::duration_us(until)),
-        None => format!("From {from} until the end"),
-    };
-    let zones: BTreeSet<&String> = spans.iter().filter_map(|span| span.of_zone.as_ref()).collect();
-    let zones: Vec<String> = zones.into_iter().cloned().collect();
-    let in_zones = match zones.len() {
-        0 => String::new(),
-        1 => format!(" of zone {}", zones[0]),
-        _ => format!(" of zones {}", list(&zones)),
-    };
-    let is_cut = variant.faults.iter().any(|fault| fault.kind == FaultKind::Partition);
-    let observers = if is_cut { " by nodes that could reach them" } else { "" };
-    Some(format!("{time}, live nodes{in_zones} were considered dead{observers}."))
 }
 
 /// Errors in the member lists of live nodes at the end. `None` if there were none.

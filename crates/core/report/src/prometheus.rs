@@ -56,7 +56,7 @@ pub(crate) fn write(result: &RunResult) -> String {
         ("tool", result.tool.as_str()),
         ("commit", &result.environment.commit),
         ("scenario", &result.scenario),
-        ("world", &backend),
+        ("backend", &backend),
         ("seed", &seed),
     ];
     exposition.add("rumormill_result_info", "Program, scenario, backend and seed of the run.", &build, 1.0);

@@ -1,4 +1,4 @@
-//! `figures.csv`: one line for each variant of each finished run.
+//! `metrics.csv`: one line for each variant of each finished run.
 //!
 //! The first columns are the keys of the matrix. Then come the main metrics, named by their paths in a
 //! variant of `result.json`. A field is empty if the run has no such metric. The column `bounds` lists the

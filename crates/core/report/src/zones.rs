@@ -166,9 +166,9 @@ fn delay(variant: &VariantResult, from: &str, to: &str) -> Option<Cell> {
 fn false_deaths(variant: &VariantResult, observer: &str, member: &str) -> Option<Cell> {
     let observers = &variant.detection.by_zone;
     let zone = observers.get(observer)?;
-    let value = *zone.false_dead_pairs.get(member)?;
+    let value = *zone.false_death_pairs.get(member)?;
     // A node does not observe itself, so there are fewer pairs inside a zone.
     let all = zone.nodes * observers.get(member)?.nodes.saturating_sub(u64::from(observer == member));
     let text = Unit::Share.show(value as f64 / all.max(1) as f64);
-    Some(Cell { text, path: format!("detection.by_zone.{observer}.false_dead_pairs.{member}"), value })
+    Some(Cell { text, path: format!("detection.by_zone.{observer}.false_death_pairs.{member}"), value })
 }

@@ -23,11 +23,6 @@ pub struct KeyDifference {
 }
 
 impl KeyDifference {
-    /// Whether the nodes of both scenarios only have different settings.
-    pub fn is_node_setting(&self) -> bool {
-        self.path.starts_with("node.")
-    }
-
     /// Whether the values are different defaults of two versions of the program. `changed` has the
     /// [`changed`] settings of both scenarios. Faults, zones and other lists have no defaults.
     pub fn is_changed_default(&self, changed: [&[String]; 2]) -> bool {

@@ -109,14 +109,6 @@ impl Between {
         parse_duration(self.set.get("latency")?.as_str()?).ok()
     }
 
-    /// Multiplies the share of lost packets, if this pair has its own.
-    pub fn scale_loss(&mut self, factor: f64) {
-        if let Some(loss) = self.set.get_mut("loss") {
-            let share = loss.as_float().or(loss.as_integer().map(|whole| whole as f64)).unwrap_or_default();
-            *loss = (share * factor).min(1.0).into();
-        }
-    }
-
     /// Whether this is the pair of these zones, in any order.
     fn connects(&self, from: &str, to: &str) -> bool {
         self.zones == [from, to] || self.zones == [to, from]

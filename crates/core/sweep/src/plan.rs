@@ -98,7 +98,6 @@ impl<'a> Plan<'a> {
             scenario: self.first().scenario.name.clone(),
             repetitions: self.repetitions,
             runs: Vec::new(),
-            better: None,
             limited: self.limits.iter().map(|limit| limit.metric().path.clone()).collect(),
         };
         for Run { cell, repetition, directory } in self.runs() {

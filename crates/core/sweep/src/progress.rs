@@ -1,11 +1,8 @@
 //! The reports of a sweep to its caller.
 
-use std::{
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{path::Path, time::Duration};
 
-use rumormill_harness::{Error, Experiment, Interrupted, Progress};
+use rumormill_harness::{Error, Experiment, Progress};
 
 /// Receives the progress of many runs, besides that of each run.
 pub trait SweepProgress: Progress {
@@ -36,39 +33,5 @@ pub trait SweepProgress: Progress {
     /// If the user has interrupted it.
     fn check_interruption(&self) -> Result<(), Error> {
         if self.interrupted() { Err(Error::Interrupted) } else { Ok(()) }
-    }
-}
-
-/// Passes on interruptions, and ignores all progress.
-pub struct Quiet {
-    interrupted: Interrupted,
-    /// The directory of the current run.
-    directory: PathBuf,
-}
-
-impl Quiet {
-    /// Ends the runs as soon as `interrupted` returns `true`.
-    pub fn new(interrupted: Interrupted) -> Self {
-        Self { interrupted, directory: PathBuf::new() }
-    }
-}
-
-impl Progress for Quiet {
-    fn interrupted(&self) -> bool {
-        (self.interrupted)()
-    }
-
-    fn directory(&self) -> &Path {
-        &self.directory
-    }
-
-    fn interruption(&self) -> Interrupted {
-        self.interrupted.clone()
-    }
-}
-
-impl SweepProgress for Quiet {
-    fn begin_run(&mut self, _: &mut Experiment, directory: &Path) {
-        directory.clone_into(&mut self.directory);
     }
 }

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use rumormill_harness::Error;
 use rumormill_metrics::{RunResult, VerdictStatus};
-use rumormill_report::{Index, better, has_two_libraries, junit::Suite};
+use rumormill_report::{Index, junit::Suite};
 
 use crate::{
     Destination, SweepProgress,
@@ -41,8 +41,6 @@ struct Collected<'a> {
     worst: VerdictStatus,
     keeps_limits: bool,
     suites: Vec<Suite>,
-    /// The results of two versions of a library, unless there is a matrix.
-    results: Vec<RunResult>,
     /// The time of the last update of the summary files.
     written_at: Option<Instant>,
 }
@@ -62,7 +60,6 @@ pub(crate) fn collect(
         worst: VerdictStatus::Valid,
         keeps_limits: true,
         suites: Vec::new(),
-        results: Vec::new(),
         written_at: None,
     };
     // The index comes first, because it shows that the other files belong to a result.
@@ -100,7 +97,6 @@ pub(crate) fn collect(
             collected.add(task.run_index, &result, progress);
             collected.update_files(&directory)
         });
-    collected.index.better = better(&collected.results);
     directory.write_all(collected.index.exports())?;
 
     let are_finished = finished == waiting.len();
@@ -140,9 +136,6 @@ impl Collected<'_> {
         for sentence in self.plan.broken_limits(result) {
             progress.warn(&format!("{}, {sentence}", run.directory));
             self.keeps_limits = false;
-        }
-        if self.plan.cells.len() == 1 && has_two_libraries(result) {
-            self.results.push(result.clone());
         }
     }
 

@@ -1,4 +1,3 @@
 //! The integration tests of `hunt`. They are one program, because each program takes time to link.
 
 mod planted;
-mod versions;

@@ -30,7 +30,7 @@ pub(super) struct Question {
     /// The numbers of nodes, in ascending order.
     pub(super) sizes: Vec<usize>,
     /// The metrics that answer it. The first one decides the order, and the next one if it is equal.
-    #[serde(default, rename = "figures")]
+    #[serde(default)]
     pub(super) metrics: Vec<Metric>,
     /// Whether libraries that do not notice dead nodes get no place, and come last.
     #[serde(default)]
@@ -47,7 +47,6 @@ pub(super) struct Question {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Baseline {
-    #[serde(rename = "figure")]
     pub(super) metric: Metric,
     /// The words behind the name of the metric, such as "without loss".
     pub(super) label: String,
@@ -74,12 +73,12 @@ impl Question {
             return Some("question.sizes is empty: give a number of nodes");
         };
         if self.metrics.is_empty() == self.pauses.is_none() {
-            return Some("give either question.figures or question.pauses");
+            return Some("give either question.metrics or question.pauses");
         }
         if let Some(baseline) = &self.baseline
             && self.metrics.iter().all(|metric| metric.path != baseline.metric.path)
         {
-            return Some("question.baseline.figure must be one of question.figures");
+            return Some("question.baseline.metric must be one of question.metrics");
         }
         let has_too_many = self.pauses.as_ref().is_some_and(|pauses| pauses.count() > nodes_min / 2);
         has_too_many.then_some("question.pauses.count is more than half of the smallest cluster: lower it")

@@ -1,12 +1,10 @@
 //! The question of the league table that needs a load test: which library sustains the most writes?
 
 use rumormill_harness::{Error, Experiment, Registry};
+use rumormill_load::{Bottleneck, LoadResult, VariantLoad};
 use rumormill_load::{LoadLimits, LoadTest, add_defaults};
 use rumormill_protocol::{text::paragraph, units};
-use rumormill_report::{
-    Table,
-    load_test::{Bottleneck, LoadResult, VariantLoad},
-};
+use rumormill_report::Table;
 use rumormill_scenario::Scenario;
 use rumormill_sweep::{SweepProgress, files::result::SCENARIO};
 

@@ -46,7 +46,7 @@ Exit codes: 0 done, 2 there is nothing to explain, or the run cannot be simulate
 
 #[derive(Debug, Args)]
 pub(crate) struct ExplainArgs {
-    /// Directory of a run, or of several, such as that of `tune`. The first run in which something went wrong then counts
+    /// Directory of a run, or of several, such as that of a matrix. The first run in which something went wrong then counts
     #[arg(value_name = "DIR")]
     pub(crate) directory: PathBuf,
     /// Explains what happened to this node
@@ -139,7 +139,7 @@ fn collect_runs(directory: &Path, runs: &mut Vec<PathBuf>) {
     }
 }
 
-/// The anomaly that `hunt` or `gate` has recorded beside the result, unless the user chooses something.
+/// The anomaly that `hunt` has recorded beside the result, unless the user chooses something.
 fn kept_find<'a>(
     args: &ExplainArgs,
     directory: &Path,

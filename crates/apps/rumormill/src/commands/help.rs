@@ -4,7 +4,6 @@ use clap::{Arg, Command};
 use rumormill_harness::Registry;
 use rumormill_hunt::Invariant;
 use rumormill_metrics::Strategy;
-use rumormill_models::{MemberlistSettings, ValkeySettings};
 use rumormill_report::Distribution;
 use rumormill_scenario::{DeclaredProtocol, presets, topologies};
 
@@ -13,16 +12,12 @@ use crate::backends::programs;
 /// Adds the possible values to the help of each option that takes names.
 pub(super) fn with_choices(parser: Command, registry: &Registry) -> Command {
     // `mut_subcommand` and `mut_arg` would change the order of commands and arguments.
-    parser.mut_subcommands(|command| {
-        let name = command.get_name().to_owned();
-        command.mut_args(|option| list_choices(option, &name, registry))
-    })
+    parser.mut_subcommands(|command| command.mut_args(|option| list_choices(option, registry)))
 }
 
-fn list_choices(option: Arg, command: &str, registry: &Registry) -> Arg {
+fn list_choices(option: Arg, registry: &Registry) -> Arg {
     let protocols = registry.protocols();
     let choices: Vec<&str> = match option.get_id().as_str() {
-        "protocol" if command == "tune" => names(protocols.iter().filter(|protocol| is_tunable(protocol))),
         "protocol" | "protocols" => names(protocols.iter()),
         "program" | "programs" if option.get_long().is_some() => programs::built_in().collect(),
         "preset" => presets().collect(),
@@ -55,10 +50,4 @@ fn names<'a>(protocols: impl Iterator<Item = &'a DeclaredProtocol>) -> Vec<&'sta
     }
     products.retain(|product| !names.contains(product));
     [names, products].concat()
-}
-
-/// Whether the command `tune` has a search for this protocol.
-fn is_tunable(protocol: &DeclaredProtocol) -> bool {
-    let settings = protocol.settings(&toml::Table::new());
-    settings.is_ok_and(|settings| settings.is::<MemberlistSettings>() || settings.is::<ValkeySettings>())
 }

@@ -13,7 +13,6 @@ use rumormill_sweep::{
     SweepProgress,
     files::{NewDirectory, save},
 };
-use rumormill_tune::tunes_suspicions;
 use serde_json::{Value, json};
 
 use crate::{
@@ -69,7 +68,7 @@ pub(crate) struct HuntArgs {
     #[arg(long, value_name = "TIME", value_parser = values::time)]
     budget: Option<Duration>,
     /// Tests only these invariants [default: all that apply to the protocol]
-    #[arg(long, alias = "promises", value_name = "NAME,...", value_delimiter = ',')]
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
     invariants: Vec<String>,
     /// Adds an invariant, such as 'convergence-99-max <= 4s'. Its metric counts only writes between nodes that no fault hits; may be repeated
     #[arg(long, value_name = "LIMIT")]
@@ -154,7 +153,7 @@ fn file_name(index: usize) -> String {
     if index == 0 { format!("{SMALLEST_NAME}.toml") } else { format!("other-{index}.toml") }
 }
 
-/// Tells what happened in the run that is kept at `path`, and names the commands that repeat, explain and fix it. `result` is `None` after an
+/// Tells what happened in the run that is kept at `path`, and names the commands that repeat and explain it. `result` is `None` after an
 /// interruption, and if the library fails.
 fn next_steps(args: &HuntArgs, smallest: &Find, result: Option<&RunResult>, path: &Path) -> String {
     let path = path.display();
@@ -171,15 +170,7 @@ fn next_steps(args: &HuntArgs, smallest: &Find, result: Option<&RunResult>, path
     if let Some(worst) = anomaly.or_else(|| worst(result)) {
         text += &paragraph("", &format!("In the kept run, this happened: {worst}"));
     }
-    text += &format!("{repeat}Why:    rumormill explain {path}{library}\n");
-    let is_fixed = smallest.scenario.node.product.is_some_and(Product::fixes_detector);
-    if tunes_suspicions(&smallest.scenario)
-        && !is_fixed
-        && matches!(smallest.invariant, Invariant::NoFalseDeaths)
-    {
-        text += &format!("Fix:    rumormill tune {path}.toml --detect-within 60s\n");
-    }
-    text
+    text + &format!("{repeat}Why:    rumormill explain {path}{library}\n")
 }
 
 /// The output of --json.

@@ -4,10 +4,12 @@ use std::ffi::OsString;
 
 use clap::{Arg, Args};
 use rumormill_harness::{Error, Experiment, Progress, Registry, Variant};
-use rumormill_load::{LoadLimits, LoadOutcome, LoadTest, SustainedLimit, add_defaults, files::LoadDirectory};
+use rumormill_load::{
+    LoadLimits, LoadOutcome, LoadResult, LoadTest, SustainedLimit, add_defaults, files::LoadDirectory,
+};
 use rumormill_metrics::{LimitResult, Strategy};
 use rumormill_protocol::{ParseNumberError, parse_number};
-use rumormill_report::{PAGE, junit::Suite, load_test::LoadResult};
+use rumormill_report::{PAGE, junit::Suite};
 use rumormill_sweep::SweepProgress;
 
 use crate::{

@@ -9,18 +9,15 @@ use std::{
 
 use anyhow::{Context, bail};
 use clap::Args;
-use rumormill_harness::{Error, Registry};
+use rumormill_harness::Error;
 use rumormill_metrics::RunResult;
 use rumormill_protocol::printable;
 use rumormill_report::{
-    Distribution, Index, IndexEntry, Kept, answers_chart, before_after_chart, distribution_chart, kept,
-    matrix_chart,
+    Distribution, Index, IndexEntry, Kept, answers_chart, distribution_chart, kept, matrix_chart,
 };
-use rumormill_scenario::{Scenario, import};
 use rumormill_sweep::files::{RunDirectory, index, inventory, result::RESULT};
 use serde_json::Value;
 
-use super::diff::other_differences;
 use crate::{exit_code::DONE, options::metrics, picture::save_chart, results, terminal::output};
 
 pub(crate) const EXAMPLES: &str = "\
@@ -30,11 +27,10 @@ Examples:
   rumormill report runs/20260101T120000Z-matrix
   rumormill report compare-300 --picture compare.svg
   rumormill report compare-300 --picture slide.pdf --chart bandwidth
-  rumormill report tuned/now tuned/proposed --picture page.pdf
   rumormill report runs/20260101T120000Z-matrix --picture matrix.svg --metric duplicates,convergence-99
 
 The command reads result.json, *.hlog, series.csv and convergence.csv. It writes report.html, result.md, metrics.prom and
-*.hgrm. For a matrix it also writes index.html, figures.csv, intervals.csv, summary.txt and index.json.
+*.hgrm. For a matrix it also writes index.html, metrics.csv, intervals.csv, summary.txt and index.json.
 Exit codes: 0 done, 2 the directory has no readable result.";
 
 /// Limit for the size of a file.
@@ -45,17 +41,14 @@ pub(crate) struct ReportArgs {
     /// Directory of a run, or of a matrix of runs
     #[arg(value_name = "DIR")]
     pub(crate) directory: PathBuf,
-    /// With --picture: the result of the same scenario with other settings. The chart then compares both
-    #[arg(value_name = "AFTER", requires = "picture", conflicts_with = "metric")]
-    pub(crate) after: Option<PathBuf>,
     /// Instead of the report, writes the main results as a chart to this file (.svg, .pdf or .png)
     #[arg(long, value_name = "FILE")]
     pub(crate) picture: Option<PathBuf>,
     /// With --picture: draws one histogram for a slide
-    #[arg(long, value_name = "NAME", requires = "picture", conflicts_with_all = ["after", "metric"], value_parser = distribution)]
+    #[arg(long, value_name = "NAME", requires = "picture", conflicts_with = "metric", value_parser = distribution)]
     pub(crate) chart: Option<Distribution>,
     /// With --picture and a matrix: the metrics, such as duplicates,convergence-99 [default: the main ones]
-    #[arg(long, alias = "figure", value_name = "NAMES", value_delimiter = ',', requires = "picture")]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', requires = "picture")]
     pub(crate) metric: Vec<String>,
 }
 
@@ -65,12 +58,7 @@ fn distribution(name: &str) -> anyhow::Result<Distribution> {
 }
 
 /// Writes all files again for which the data exists, lists them, and returns the exit code.
-pub(crate) fn run(args: &ReportArgs, registry: &Registry) -> Result<u8, Error> {
-    if let Some(after) = &args.after
-        && let Some(file) = &args.picture
-    {
-        return compare(&args.directory, after, file, registry).map(|()| DONE);
-    }
+pub(crate) fn run(args: &ReportArgs) -> Result<u8, Error> {
     if let Some(file) = rumormill_load::files::find(&args.directory) {
         return remake_load_test(&file, args).map(|()| DONE);
     }
@@ -113,7 +101,7 @@ pub(crate) fn run(args: &ReportArgs, registry: &Registry) -> Result<u8, Error> {
             let metrics = metrics("--metric", &args.metric)?;
             if let Some(missing) = metrics.iter().find(|metric| !index.has(metric)) {
                 let problem =
-                    format!("--metric {}: no run has it. figures.csv lists those that exist", missing.name);
+                    format!("--metric {}: no run has it. metrics.csv lists those that exist", missing.name);
                 return Err(Error::BadInput(problem));
             }
             save(file, matrix_chart(&index, &metrics), "no valid run has a value above 0")
@@ -136,42 +124,6 @@ fn remake_load_test(file: &Path, args: &ReportArgs) -> Result<(), Error> {
     let directory = file.parent().unwrap_or(file);
     let names = RunDirectory::existing(directory).write_all(result.exports())?;
     output::print(&made_message(directory, &names))
-}
-
-/// Draws one page with the results of two settings.
-fn compare(before: &Path, after: &Path, file: &Path, registry: &Registry) -> Result<(), Error> {
-    let (old, before) = read_side(before, registry)?;
-    let (new, after) = read_side(after, registry)?;
-    let others = other_differences(&before[0], &after[0], registry.protocols());
-    if !others.is_empty() {
-        let problem = format!(
-            "--picture: the page compares two settings of one scenario, but these differ in more: {}",
-            others.join("; ")
-        );
-        return Err(Error::BadInput(problem));
-    }
-    let product = import::product(&old, registry.protocols())?;
-    let change = import::change(&old.node, &new.node, product);
-    save(file, before_after_chart(&before, &after, &change), "the results have no runs")
-}
-
-/// Reads the scenario and the runs of one of two settings.
-fn read_side(path: &Path, registry: &Registry) -> Result<(Scenario, Vec<RunResult>), Error> {
-    let name = path.display();
-    let mut cells =
-        results::read_cells(path).map_err(|problem| Error::BadInput(format!("{name}: {problem}")))?;
-    if cells.len() > 1 {
-        return Err(Error::BadInput(format!(
-            "{name}: it is a matrix, and the page compares two settings of one scenario"
-        )));
-    }
-    let runs = cells.remove(0).runs;
-    let Some(text) = runs.first().and_then(|run| run.scenario_toml.as_ref()) else {
-        return Err(Error::BadInput(format!("{name}: it has no scenario")));
-    };
-    let mut builder = registry.builder();
-    builder.overlay(text)?;
-    Ok((builder.finish()?, runs))
 }
 
 /// Writes the files of each run of a matrix, and the summary files.

@@ -118,15 +118,6 @@ impl ScenarioOptions {
         *self == Self::default()
     }
 
-    /// All options but --config as values of `--set`, for another process.
-    pub(crate) fn settings(&self) -> Vec<String> {
-        let named = self
-            .named_options()
-            .into_iter()
-            .filter_map(|named| Some(format!("{}={}", named.key, named.value?)));
-        named.chain(self.set.iter().cloned()).collect()
-    }
-
     fn named_options(&self) -> [NamedOption; 5] {
         let duration = self.duration.map(|duration| format_duration(duration).to_string());
         let rate = self.rate.as_ref().map(|rate| rate.trim_end_matches("/s").to_owned());

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::{parse_count, parse_number, units};
+use rumormill_protocol::{parse_count, units};
 
 /// The value of an option has the wrong form. The message tells the right one.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -13,8 +13,6 @@ pub(crate) enum ValueError {
     Count(usize),
     #[error("give a whole number such as 0, 12 or 1,000")]
     Index,
-    #[error("give a number from 0, such as 0.1 or 2")]
-    Amount,
     #[error("give a port from 1 to 65535, or 0 for any free one")]
     Port,
 }
@@ -54,11 +52,6 @@ pub(crate) fn port(text: &str) -> Result<u16, ValueError> {
     text.parse().map_err(|_| ValueError::Port)
 }
 
-/// Parses a number from 0, such as `0.1` or `1,000`.
-pub(crate) fn amount(text: &str) -> Result<f64, ValueError> {
-    parse_number(text).ok().filter(|amount| *amount >= 0.0).ok_or(ValueError::Amount)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -82,6 +75,5 @@ mod tests {
         assert_eq!(count_up_to(1_024)("1,000"), Ok(1_000));
         assert_eq!(count_up_to(1_024)("2k"), Err(ValueError::Count(1_024)));
         assert_eq!(node("n12"), Ok(12));
-        assert_eq!(amount("1,000"), Ok(1_000.0));
     }
 }

@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 
 use rumormill_harness::{Light, LiveStatus, LiveWrites, Strain};
+use rumormill_load::rate;
 use rumormill_protocol::units;
-use rumormill_report::load_test::rate;
 
 /// The number of bandwidths in the sparkline, about one for each second.
 const HISTORY: usize = 30;

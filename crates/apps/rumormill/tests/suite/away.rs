@@ -205,7 +205,7 @@ phases = { measure = "40s", cool_down = "10s" }
     for protocol in ["rumormill", "all-to-all", "central"] {
         for result in results(ASLEEP, &["--protocol", protocol], 1..4) {
             let detection = &result["detection"];
-            assert!(count(&detection["false_positives"]) > 0, "{protocol}: the others took it for dead");
+            assert!(count(&detection["false_deaths"]) > 0, "{protocol}: the others took it for dead");
             assert_eq!(count(&detection["false_deaths_of_healthy"]), 0, "{protocol}");
         }
     }
@@ -224,7 +224,7 @@ phases = { measure = "100s", cool_down = "30s" }
     let false_deaths = |lifeguard: &str| {
         let setting = format!("node.lifeguard={lifeguard}");
         let detection = results(BLOCKED, &["--set", &setting], 1..2)[0]["detection"].clone();
-        ["false_positives", "false_deaths_of_healthy"].map(|metric| count(&detection[metric]))
+        ["false_deaths", "false_deaths_of_healthy"].map(|metric| count(&detection[metric]))
     };
     let [swim, swim_healthy] = false_deaths("off");
     let [guarded, guarded_healthy] = false_deaths("all");
@@ -257,7 +257,7 @@ phases = { measure = "30s", cool_down = "30s" }
 "#;
     for result in results(LATE, &["--protocol", "all-to-all"], 1..4) {
         let detection = &result["detection"];
-        let false_alarms = ["false_suspicions", "false_positives"].map(|key| count(&detection[key]));
+        let false_alarms = ["false_suspicions", "false_deaths"].map(|key| count(&detection[key]));
         assert_eq!((false_alarms, count(&detection["undetected"])), ([0, 0], 0));
     }
 }

@@ -49,18 +49,6 @@ fn refused(arguments: &[&str], parts: &[&str]) {
 }
 
 #[test]
-fn invalid_limits_of_tune() {
-    refused(&["tune", "--detect-within", "0s"], &["--detect-within 0s", "a time above 0"]);
-    let with = |deaths| ["tune", "--detect-within", "1s", "--false-deaths-per-hour", deaths];
-    refused(&with("NaN"), &["'NaN' for '--false-deaths-per-hour", "a number from 0"]);
-    refused(&with("inf"), &["'inf' for '--false-deaths-per-hour", "a number from 0"]);
-    refused(
-        &["tune", "--detect-within", "9s", "--protocol", "foca"],
-        &["foca", "tune supports only products"],
-    );
-}
-
-#[test]
 fn a_page_cannot_open_outside_of_its_run() {
     let with = |option, value| ["view", "--preset", "idle", option, value];
     refused(&with("--at", "1h"), &["--at 1h", "the run ends after"]);
@@ -70,19 +58,11 @@ fn a_page_cannot_open_outside_of_its_run() {
 }
 
 #[test]
-fn tune_replaces_nothing() {
+fn hunt_replaces_nothing() {
     let home = tempfile::tempdir().expect("a temporary directory");
     fs::write(home.path().join("notes"), "mine").expect("writable");
-    let sentence = refusal(home.path(), &["tune", "--detect-within", "10s", "--out", "."]);
+    let sentence = refusal(home.path(), &["hunt", "--out", "."]);
     assert!(sentence.ends_with("--out . is not empty: choose another directory\n"), "{sentence}");
-}
-
-#[test]
-fn invalid_stress() {
-    let with = |stress| ["tune", "--detect-within", "10s", "--stress", stress];
-    refused(&with("pause=abc"), &["--stress pause=abc", "pause takes a time such as 2s"]);
-    refused(&with("loss=abc"), &["--stress loss=abc", "network.loss"]);
-    refused(&with("loss"), &["--stress loss", "key=value"]);
 }
 
 #[test]
@@ -174,8 +154,6 @@ fn typical_mistakes_name_the_way_out() {
         ("run --duration soon", "a time such as 30s"),
         ("run --json --print", "leave one out"),
         ("hunt --duration 30s", "--budget"),
-        ("tune --duration 30s", "--detect-within"),
-        ("gate old new --seed 3", "leave it out"),
         ("explain nowhere", "the directory of a run"),
         ("check mine --nodes 10", "--program mine"),
     ] {

@@ -4,7 +4,7 @@ use crate::support::{count, run};
 
 /// All kinds of changes together, on a network with packet loss.
 const SCENARIO: &str = r#"
-name = "turnover"
+name = "churn"
 [cluster]
 nodes = 40
 keys_per_node = 2
@@ -146,7 +146,7 @@ nodes = 1
     for (fidelity, seeds) in [("quic", &["98", "147", "271", "293"][..]), ("message", &["35", "57", "170"])] {
         for seed in seeds {
             let variant = run(home.path(), SCENARIO, &["--fidelity", fidelity, "--seed", seed]);
-            let known = &variant["turnover"]["known_us"];
+            let known = &variant["churn"]["known_us"];
             assert_eq!(count(&known["count"]), 1, "{fidelity}, {seed}: nobody knows it");
             assert!(count(&known["max"]) < 30_000_000, "{fidelity}, {seed}: {known}");
         }
@@ -193,7 +193,7 @@ fn results_do_not_depend_on_shards() {
         for shards in numbers {
             let variant = run(home.path(), SCENARIO, &["--fidelity", fidelity, "--shards", shards]);
             hashes.push(variant["event_hash"].clone());
-            let churn = &variant["turnover"];
+            let churn = &variant["churn"];
             let membership = &variant["membership"];
             assert!(count(&churn["joined"]) > 15 && count(&churn["left"]) > 3, "{churn}");
             assert_eq!(count(&membership["unknown_pairs"]) + count(&membership["phantom_pairs"]), 0);
@@ -220,7 +220,7 @@ fn a_join_storm_heals_with_both_fidelities() {
                  at = \"2s\"\nkind = \"join_storm\"\nnodes = 30\n";
     let healed = ["message", "quic"].map(|fidelity| {
         let variant = run(home.path(), storm, &["--fidelity", fidelity]);
-        let churn = &variant["turnover"];
+        let churn = &variant["churn"];
         assert_eq!((count(&churn["known_us"]["count"]), count(&churn["knows_us"]["count"])), (30, 30));
         assert_eq!(count(&variant["membership"]["alive_pairs"]), 3_600);
         let healed = count(&variant["faults"][0]["healed_us"]);
@@ -253,7 +253,7 @@ kind = "leave"
 nodes = [5]
 "#;
     let home = tempfile::tempdir().expect("a temporary directory");
-    let missed = run(home.path(), SCENARIO, &[])["turnover"]["missed_us"].clone();
+    let missed = run(home.path(), SCENARIO, &[])["churn"]["missed_us"].clone();
     let last = count(&missed["max"]);
     assert!((500_000..1_000_000).contains(&last), "{missed}");
 }
@@ -305,7 +305,7 @@ nodes = 4
 "#;
     let home = tempfile::tempdir().expect("a temporary directory");
     for protocol in ["consul", "rumormill", "foca", "chitchat", "all-to-all"] {
-        let churn = run(home.path(), SCENARIO, &["--protocol", protocol])["turnover"].clone();
+        let churn = run(home.path(), SCENARIO, &["--protocol", protocol])["churn"].clone();
         let count_at = |path: &str| count(churn.pointer(path).expect("a metric"));
         assert_eq!(
             (count_at("/restarts"), count_at("/restarts_declared_dead")),
@@ -321,7 +321,7 @@ nodes = 4
         assert!(least >= 119_900_000 && most < 130_000_000, "{protocol}: {churn}");
     }
     let leave = ["--protocol", "consul", "--set", "fault.kind=leave"];
-    let churn = run(home.path(), SCENARIO, &leave)["turnover"].clone();
+    let churn = run(home.path(), SCENARIO, &leave)["churn"].clone();
     assert_eq!(count(&churn["restarts_declared_dead"]), 0, "they said goodbye: {churn}");
     let missing = ["min", "max"].map(|key| count(&churn["restart_missing_us"][key]));
     assert!(missing.iter().all(|us| us.abs_diff(120_000_000) < 2_000_000), "{churn}");
@@ -433,10 +433,10 @@ nodes = [1]
 "#;
     let home = tempfile::tempdir().expect("a temporary directory");
     for options in [["--fidelity", "message"], ["--fidelity", "quic"], ["--protocol", "all-to-all"]] {
-        let data = run(home.path(), SCENARIO, &options)["turnover"]["data_us"].clone();
+        let data = run(home.path(), SCENARIO, &options)["churn"]["data_us"].clone();
         assert!((8_000_000..13_000_000).contains(&count(&data["max"])), "{options:?}: {data}");
     }
-    let data = run(home.path(), SCENARIO, &["--protocol", "foca"])["turnover"]["data_us"].clone();
+    let data = run(home.path(), SCENARIO, &["--protocol", "foca"])["churn"]["data_us"].clone();
     assert_eq!(count(&data["count"]), 0, "foca keeps no state: {data}");
 }
 

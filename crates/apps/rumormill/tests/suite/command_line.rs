@@ -52,7 +52,7 @@ fn run_without_a_scenario_has_writes_and_a_crash() {
 
 #[test]
 fn shared_options_set_the_same_keys_in_each_command() {
-    for command in ["run", "compare", "tune", "hunt"] {
+    for command in ["run", "compare", "hunt"] {
         let line = format!(
             "{command} -n 1,200 --rate 100 --topology three-zones --seed 7 --set network.loss=5% --print"
         );
@@ -83,16 +83,6 @@ fn hunt_prints_its_find_as_json() {
     assert_eq!(report["verdict"], "found");
     assert_eq!(report["finds"][0]["scenario"], "found/smallest.toml");
     assert_eq!(report["finds"][0]["nodes"], 5);
-}
-
-#[test]
-fn tune_prints_its_settings_as_json() {
-    let answer = json("tune -n 5 --detect-within 20s --jobs 1 --json -o tuned", 0);
-    assert_eq!(answer["keeps_limits"], true);
-    assert_eq!(answer["report"], "tuned/report.html");
-    let candidates = answer["candidates"].as_array().expect("a list");
-    let proposed = candidates.iter().find(|candidate| candidate["role"] == "proposed").expect("a proposal");
-    assert!(proposed["detection_seconds"].as_f64().is_some_and(|seconds| seconds <= 20.0), "{answer:#}");
 }
 
 #[test]

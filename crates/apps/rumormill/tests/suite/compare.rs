@@ -25,7 +25,7 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
     assert_eq!(complaint, "");
 
     assert_eq!(
-        (&result["schema_version"], &result["world"], &result["seed"]),
+        (&result["schema_version"], &result["backend"], &result["seed"]),
         (&1.into(), &"local".into(), &1.into())
     );
     let variants = result["variants"].as_array().expect("a list");

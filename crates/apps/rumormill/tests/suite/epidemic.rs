@@ -26,7 +26,7 @@ fn push_and_push_pull_match_the_exact_markov_chain() {
     for (spread, exactly) in [("push", 18.038), ("push-pull", 9.151)] {
         let options = format!("--set spread={spread} --set repetitions=400 --out {spread}");
         let result = measured(home.path(), &options);
-        assert_eq!((&result["world"], &result["verdict"]["status"]), (&"sim".into(), &"valid".into()));
+        assert_eq!((&result["backend"], &result["verdict"]["status"]), (&"sim".into(), &"valid".into()));
         let variant = &result["variants"][0];
         let epidemic = &variant["epidemic"];
         assert_eq!(epidemic["repetitions"], 400);

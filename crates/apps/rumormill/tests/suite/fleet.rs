@@ -82,7 +82,7 @@ fn two_processes_run_one_cluster_with_faults() {
     let result = result(home.path());
     assert_measured(&output, &result);
     assert_eq!(String::from_utf8_lossy(&output.stderr), "");
-    assert_eq!(result["world"], "local");
+    assert_eq!(result["backend"], "local");
     let variant = &result["variants"][0];
     assert_eq!((&variant["nodes"], &variant["detection"]["failures"]), (&6.into(), &1.into()));
     assert_eq!(variant["detection"]["undetected"], 0);
@@ -252,7 +252,7 @@ fn a_run_can_continue_without_a_killed_agent() {
     let (code, printed) = coordinator.end();
     assert_eq!(code, Some(3), "{printed}");
     let result = result(coordinator.home.path());
-    assert_eq!((&result["world"], &result["verdict"]["status"]), (&"fleet".into(), &"invalid".into()));
+    assert_eq!((&result["backend"], &result["verdict"]["status"]), (&"fleet".into(), &"invalid".into()));
     let reasons = result["verdict"]["reasons"].to_string();
     assert!(reasons.contains("3 of 6 nodes ended without a fault"), "{reasons}");
     let agents = result["variants"][0]["fleet"]["agents"].as_array().expect("a list").clone();

@@ -41,12 +41,3 @@ fn no_part_of_a_chart_is_left() {
     let fill = "head -c 200000 /dev/zero >full 2>/dev/null";
     check(home.path(), &format!("{fill}; {BINARY} report ../result --picture page.svg"), "full\n");
 }
-
-#[test]
-fn a_comparison_of_versions_names_the_disk_and_not_the_version() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let make = format!("printf '#!/bin/sh\\nexec {BINARY} \"$@\"\\n' >old; chmod +x old; cp old new");
-    let gate =
-        "gate ./old ./new --protocol memberlist --on sim --preset idle --nodes 5 --out found >/dev/null";
-    check(home.path(), &format!("{make}; {BINARY} {gate}"), "new\nold\n");
-}

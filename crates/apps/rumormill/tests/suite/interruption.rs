@@ -105,51 +105,19 @@ fn wait_for_handler(process: &Child) {
     }
 }
 
-/// Sends SIGTERM when standard error has this text, or as soon as the command handles signals. Returns the exit code and the output. The
-/// command must leave no files.
-fn end_without_files(line: &str, text: Option<&str>) -> (Option<i32>, String) {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    fs::write(home.path().join("incident.toml"), INCIDENT).expect("writable");
-    let arguments: Vec<&str> = line.split_whitespace().chain(["--out", "answer"]).collect();
-    let mut command = begin(home.path(), &arguments);
-    let mut lines = BufReader::new(command.stderr.take().expect("it is piped")).lines();
-    match text {
-        Some(text) => assert!(lines.any(|line| line.expect("text").contains(text)), "{line} ended before"),
-        None => wait_for_handler(&command),
-    }
-    send("-TERM", &command);
-    let printed = lines.map(|line| line.expect("text") + "\n").collect();
-    let code = command.wait().expect("it was begun").code();
-    assert!(!home.path().join("answer").exists(), "{line} left files");
-    (code, printed)
-}
-
-/// A cut after which healthy nodes are declared dead.
-const INCIDENT: &str = r#"
-protocol = "consul"
-cluster.nodes = 60
-phases = { measure = "1m", cool_down = "3m" }
-fault = [{ at = "10s", kind = "partition", nodes = 6, for = "6s" }]
-"#;
-
 #[test]
 fn a_search_ends_without_an_answer() {
     let _machine = share_machine();
-    for (line, text) in [
-        ("hunt --protocol foca --nodes 30 --budget 10m", None),
-        ("tune --protocol consul --nodes 60 --detect-within 10s", None),
-        // The first result is complete then.
-        (
-            "tune incident.toml --detect-within 60s --false-deaths-per-incident 0.01",
-            Some("false deaths per incident"),
-        ),
-    ] {
-        let (code, printed) = end_without_files(line, text);
-        assert!(
-            code == Some(3) && printed.contains("interrupted, so there is no result"),
-            "{line}: {code:?} {printed}"
-        );
-    }
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let arguments = ["hunt", "--protocol", "foca", "--nodes", "30", "--budget", "10m", "--out", "answer"];
+    let hunt = begin(home.path(), &arguments);
+    wait_for_handler(&hunt);
+    send("-TERM", &hunt);
+    let output = hunt.wait_with_output().expect("it was begun");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(3), "{printed}");
+    assert!(printed.contains("interrupted, so there is no result"), "{printed}");
+    assert!(!home.path().join("answer").exists(), "the search left files");
 }
 
 /// Ctrl-C in a terminal goes to the whole process group of the command.

@@ -126,7 +126,7 @@ fn each_kind_of_wrong_dependency_is_found() {
         ("protocols/models", "protocols/node"),
         ("backends/local", "backends/sim"),
         ("backends/local", "protocols/node"),
-        ("analysis/tune", "apps/rumormill"),
+        ("analysis/load", "apps/rumormill"),
         ("analysis/hunt", "clap"),
         ("core/harness", "tokio"),
     ] {

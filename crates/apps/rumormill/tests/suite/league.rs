@@ -13,7 +13,7 @@ phases = { warm_up = "1s", measure = "5s" }
 [question]
 title = "Which one sends least?"
 sizes = [10]
-figures = ["bandwidth"]
+metrics = ["bandwidth"]
 meaning = "Bytes of a node per second."
 "#;
 
@@ -178,9 +178,9 @@ phases = { warm_up = "10s", measure = "5s" }
 [question]
 title = "Which one copes with distance?"
 sizes = [10]
-figures = ["convergence"]
+metrics = ["convergence"]
 meaning = "Time until all nodes have a write."
-baseline = { figure = "convergence", label = "nearby", set = ["network.latency=10ms"] }
+baseline = { metric = "convergence", label = "nearby", set = ["network.latency=10ms"] }
 "#,
     );
     let page = league(home.path(), "own.toml --markdown --protocols gossipsub");
@@ -200,7 +200,7 @@ fn only_libraries_with_quic_get_its_packets() {
             serde_json::from_str(&read(home.path().join("metrics/league/own/index.json"))).expect("JSON");
         // Each library has three runs.
         [0, 3].map(|run| {
-            index["runs"][run]["variants"][0]["figures"]["bandwidth.wire_bytes_per_node_per_second.mean"]
+            index["runs"][run]["variants"][0]["metrics"]["bandwidth.wire_bytes_per_node_per_second.mean"]
                 .as_f64()
         })
     });
@@ -232,14 +232,14 @@ fn the_limits_on_the_page_are_those_of_the_program() {
 #[test]
 fn mistakes_are_found_before_the_runs() {
     let pauses = "pauses = { count = 6, interval_ms = 1000, step_ms = 500 }";
-    let figures = "figures = [\"bandwidth\"]";
+    let metrics = "metrics = [\"bandwidth\"]";
     for (question, arguments, problem) in [
         (LEAST.to_owned(), "--protocols valkey", "compares no library with the protocol valkey"),
         (LEAST.to_owned(), "--picture chart.txt", "must end in .svg"),
         (LEAST.replace("bandwidth", "speed"), "", "there is no metric speed"),
         (LEAST.replace("[10]", "[]"), "", "question.sizes is empty"),
-        (LEAST.replace(figures, ""), "", "give either question.figures or question.pauses"),
-        (LEAST.replace(figures, pauses), "", "more than half of the smallest cluster"),
+        (LEAST.replace(metrics, ""), "", "give either question.metrics or question.pauses"),
+        (LEAST.replace(metrics, pauses), "", "more than half of the smallest cluster"),
     ] {
         let home = home_with(&question);
         let sentence = refusal(home.path(), &format!("reproduce league own.toml {arguments}"));

@@ -119,7 +119,7 @@ fn files_of_the_user_are_never_replaced() {
     let out = home.join("out");
     fs::write(home.join("matrix"), "on = \"sim\"\n[matrix]\n\"cluster.nodes\" = [5, 6]\n").expect("writable");
     let one = ["scenario.toml", "result.md", "report.html", "result.json", "metrics.prom"];
-    let several = ["scenario.toml", "index.html", "summary.txt", "index.json", "figures.csv"];
+    let several = ["scenario.toml", "index.html", "summary.txt", "index.json", "metrics.csv"];
     for (command, files) in [
         (SHORT, one),
         ("run --preset epidemic --nodes 5 --out out", one),

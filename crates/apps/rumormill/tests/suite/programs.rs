@@ -73,7 +73,7 @@ fn serf_reports_a_crash_and_a_write_at_each_live_node() {
     );
     let serf = measure(home.path(), &options);
     assert!(serf["verdict"]["warnings"].to_string().contains("no steady_after"), "{}", serf["verdict"]);
-    assert_eq!([&serf["world"], &serf["protocol"]], ["programs", "serf"]);
+    assert_eq!([&serf["backend"], &serf["protocol"]], ["programs", "serf"]);
     assert_eq!(serf["boot"]["nodes_up"], 10, "{serf:#}");
     let detection = &serf["detection"];
     assert_eq!([&detection["failures"], &detection["undetected"]], [1, 0], "{detection:#}");
@@ -212,48 +212,4 @@ fn a_killed_run_leaves_no_processes_and_the_next_one_removes_its_files() {
     assert_eq!(left(), 1, "a killed run cannot remove its files");
     begin("ended").wait().expect("it was begun");
     assert_eq!((count(&mark), left()), (0, 0), "the run has ended");
-}
-
-/// A small gossip program in Python, before and after a change with two mistakes. Restarted nodes stay dead for the others. Every fourth
-/// node keeps its own writes for itself.
-#[test]
-#[ignore = "needs rights and packages: .ci/run runs it"]
-fn gate_finds_a_restart_that_is_ignored_and_lost_writes() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let examples = concat!(env!("CARGO_MANIFEST_DIR"), "/../../backends/programs/examples");
-    let old = fs::read_to_string(format!("{examples}/gossip.py")).expect("the example");
-    // The test takes less time if crashes are noticed soon.
-    let old = old.replace("DEAD_AFTER_S = 8.0", "DEAD_AFTER_S = 1.5");
-    let new = old
-        .replace("if other == name or", "if other in dead or other == name or")
-        .replace("learn(command)", "learn(command)\n        if int(name[1:]) % 4 == 0: rumors[command] = 0");
-    for (version, program) in [("old", old), ("new", new)] {
-        let directory = home.path().join(version);
-        fs::create_dir(&directory).expect("a directory");
-        fs::copy(format!("{examples}/gossip.toml"), directory.join("gossip.toml")).expect("the recipe");
-        fs::write(directory.join("gossip.py"), program).expect("a program");
-    }
-    let scenario = r#"
-        fault = [{ at = "0s", kind = "restart", for = "3s", nodes = 1 }]
-        cluster.nodes = 6
-        workload = { writes_per_second = 10.0, write_bytes = 32 }
-        phases = { warm_up = "1s", measure = "5s", cool_down = "3s" }
-    "#;
-    fs::write(home.path().join("short.toml"), scenario).expect("a scenario");
-    let line = "gate old/gossip.toml new/gossip.toml --scenario short.toml --budget 1s --out found";
-    let mut gate = Command::new(BINARY);
-    gate.current_dir(home.path()).args(line.split(' ')).stdout(Stdio::piped());
-    let gate = gate.spawn().expect("it runs");
-    // Both versions were copied before the first run, so the author can go on working.
-    while !home.path().join("found/new").exists() {
-        thread::sleep(Duration::from_millis(10));
-    }
-    fs::remove_dir_all(home.path().join("old")).expect("it is there");
-    let output = gate.wait_with_output().expect("it ends");
-    let text = String::from_utf8_lossy(&output.stdout).replace('\n', " ");
-    let (_, verdict) = text.split_once("REGRESSION").unwrap_or_default();
-    assert_eq!(output.status.code(), Some(1), "{text}");
-    for metric in ["Recovery after the end of a fault", "Writes that some node lacked"] {
-        assert!(verdict.contains(metric), "{metric}: {text}");
-    }
 }

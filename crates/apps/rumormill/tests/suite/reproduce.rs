@@ -19,7 +19,7 @@ finding = "Some nodes never learn the rumor."
 source = "Demers and others"
 section = "table 2"
 link = "https://doi.org/10.1145/41840.41841"
-published = [{ figure = "residue", VALUE }]
+published = [{ metric = "residue", VALUE }]
 "#;
 
 fn reproduce(home: &Path, arguments: &str) -> Output {

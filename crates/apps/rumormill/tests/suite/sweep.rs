@@ -96,14 +96,14 @@ fn each_cell_has_its_own_results_and_repetitions_alternate() {
     let there = |name: &str| home.join("out").join(name).exists();
     assert!(there("result.json") && there(&format!("{noted}/notes")), "other files remain");
     let left =
-        ["index.json", "summary.txt", "figures.csv", "index.html", &whole, &format!("{noted}/result.json")];
+        ["index.json", "summary.txt", "metrics.csv", "index.html", &whole, &format!("{noted}/result.json")];
     assert!(!left.into_iter().any(there), "nothing of the sweep is left");
 }
 
 /// The summary files match the results, link to existing reports, and can be regenerated from the results
 /// alone.
 fn check_the_summary_files(home: &Path, runs: &[Value]) {
-    const NAMES: [&str; 5] = ["index.json", "figures.csv", "index.html", "summary.txt", "intervals.csv"];
+    const NAMES: [&str; 5] = ["index.json", "metrics.csv", "index.html", "summary.txt", "intervals.csv"];
     let out = home.join("out");
     let read = || NAMES.map(|name| fs::read_to_string(out.join(name)).expect("it is there"));
     let made = read();
@@ -113,7 +113,7 @@ fn check_the_summary_files(home: &Path, runs: &[Value]) {
         let result = fs::read(out.join(directory).join("result.json")).expect("it is there");
         let result: Value = serde_json::from_slice(&result).expect("a result");
         let measured = &result["variants"][0]["bandwidth"]["wire_bytes_per_node_per_second"]["mean"];
-        assert_eq!(run["variants"][0]["figures"][wire], *measured);
+        assert_eq!(run["variants"][0]["metrics"][wire], *measured);
         assert!(line.contains(&format!(",{measured},")) && line.ends_with(directory), "{line}");
         let report = format!("{directory}/report.html");
         assert!(out.join(&report).exists() && made[2].contains(&report), "{report}");
@@ -185,7 +185,7 @@ fn a_killed_matrix_keeps_finished_runs_and_resumes() {
     assert!(printed.contains("left in all"), "{printed}");
     let all = results(home);
     assert_eq!(all.len(), 8);
-    let metrics = fs::read_to_string(home.join("out/figures.csv")).expect("it is there");
+    let metrics = fs::read_to_string(home.join("out/metrics.csv")).expect("it is there");
     assert_eq!(metrics.lines().count(), 1 + 8, "{metrics}");
     assert!(finished.iter().all(|(directory, result)| all[directory] == *result), "what was finished stays");
 
@@ -234,7 +234,7 @@ fn an_exceeded_limit_causes_exit_code_1() {
 
 /// The metrics of all runs, without those about the machine.
 fn metrics(directory: &Path) -> Vec<Vec<String>> {
-    let table = fs::read_to_string(directory.join("figures.csv")).expect("there are metrics");
+    let table = fs::read_to_string(directory.join("metrics.csv")).expect("there are metrics");
     let rows: Vec<Vec<_>> = table.lines().map(|line| line.split(',').map(str::to_owned).collect()).collect();
     let machine_columns = ["cpu_seconds", "peak_rss_bytes"];
     let kept: Vec<_> =

@@ -2,7 +2,10 @@
 
 use rumormill_metrics::VariantResult;
 
-use crate::simulated::{registry, simulate};
+use crate::{
+    known_faults::{ONE_ZONE, false_death_pairs},
+    simulated::{registry, simulate},
+};
 
 fn measure(settings: &[&str]) -> VariantResult {
     let mut builder = registry().builder();
@@ -34,17 +37,20 @@ fn detection_takes_2_3_heartbeats_for_each_step_of_the_threshold() {
 #[test]
 fn only_a_long_pause_kills_a_node_and_this_node_blames_nobody() {
     for (pause, deaths) in [("12s", 0), ("30s", 1)] {
-        let result = with_fault(&format!(r#"kind = "pause", nodes = 1, for = "{pause}""#), &[]);
-        let detection = result.detection;
-        assert_eq!((detection.false_positives, detection.false_dead_pairs), (deaths, deaths * 11), "{pause}");
+        let result = with_fault(&format!(r#"kind = "pause", nodes = 1, for = "{pause}""#), &[ONE_ZONE]);
+        assert_eq!(
+            (result.detection.false_deaths, false_death_pairs(&result)),
+            (deaths, deaths * 11),
+            "{pause}"
+        );
     }
 }
 
 /// Heartbeats of all members still arrive through others.
 #[test]
 fn a_cut_between_two_nodes_kills_none() {
-    let result = with_fault(r#"kind = "partition", between = [[4], [5]], for = "50s""#, &[]);
-    assert_eq!(result.detection.false_dead_pairs, 0);
+    let result = with_fault(r#"kind = "partition", between = [[4], [5]], for = "50s""#, &[ONE_ZONE]);
+    assert_eq!(false_death_pairs(&result), 0);
 }
 
 /// Three real nodes of Cassandra 5.0 with one seed node sent 6.9 packets and 1.63 kB per second each.

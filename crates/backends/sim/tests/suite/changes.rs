@@ -46,7 +46,7 @@ fn a_write_that_is_never_made_does_not_change_the_others() {
 
 #[test]
 fn a_node_that_reaches_the_others_through_a_partition_is_not_declared_dead() {
-    let deaths = |changes: &[Change]| run(&[CUT], changes).detection.false_dead_pairs;
+    let deaths = |changes: &[Change]| run(&[CUT], changes).faults[0].declared_dead;
     let mut open = Vec::new();
     for other in (0..NODES).filter(|other| *other != 3) {
         for (from, to) in [(3, other), (other, 3)].map(|(from, to)| (NodeId(from), NodeId(to))) {

@@ -4,6 +4,14 @@ use rumormill_metrics::VariantResult;
 
 use crate::simulated::{registry, simulate};
 
+/// A setting with which a result counts pairs of nodes.
+pub(crate) const ONE_ZONE: &str = r#"zones=[{name = "all", nodes = "100%"}]"#;
+
+/// The pairs of an observer and a live node that it declared dead, also across a partition. The scenario needs [`ONE_ZONE`].
+pub(crate) fn false_death_pairs(variant: &VariantResult) -> u64 {
+    variant.detection.by_zone["all"].false_death_pairs.values().sum()
+}
+
 /// Measures 12 nodes for 60 s with this fault.
 fn measure(protocol: &str, fault: &str) -> VariantResult {
     measure_with(protocol, fault, &[])
@@ -27,7 +35,7 @@ fn a_node_that_leaves_for_some_time_is_no_failure_and_is_known_again() {
         let variant = measure(protocol, r#"kind = "leave", for = "20s", nodes = [3, 7]"#);
         let detection = &variant.detection;
         let membership = &variant.membership;
-        assert_eq!((detection.failures, detection.false_positives), (0, 0), "{protocol}");
+        assert_eq!((detection.failures, detection.false_deaths), (0, 0), "{protocol}");
         assert_eq!((membership.observers, membership.alive_pairs), (12, 144), "{protocol}");
         assert!(variant.faults[0].healed_us.is_some(), "{protocol}");
     }
@@ -41,13 +49,13 @@ fn memberlist_suspects_nobody_if_a_firewall_passes_only_tcp() {
         variant.bandwidth.by_cause_bytes_per_node_per_second.get("indirect").is_some_and(|bytes| *bytes > 0.0)
     };
     let variant = measure("memberlist", r#"kind = "filter", for = "40s", nodes = [3], longest = 0"#);
-    assert_eq!((variant.detection.false_suspicions, variant.detection.false_positives), (0, 0));
+    assert_eq!((variant.detection.false_suspicions, variant.detection.false_deaths), (0, 0));
     assert!(asks_others(&variant), "pings over UDP fail");
     // memberlist limits its UDP packets to 1400 bytes.
     let variant = measure("memberlist", r#"kind = "filter", for = "40s", nodes = [3], longest = 1400"#);
     assert!(!asks_others(&variant));
     let variant = measure("memberlist", r#"kind = "partition", for = "40s", nodes = [3]"#);
-    assert!(variant.detection.false_dead_pairs > 0);
+    assert_eq!(variant.faults[0].declared_dead, 1);
 }
 
 /// Docker's own code lost names of healthy nodes for up to 39 s before moby/moby#53142, and for up to 0.5 s since then.
@@ -105,7 +113,7 @@ fn a_partition_of_five_minutes_heals_only_if_nodes_reconnect() {
 fn nobody_dies_if_one_node_does_not_reach_one_other() {
     let fault = r#"kind = "partition", for = "40s", between = [[3], [7]], direction = "out""#;
     for protocol in ["rumormill", "memberlist"] {
-        assert_eq!(measure(protocol, fault).detection.false_positives, 0, "{protocol}");
+        assert_eq!(measure(protocol, fault).detection.false_deaths, 0, "{protocol}");
     }
 }
 
@@ -114,7 +122,7 @@ fn nobody_dies_if_one_node_does_not_reach_one_other() {
 fn all_others_declare_a_node_dead_that_receives_but_cannot_send() {
     let fault = r#"kind = "partition", for = "40s", nodes = [3], direction = "out""#;
     for protocol in ["rumormill", "memberlist"] {
-        assert!(measure(protocol, fault).detection.false_dead_pairs >= 11, "{protocol}");
+        assert!(false_death_pairs(&measure_with(protocol, fault, &[ONE_ZONE])) >= 11, "{protocol}");
     }
 }
 
@@ -124,7 +132,7 @@ fn nodes_with_different_keys_declare_each_other_dead_if_the_change_takes_long() 
     for protocol in ["rumormill", "memberlist"] {
         let change = |over| {
             let variant = measure(protocol, &format!(r#"kind = "rekey", nodes = "100%", over = "{over}""#));
-            (variant.detection.false_positives, variant.membership.alive_pairs)
+            (variant.detection.false_deaths, variant.membership.alive_pairs)
         };
         assert_eq!(change("1s"), (0, 144), "{protocol}");
         assert!(change("40s").0 > 0, "{protocol}");

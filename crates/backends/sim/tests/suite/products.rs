@@ -2,7 +2,7 @@
 
 use rumormill_metrics::VariantResult;
 
-use crate::known_faults::measure_with;
+use crate::known_faults::{ONE_ZONE, false_death_pairs, measure_with};
 
 const HARMLESS: &str = r#"kind = "slow", nodes = [2], for = "1s", delay = "1ms""#;
 
@@ -49,11 +49,7 @@ fn the_old_name_of_a_pod_stays_behind_as_a_dead_member() {
         let fault = format!(r#"kind = "restart", nodes = [2], for = "1s", address = "{address}""#);
         let variant = measure_with("alertmanager", &fault, &["phases.measure=2m"]);
         assert!(sent_by_cause(&variant, "indirect") > 0.0, "probes of the old name fail");
-        assert_eq!(
-            (variant.detection.false_positives, variant.membership.alive_pairs),
-            (0, 144),
-            "{address}"
-        );
+        assert_eq!((variant.detection.false_deaths, variant.membership.alive_pairs), (0, 144), "{address}");
         // Nobody accepts a connection at an address that is gone.
         assert_eq!(sent_by_cause(&variant, "reconnect") > 0.0, address == "same");
     }
@@ -64,7 +60,7 @@ fn the_old_name_of_a_pod_stays_behind_as_a_dead_member() {
 fn a_pod_in_a_crash_loop_is_known_after_each_start() {
     let fault = r#"kind = "restart", nodes = [2], for = "2s", every = "4s", during = "50s", address = "new""#;
     let variant = measure_with("alertmanager", fault, &["cluster.nodes=4", "phases.measure=2m"]);
-    assert_eq!((variant.detection.false_positives, variant.membership.alive_pairs), (0, 16));
+    assert_eq!((variant.detection.false_deaths, variant.membership.alive_pairs), (0, 16));
 }
 
 /// The tag `life` counts only 9 restarts, which must not look like a restart that nobody noticed.
@@ -129,14 +125,9 @@ fn a_path_with_a_small_mtu_drops_fragmented_datagrams() {
     for (ip, longest, is_cut) in [(4, 1_400, true), (6, 1_400, true), (4, 1_472, false)] {
         let fault = format!(r#"kind = "filter", nodes = "0-19", longest = {longest}, for = "30s""#);
         let ip = format!("network.ip={ip}");
-        let settings = ["cluster.nodes=40", "phases.warm_up=20s", "phases.measure=36s", &ip];
-        let detection = measure_with("chitchat", &fault, &settings).detection;
-        assert_eq!(
-            detection.false_dead_pairs >= 2 * 20 * 20,
-            is_cut,
-            "{ip}, {longest}: {}",
-            detection.false_dead_pairs
-        );
+        let settings = ["cluster.nodes=40", "phases.warm_up=20s", "phases.measure=36s", ONE_ZONE, &ip];
+        let pairs = false_death_pairs(&measure_with("chitchat", &fault, &settings));
+        assert_eq!(pairs >= 2 * 20 * 20, is_cut, "{ip}, {longest}: {pairs}");
     }
 }
 

@@ -134,5 +134,5 @@ fn distance_and_late_reports_change_no_metric() {
     assert_eq!(far.convergence.pairs_us, near.convergence.pairs_us);
     assert_eq!(far.convergence.t100_us, near.convergence.t100_us);
     assert_eq!((far.detection, far.faults), (near.detection, near.faults));
-    assert_eq!((far.turnover, far.throughput), (near.turnover, near.throughput));
+    assert_eq!((far.churn, far.throughput), (near.churn, near.throughput));
 }

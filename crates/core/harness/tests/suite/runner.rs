@@ -83,6 +83,16 @@ fn run(faults: &str) -> VariantResult {
     run_with(&scenario("warm", faults), Clockwork::new(10), &mut Seen::default())
 }
 
+/// The pairs of an observer and a live node that it declared dead, also across a partition. Only zones count them.
+fn false_death_pairs(faults: &str) -> u64 {
+    let mut builder = builder();
+    builder.overlay(&scenario("warm", faults).to_toml()).expect("a printed scenario");
+    builder.set(r#"zones=[{name = "all", nodes = "100%"}]"#).expect("a valid setting");
+    let variant =
+        run_with(&builder.finish().expect("a valid scenario"), Clockwork::new(10), &mut Seen::default());
+    variant.detection.by_zone["all"].false_death_pairs.values().sum()
+}
+
 fn near(us: u64, expected: Duration) -> bool {
     u128::from(us).abs_diff(expected.as_micros()) * 1_000 <= expected.as_micros()
 }
@@ -138,7 +148,7 @@ fn metrics_match_the_delays_of_the_cluster() {
         let detection = variant.detection;
         assert_eq!((detection.failures, detection.undetected, detection.pairs_us.count), (1, 0, 9));
         assert!(near(detection.first_suspect_us.max, SUSPECTED) && near(detection.all_dead_us.max, DEAD));
-        assert_eq!((detection.false_suspicions, detection.false_dead_pairs), (0, 0));
+        assert_eq!((detection.false_suspicions, detection.false_deaths), (0, 0));
         let membership = variant.membership;
         assert_eq!((membership.observers, membership.members, membership.alive_pairs), (9, 10, 81));
         assert_eq!((membership.phantom_pairs, membership.wrongly_gone_pairs), (0, 0));
@@ -222,7 +232,7 @@ fn a_stall_is_reported_with_its_length_and_phase() {
 fn leaves_are_no_failures() {
     let variant = run(r#"{at = "10s", kind = "leave", nodes = [3, 4]}"#);
     let detection = variant.detection;
-    assert_eq!((detection.failures, detection.false_suspicions, detection.false_positives), (0, 0, 0));
+    assert_eq!((detection.failures, detection.false_suspicions, detection.false_deaths), (0, 0, 0));
     assert_eq!((variant.membership.observers, variant.membership.alive_pairs), (8, 64));
     assert_eq!((variant.membership.phantom_pairs, variant.convergence.unconverged_writes), (0, 0));
     let report = &variant.faults[0];
@@ -238,7 +248,7 @@ fn restarted_nodes_are_found_again_and_catch_up() {
         let report = &variant.faults[0];
         assert_eq!(report.healed_us, micros(HEARD), "{report:?}");
         let detection = variant.detection;
-        assert_eq!((detection.failures, detection.false_suspicions, detection.false_positives), (0, 0, 0));
+        assert_eq!((detection.failures, detection.false_suspicions, detection.false_deaths), (0, 0, 0));
         let membership = variant.membership;
         assert_eq!((membership.observers, membership.alive_pairs, membership.old_life_pairs), (10, 100, 0));
         assert_eq!(variant.convergence.unconverged_writes, 0);
@@ -253,10 +263,11 @@ fn restarted_nodes_are_found_again_and_catch_up() {
 
 #[test]
 fn a_pause_is_no_failure_and_heals_after_its_end() {
-    let variant = run(r#"{at = "10s", kind = "pause", for = "5s", nodes = [3]}"#);
+    let pause = r#"{at = "10s", kind = "pause", for = "5s", nodes = [3]}"#;
+    let variant = run(pause);
     let detection = variant.detection;
-    assert_eq!((detection.failures, detection.false_suspicions, detection.false_positives), (0, 1, 1));
-    assert_eq!((detection.false_dead_pairs, detection.false_dead_pairs_at_healthy), (9, 9));
+    assert_eq!((detection.failures, detection.false_suspicions, detection.false_deaths), (0, 1, 1));
+    assert_eq!(false_death_pairs(pause), 9);
     let report = &variant.faults[0];
     assert_eq!((report.until_us, report.healed_us), (Some(15_000_000), micros(HEARD)));
     assert_eq!(variant.membership.alive_pairs, 100);
@@ -277,14 +288,13 @@ fn overlapping_pauses_end_with_the_last_one() {
 fn each_partition_direction_is_detected_by_the_nodes_that_get_no_packets() {
     // Two nodes are inside the partition and eight outside. `pairs` counts the pairs of an observer and a
     // member whose packets do not reach it.
-    for (direction, pairs, at_healthy) in [("both", 32, 16), ("out", 16, 16), ("in", 16, 0)] {
+    for (direction, pairs) in [("both", 32), ("out", 16), ("in", 16)] {
         let fault = format!(
             r#"{{at = "10s", kind = "partition", for = "5s", nodes = [3, 4], direction = "{direction}"}}"#
         );
         let variant = run(&fault);
-        let detection = variant.detection;
-        assert_eq!(detection.false_dead_pairs, pairs, "{direction}");
-        assert_eq!(detection.false_dead_pairs_at_healthy, at_healthy, "{direction}");
+        assert_eq!(false_death_pairs(&fault), pairs, "{direction}");
+        assert_eq!(variant.faults[0].declared_dead, if direction == "in" { 0 } else { 2 }, "{direction}");
         assert_eq!(variant.faults[0].healed_us, micros(HEARD), "{direction}");
         assert_eq!(variant.membership.alive_pairs, 100, "{direction}");
     }
@@ -298,7 +308,7 @@ fn a_partition_between_two_groups_cuts_the_packets_between_them_in_its_direction
             r#"{{at = "10s", kind = "partition", for = "5s", between = [[1, 2], [5, 6, 9]], direction = "{direction}"}}"#
         );
         let variant = run(&fault);
-        assert_eq!(variant.detection.false_dead_pairs, pairs, "{direction}");
+        assert_eq!(false_death_pairs(&fault), pairs, "{direction}");
         assert_eq!((variant.faults[0].healed_us, variant.membership.alive_pairs), (micros(HEARD), 100));
     }
 }
@@ -407,7 +417,7 @@ fn nodes_can_join_during_a_rolling_restart_of_all_nodes() {
     let faults = r#"{at = "5s", kind = "restart", nodes = "100%", over = "30s"}, {at = "19s", kind = "join_storm", nodes = 2}"#;
     // The cluster checks that each node joins through live seeds.
     let cluster = Clockwork::with_newcomers(10, 2);
-    let churn = run_with(&scenario("warm", faults), cluster, &mut Seen::default()).turnover;
+    let churn = run_with(&scenario("warm", faults), cluster, &mut Seen::default()).churn;
     assert_eq!((churn.joined, churn.known_us.count), (2, 2));
 }
 
@@ -420,7 +430,7 @@ fn nodes_of_a_join_storm_become_known_and_catch_up() {
     assert_eq!(variant.verdict.status, VerdictStatus::Valid, "{:?}", variant.verdict);
     let report = &variant.faults[0];
     assert_eq!((report.nodes, report.until_us, report.healed_us), (5, None, micros(HEARD)));
-    let churn = variant.turnover;
+    let churn = variant.churn;
     assert_eq!((churn.joined, churn.left, churn.known_us.count, churn.knows_us.count), (5, 0, 5, 5));
     assert!(near(churn.known_us.max, HEARD) && near(churn.knows_us.max, HEARD));
     assert_eq!((variant.detection.false_suspicions, variant.convergence.unconverged_writes), (0, 0));
@@ -445,15 +455,15 @@ fn nodes_join_and_leave_at_the_configured_rates() {
     let left = scenario.plan.leaves.len() as u64;
     assert!(newcomers > 10 && left > 2, "{:?}", scenario.plan);
     let variant = run_with(&scenario, Clockwork::with_newcomers(10, newcomers), &mut Seen::default());
-    let churn = variant.turnover;
+    let churn = variant.churn;
     assert_eq!((churn.joined, churn.left), (u64::from(newcomers), left));
     assert_eq!(churn.missed_us.count, left);
     assert!(near(churn.missed_us.max, HEARD));
     // A node that leaves early may never become known.
     assert!(churn.known_us.count + left >= churn.joined && near(churn.known_us.max, HEARD));
-    assert_eq!((variant.detection.failures, variant.detection.false_positives), (0, 0));
+    assert_eq!((variant.detection.failures, variant.detection.false_deaths), (0, 0));
     assert_eq!(variant.membership.observers, 10 + churn.joined - left);
     assert_eq!((variant.membership.phantom_pairs, variant.membership.unknown_pairs), (0, 0));
     let repeated = run_with(&scenario, Clockwork::with_newcomers(10, newcomers), &mut Seen::default());
-    assert_eq!(repeated.turnover, churn);
+    assert_eq!(repeated.churn, churn);
 }

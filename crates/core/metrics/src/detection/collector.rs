@@ -4,7 +4,8 @@ use rumormill_protocol::{Event, Status, Time};
 use rumormill_scenario::FaultKind;
 
 use super::{
-    Detection, failures::Failures, false_deaths::FalseDeaths, misjudged::Misjudged, sightings::Sightings,
+    Detection, failures::Failures, false_death_pairs::FalseDeathPairs, false_deaths::FalseDeaths,
+    sightings::Sightings,
 };
 use crate::{
     AnomalyKind, FaultReport, alarm_errors,
@@ -24,11 +25,11 @@ const SPLIT_AFTER: Duration = Duration::from_secs(30);
 ///
 /// Detection times start at the crash. Only nodes that are live for the whole run count as observers of crashes. A false suspicion counts if
 /// it exists in the measured phase. A false death counts until the end of the run.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct DetectionCollector {
     failures: Failures,
     false_deaths: FalseDeaths,
-    misjudged: Misjudged,
+    pairs: FalseDeathPairs,
     sightings: Sightings,
 }
 
@@ -47,13 +48,8 @@ impl Collector for DetectionCollector {
                 self.failures.record_suspicion(at, member);
             }
             Observation::Detected(pair) => self.failures.record_declared_dead(at, pair.observer, pair.member),
-            Observation::FalsePositive(pair) => self.record_false_positive(at, pair, truth),
-            Observation::FalseDeathEnded { pair, began_in_phase } => {
-                self.misjudged.record_end(at, pair);
-                if began_in_phase {
-                    self.false_deaths.record_end(at, pair, &truth.zones);
-                }
-            }
+            Observation::FalseDeath(pair) => self.record_false_death(at, pair, truth),
+            Observation::FalseDeathEnded(pair) => self.false_deaths.record_end(at, pair),
             Observation::FinalView { pair, status, generation }
                 if truth.generations.is_up_at_end(pair.member) =>
             {
@@ -61,7 +57,7 @@ impl Collector for DetectionCollector {
             }
             Observation::FinalView { pair, status, .. } => self.check_gone_member(pair, status, truth),
             Observation::FalseDeathPersists(pair) => {
-                self.false_deaths.record_persisting(at, pair, &truth.faults, &truth.zones);
+                self.pairs.record_persisting(pair, &truth.faults);
                 self.check_split(at, pair, truth);
             }
             _ => {}
@@ -82,7 +78,6 @@ impl Collector for DetectionCollector {
         let observers = generations.up_throughout_by_node();
         let mut detection = Detection {
             false_suspicions: end.truth.false_suspicions.counted(),
-            false_deaths_per_outage: self.misjudged.per_outage(end.truth.faults.outages()),
             by_zone: self.failures.by_zone(end.at, &observers, zones).detection(),
             ..self.failures.detection(
                 end.at,
@@ -91,32 +86,19 @@ impl Collector for DetectionCollector {
                 &mut details.standard_errors,
             )
         };
-        self.false_deaths.detection(zones, &mut detection);
-        self.misjudged.detection(measured.start, end.at, generations.count_up(), &mut detection);
-        let node_hours = generations.seconds(&(measured.start..end.at)).iter().sum::<f64>() / 3_600.0;
-        if node_hours > 0.0 {
-            detection.false_positives_per_node_hour = detection.false_positives as f64 / node_hours;
-        }
+        self.pairs.detection(zones, &mut detection);
+        self.false_deaths.detection(measured.start, end.at, &mut detection);
         detection
     }
 }
 
 impl DetectionCollector {
-    pub(crate) fn new(truth: &GroundTruth) -> Self {
-        Self {
-            failures: Failures::default(),
-            false_deaths: FalseDeaths::new(truth.measured.start),
-            misjudged: Misjudged::default(),
-            sightings: Sightings::default(),
-        }
-    }
-
     /// The false alarms so far.
     pub(crate) fn alarms(&self, truth: &GroundTruth) -> AlarmCounts {
         AlarmCounts {
             false_suspicions: truth.false_suspicions.counted(),
-            false_positives: self.misjudged.count(),
-            false_deaths_of_healthy: self.false_deaths.unprovoked_count(),
+            false_deaths: self.false_deaths.count(),
+            false_deaths_of_healthy: self.pairs.of_healthy(),
         }
     }
 
@@ -141,19 +123,19 @@ impl DetectionCollector {
         }
     }
 
-    fn record_false_positive(&mut self, at: Time, pair: Pair, truth: &GroundTruth) {
-        let kind = self.false_deaths.record_declaration(at, pair, &truth.faults, &truth.zones);
+    fn record_false_death(&mut self, at: Time, pair: Pair, truth: &GroundTruth) {
+        let kind = self.pairs.record_declaration(at, pair, &truth.faults);
         if kind != AnomalyKind::DeathByPartition {
             let is_healthy = !truth.faults.ever_hits(pair.member, pair.observer);
             let hit_by = truth.faults.latest_hit(pair.member, pair.observer);
-            self.misjudged.record_declaration(at, pair, is_healthy, hit_by, truth.faults.latest_outage());
+            self.false_deaths.record_declaration(at, pair, is_healthy, hit_by);
         }
         self.sightings.record(kind, pair.member, at, pair.observer);
     }
 
     /// An observer considers a live member dead at the end. Checks whether both had the time to find each other again.
     fn check_split(&mut self, end: Time, pair: Pair, truth: &GroundTruth) {
-        let Some(declared) = self.false_deaths.declared_at(pair) else { return };
+        let Some(declared) = self.pairs.declared_at(pair) else { return };
         let disturbed = truth.faults.last_disturbed(pair.observer, pair.member, end);
         if declared.max(disturbed.unwrap_or(declared)) + SPLIT_AFTER <= end {
             self.sightings.record(AnomalyKind::Split, pair.member, declared, pair.observer);
@@ -188,7 +170,7 @@ impl DetectionCollector {
             self.sightings.record(AnomalyKind::JoinUnknown, member, joined, observer);
         }
         if is_gone && !truth.faults.separate_now(observer, member) {
-            self.misjudged.record_persisting(member);
+            self.false_deaths.record_persisting(member);
         }
     }
 

@@ -6,7 +6,7 @@ use super::Conditions;
 use crate::{ConsensusResult, OpenReason, Problem, Summary, VariantResult, Verdict};
 
 pub(super) fn judge(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
-    let VariantResult { turnover: churn, election, consensus, .. } = variant;
+    let VariantResult { churn, election, consensus, .. } = variant;
     let writes = variant.convergence.unconverged_writes;
     let unmade = variant.convergence.unmade_writes;
     let failures = variant.detection.undetected;

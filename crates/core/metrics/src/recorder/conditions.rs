@@ -57,14 +57,14 @@ impl Recorder<'_> {
             writes_due: self.writes_due,
             refusal: self.truth.writes.refusal(),
             leaderless: is_leaderless
-                .then(|| leaderless_reason(scenario, &traffic.after.snapshot, &variant.turnover)),
+                .then(|| leaderless_reason(scenario, &traffic.after.snapshot, &variant.churn)),
             two_leaders: split_causes(
                 began,
-                &variant.turnover,
+                &variant.churn,
                 several_led_at.saturating_add(scenario.phases.head_start),
             ),
             // Agreement on values does not depend on clocks, so clock skew cannot explain it.
-            acted_on_two: Split { skewed: false, ..split_causes(began, &variant.turnover, Duration::MAX) },
+            acted_on_two: Split { skewed: false, ..split_causes(began, &variant.churn, Duration::MAX) },
             steady: ending.is_steady,
             drift: unexpected_drift(traffic),
             handshakes: handshake_cause(traffic, &variant.transport, variant.detection.failures),

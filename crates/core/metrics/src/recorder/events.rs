@@ -122,7 +122,7 @@ impl Recorder<'_> {
                 self.observe(at, Observation::WronglyDeclaredDead(pair));
             }
             if at >= self.truth.measured.start {
-                self.observe(at, Observation::FalsePositive(pair));
+                self.observe(at, Observation::FalseDeath(pair));
             }
         }
     }
@@ -146,8 +146,8 @@ impl Recorder<'_> {
     /// An observer gives up a false death, if it has one.
     pub(super) fn retract_false_death(&mut self, at: Time, pair: Pair) {
         if self.truth.false_deaths.is_held(pair.observer, pair.member) {
-            let began_in_phase = self.truth.false_deaths.retract(pair.observer, pair.member);
-            self.observe(at, Observation::FalseDeathEnded { pair, began_in_phase });
+            self.truth.false_deaths.retract(pair.observer, pair.member);
+            self.observe(at, Observation::FalseDeathEnded(pair));
         }
     }
 }

@@ -63,7 +63,7 @@ impl Recorder<'_> {
                     && self.truth.generations.knows_generation(observer, member)
                 {
                     if self.truth.false_deaths.raise(at, observer, member) {
-                        self.observe(at, Observation::FalsePositive(pair));
+                        self.observe(at, Observation::FalseDeath(pair));
                     }
                     self.observe(at, Observation::FalseDeathPersists(pair));
                 }

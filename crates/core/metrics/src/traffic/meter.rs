@@ -37,7 +37,7 @@ struct Totals {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct AlarmCounts {
     pub(crate) false_suspicions: u64,
-    pub(crate) false_positives: u64,
+    pub(crate) false_deaths: u64,
     pub(crate) false_deaths_of_healthy: u64,
 }
 
@@ -90,7 +90,7 @@ impl Meter {
             node_seconds: truth.generations.seconds(time).iter().sum(),
             applied_writes: applied - before.applied_writes,
             false_suspicions: alarms.false_suspicions - before.alarms.false_suspicions,
-            false_positives: alarms.false_positives - before.alarms.false_positives,
+            false_deaths: alarms.false_deaths - before.alarms.false_deaths,
             false_deaths_of_healthy: alarms.false_deaths_of_healthy - before.alarms.false_deaths_of_healthy,
         });
         self.totals = now;

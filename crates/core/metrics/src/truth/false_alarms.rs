@@ -17,7 +17,7 @@ pub(crate) struct FalseAlarms {
 #[derive(Debug, Default)]
 struct Alarm {
     /// All observers that have had the false view since the views overlap.
-    views: BTreeMap<NodeId, Misjudgement>,
+    views: BTreeMap<NodeId, FalseView>,
     /// Number of observers that have the false view now.
     holders: u64,
     /// Number of alarms since the views overlap. It is the largest number of times that one observer had the
@@ -27,7 +27,7 @@ struct Alarm {
 }
 
 #[derive(Debug, Default)]
-struct Misjudgement {
+struct FalseView {
     is_held: bool,
     /// How often the observer has had the false view.
     times: u32,
@@ -68,13 +68,13 @@ impl FalseAlarms {
         }
     }
 
-    /// An observer gives its false view up. Returns whether it had one that belongs to a counted alarm.
-    pub(crate) fn retract(&mut self, observer: NodeId, member: NodeId) -> bool {
-        let Some(alarm) = self.members.get_mut(&member) else { return false };
-        let Some(view) = alarm.views.get_mut(&observer).filter(|view| view.is_held) else { return false };
+    /// An observer gives its false view up, if it has one.
+    pub(crate) fn retract(&mut self, observer: NodeId, member: NodeId) {
+        let Some(alarm) = self.members.get_mut(&member) else { return };
+        let Some(view) = alarm.views.get_mut(&observer).filter(|view| view.is_held) else { return };
         view.is_held = false;
         self.held -= 1;
-        alarm.release()
+        alarm.release();
     }
 
     /// A node went down. Reports about it are now correct, and its own reports are void.
@@ -119,14 +119,12 @@ impl FalseAlarms {
 }
 
 impl Alarm {
-    /// One observer fewer has the false view. Returns whether the alarm counts.
-    fn release(&mut self) -> bool {
-        let counts = self.counts;
+    /// One observer fewer has the false view.
+    fn release(&mut self) {
         self.holders -= 1;
         if self.holders == 0 {
             *self = Self::default();
         }
-        counts
     }
 }
 

@@ -82,18 +82,6 @@ impl Faults {
         near.map(|fault| fault.ended_at.unwrap_or(now)).max()
     }
 
-    /// The latest fault that nodes survive, such as a partition or a pause. `None` if there was none so far.
-    pub(crate) fn latest_outage(&self) -> Option<usize> {
-        let outages = self.all.iter().enumerate().filter(|(_, fault)| fault.disturbs());
-        let (_, latest) = outages.filter_map(|(index, fault)| Some((fault.began_at?, index))).max()?;
-        Some(latest)
-    }
-
-    /// The number of faults so far that nodes survive.
-    pub(crate) fn outages(&self) -> usize {
-        self.all.iter().filter(|fault| fault.disturbs() && fault.began_at.is_some()).count()
-    }
-
     /// All nodes that a fault of the scenario ever hits.
     pub(crate) fn all_hit(&self) -> NodeSet {
         self.all.iter().flat_map(|fault| fault.planned.nodes.iter().copied()).collect()

@@ -1,10 +1,10 @@
-//! Live nodes that were declared dead, and how many nodes believed it.
+//! Live nodes that were declared dead.
 
 use rumormill_metrics::{DeathsInReach, FaultReport, VariantResult};
 use rumormill_protocol::{Unreported, units};
 use rumormill_scenario::FaultKind;
 
-use super::{Answer, Bar, Shown, bar, bars_if_informative, range};
+use super::{Answer, Shown, bar, bars_if_informative, range};
 
 /// Live nodes that were declared dead. `None` if a run without faults has none.
 pub(super) fn false_deaths(variants: &[VariantResult]) -> Option<Answer> {
@@ -12,9 +12,13 @@ pub(super) fn false_deaths(variants: &[VariantResult]) -> Option<Answer> {
         variants.iter().filter(|variant| !variant.lacks(Unreported::Deaths)).collect();
     let mut bars = Vec::new();
     for variant in &detecting {
-        bars.push(bar(&variant.name, count(variant) as f64, units::count(count(variant))));
+        bars.push(bar(
+            &variant.name,
+            variant.detection.false_deaths as f64,
+            units::count(variant.detection.false_deaths),
+        ));
     }
-    let is_free = detecting.iter().all(|variant| count(variant) == 0);
+    let is_free = detecting.iter().all(|variant| variant.detection.false_deaths == 0);
     let faults: &[FaultReport] = detecting.first().map_or(&[], |variant| &variant.faults);
     if is_free && faults.is_empty() {
         return None;
@@ -25,7 +29,7 @@ pub(super) fn false_deaths(variants: &[VariantResult]) -> Option<Answer> {
     };
     let (meaning, shown) = match &detecting[..] {
         _ if is_free => ("live nodes were declared dead by mistake".to_owned(), Shown::Nothing),
-        [only] => (describe_deaths(only), informative_parts(by_believers(only))),
+        [only] => (describe_deaths(only), Shown::Nothing),
         _ => ("live nodes were declared dead".to_owned(), bars_if_informative(bars)),
     };
     // The answer about the recovery tells of nodes that are only considered dead at the end.
@@ -37,18 +41,12 @@ pub(super) fn false_deaths(variants: &[VariantResult]) -> Option<Answer> {
     Some(Answer { question: "False deaths", value, meaning, sentence, shown })
 }
 
-/// The number of live nodes that nodes in reach declared dead.
-fn count(variant: &VariantResult) -> u64 {
-    let detection = &variant.detection;
-    detection.deaths_in_reach.map_or(detection.false_positives, |deaths| deaths.nodes)
-}
-
 /// The number of nodes that the sentence begins with: the healthy ones, if there are any.
 fn describe_nodes(variant: &VariantResult) -> u64 {
     match variant.detection.deaths_in_reach {
         Some(deaths) if deaths.healthy > 0 => deaths.healthy,
         Some(deaths) if deaths.nodes > deaths.lasting => deaths.nodes - deaths.lasting,
-        _ => count(variant),
+        _ => variant.detection.false_deaths,
     }
 }
 
@@ -130,30 +128,4 @@ fn times(from_us: u64, to_us: u64) -> String {
         (Some((number, unit)), Some((_, same))) if unit == same => format!("{number} to {to}"),
         _ => format!("{from} to {to}"),
     }
-}
-
-/// False deaths by the number of nodes that believed them at the same time.
-fn by_believers(variant: &VariantResult) -> Vec<Bar> {
-    let detection = &variant.detection;
-    let several = detection.false_positives_by_several;
-    let tenth = detection.false_positives_by_tenth;
-    let majority = detection.false_positives_by_majority;
-    // In an edited result, these numbers can contradict each other.
-    if several < majority || several > count(variant) {
-        return Vec::new();
-    }
-    let counts = [
-        ("by 1 node", count(variant) - several),
-        ("by up to 10 % of the nodes", several - tenth),
-        ("by up to half of the nodes", tenth - majority),
-        ("by more than half", majority),
-    ];
-    let bars = counts.map(|(name, count)| bar(name, count as f64, units::count(count)));
-    bars.into()
-}
-
-/// Leaves out a chart if only one bar has a value.
-fn informative_parts(bars: Vec<Bar>) -> Shown {
-    let values = bars.iter().filter(|bar| bar.value > 0.0).count();
-    if values < 2 { Shown::Nothing } else { Shown::Bars(bars) }
 }

@@ -84,7 +84,7 @@ pub(super) fn refused(variant: &VariantResult) -> Option<String> {
 pub(super) fn agreement(variant: &VariantResult) -> Option<String> {
     let ConsensusResult { proposals, settled, open, .. } = variant.consensus.as_ref()?;
     let up = variant.membership.observers;
-    let members = (variant.nodes + variant.turnover.joined).saturating_sub(variant.turnover.left);
+    let members = (variant.nodes + variant.churn.joined).saturating_sub(variant.churn.left);
     if open.iter().any(|open| open.reason == OpenReason::VotesLost) && 2 * up <= members {
         let has_crashed = variant.faults.iter().any(|fault| fault.kind == FaultKind::Crash);
         let fault = if has_crashed { "crash" } else { "fault" };

@@ -155,7 +155,7 @@ pub(super) const OTHERS: [Times; 6] = [
         sentence: "All nodes know a new node after {}",
         unfinished: Some("Some node did not know a new one {} after its join"),
         missed: None,
-        cases: Some(|variant| variant.turnover.known_us.count),
+        cases: Some(|variant| variant.churn.known_us.count),
         steps: &[
             ("the new node knows all", churn::KNOWS.at(P50)),
             ("it has all data", churn::DATA.at(P50)),
@@ -169,7 +169,7 @@ pub(super) const OTHERS: [Times; 6] = [
         sentence: "All nodes know that a node left after {}",
         unfinished: Some("Some node did not know {} later that a node had left"),
         missed: None,
-        cases: Some(|variant| variant.turnover.missed_us.count),
+        cases: Some(|variant| variant.churn.missed_us.count),
         steps: &[("all nodes know", churn::MISSED.at(P50))],
         also: Some(("The slowest needs {}", churn::MISSED.at(Max))),
     },
@@ -179,7 +179,7 @@ pub(super) const OTHERS: [Times; 6] = [
         sentence: "Restarted nodes were missing for {}",
         unfinished: Some("Restarted nodes were still missing at the end, after {}"),
         missed: None,
-        cases: Some(|variant| variant.turnover.restart_missing_us.count),
+        cases: Some(|variant| variant.churn.restart_missing_us.count),
         steps: &[
             ("declared dead after", churn::RESTART_DEAD.at(P50)),
             ("missing for", churn::RESTART_MISSING.at(P50)),

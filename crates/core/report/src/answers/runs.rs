@@ -5,7 +5,7 @@ use rumormill_metrics::{
     Statistic::P50,
     bandwidth::WIRE,
     convergence::UNCONVERGED,
-    detection::{DEATHS_IN_REACH, UNDETECTED},
+    detection::{FALSE_DEATHS, UNDETECTED},
     shards,
 };
 use rumormill_protocol::units;
@@ -17,7 +17,6 @@ use super::{
 use crate::{
     Index,
     estimates::{VariantRuns, cells},
-    outcome::deaths as mean_deaths,
 };
 
 const UNSERVED: MetricSpec = shards::UNSERVED.at(P50);
@@ -36,14 +35,10 @@ pub(crate) fn summarise_index(index: &Index) -> String {
             costs(&rows)
         }
     };
-    let all = match answer.as_str() {
+    match answer.as_str() {
         "" => runs,
         _ if valid < index.runs.len() => format!("{runs} {answer}"),
         _ => format!("{answer} {runs}"),
-    };
-    match &index.better {
-        Some(better) => format!("{better} {all}"),
-        None => all,
     }
 }
 
@@ -51,7 +46,7 @@ pub(crate) fn summarise_index(index: &Index) -> String {
 fn repetition_sentences(row: &VariantRuns<'_>) -> String {
     let mut sentences = Vec::new();
     let deaths: Vec<f64> =
-        row.runs.iter().filter_map(|(_, run)| run.metric_value(&DEATHS_IN_REACH.path())).collect();
+        row.runs.iter().filter_map(|(_, run)| run.metric_value(&FALSE_DEATHS.path())).collect();
     let with_deaths = deaths.iter().filter(|deaths| **deaths > 0.0).count();
     if with_deaths > 0 {
         let mean = mean_deaths(deaths.iter().sum::<f64>() / deaths.len() as f64);
@@ -137,4 +132,10 @@ fn costs(rows: &[VariantRuns<'_>]) -> String {
 
 fn mean_bandwidth(row: &VariantRuns<'_>) -> f64 {
     row.estimate(&WIRE.path()).map_or(0.0, |wire| wire.interval.mean)
+}
+
+/// A mean number of false deaths with few digits, because it depends on chance.
+fn mean_deaths(number: f64) -> String {
+    let text = if number < 1.0 { format!("{number:.2}") } else { format!("{number:.1}") };
+    text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }

@@ -1,3 +1,5 @@
+//! A plot area with two axes, and the formats of their labels.
+
 use rumormill_protocol::units;
 
 use super::{
@@ -15,22 +17,27 @@ const BOTTOM: f64 = 40.0;
 const RIGHT_MARGIN: f64 = 10.0;
 
 /// A plot area with axes.
-pub(super) struct Frame {
-    pub(super) svg: Svg,
+pub struct Frame {
+    /// The drawing so far.
+    pub svg: Svg,
     x: Scale,
     y: Scale,
     left: f64,
 }
 
 /// An axis: its scale, the format of its labels, and its name.
-pub(super) struct Axis<'a> {
-    pub(super) scale: Scale,
-    pub(super) label: fn(f64) -> String,
-    pub(super) name: &'a str,
+pub struct Axis<'a> {
+    /// Maps values to positions.
+    pub scale: Scale,
+    /// Formats the value of a tick.
+    pub label: fn(f64) -> String,
+    /// The words beside the axis.
+    pub name: &'a str,
 }
 
 impl Frame {
-    pub(super) fn new(x: &Axis<'_>, y: &Axis<'_>) -> Self {
+    /// Draws the grid, and both axes with their labels.
+    pub fn new(x: &Axis<'_>, y: &Axis<'_>) -> Self {
         Self::with_ticks(x, y, x.scale.ticks(TICKS))
     }
 
@@ -59,7 +66,8 @@ impl Frame {
         self.bottom() - self.y.position(value) * (self.bottom() - TOP)
     }
 
-    pub(super) fn to_pixels(&self, (x, y): (f64, f64)) -> (f64, f64) {
+    /// The position of a pair of values, in CSS pixels.
+    pub fn to_pixels(&self, (x, y): (f64, f64)) -> (f64, f64) {
         (self.x(x), self.y(y))
     }
 
@@ -71,7 +79,8 @@ impl Frame {
         HEIGHT - BOTTOM
     }
 
-    pub(super) fn path(&mut self, class: &str, values: impl IntoIterator<Item = (f64, f64)>) {
+    /// Draws a line with these CSS classes through pairs of values.
+    pub fn path(&mut self, class: &str, values: impl IntoIterator<Item = (f64, f64)>) {
         let points: Vec<_> = values.into_iter().map(|value| self.to_pixels(value)).collect();
         self.svg.path(class, &points);
     }
@@ -90,7 +99,7 @@ pub(super) fn bytes(value: f64) -> String {
 }
 
 /// Bytes per second.
-pub(super) fn rate(value: f64) -> String {
+pub fn rate(value: f64) -> String {
     if value == 0.0 { "0".to_owned() } else { short(&units::bytes_per_second(value)) }
 }
 
@@ -100,7 +109,7 @@ pub(super) fn bits(rate: f64) -> String {
 }
 
 /// Seconds, shown in a suitable unit.
-pub(crate) fn time(seconds: f64) -> String {
+pub fn time(seconds: f64) -> String {
     if seconds == 0.0 { "0".to_owned() } else { short(&units::duration_us((seconds * 1e6).round() as u64)) }
 }
 

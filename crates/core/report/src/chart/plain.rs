@@ -22,7 +22,7 @@ const SOFT: &str = "#545b63";
 /// The attributes for each class that files contain. `COLOUR` and `DASHES` are those of the variant.
 const CLASSES: [(&str, &str); 21] = [
     ("title", r#"fill="INK" font-size="21" font-weight="bold""#),
-    ("figure", r#"fill="INK" font-size="25" font-weight="bold""#),
+    ("metric", r#"fill="INK" font-size="25" font-weight="bold""#),
     ("question", r#"fill="SOFT" font-size="13" font-weight="bold""#),
     ("words", r#"fill="INK" font-size="13.5""#),
     ("code", r#"fill="INK" font-size="13" font-family="DejaVu Sans Mono, monospace" xml:space="preserve""#),

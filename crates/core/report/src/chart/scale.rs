@@ -1,6 +1,6 @@
 /// Maps values to positions on an axis.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Scale {
+pub enum Scale {
     /// Linear between two values.
     Linear(f64, f64),
     /// Logarithmic between two values above 0.
@@ -61,7 +61,7 @@ impl Scale {
 
     /// A logarithmic scale if the values differ at least by the factor `far_apart`. Otherwise a linear one
     /// from 0.
-    pub(super) fn fitting(smallest: f64, largest: f64, far_apart: f64) -> Self {
+    pub fn fitting(smallest: f64, largest: f64, far_apart: f64) -> Self {
         Self::by_factors(smallest, largest, far_apart).unwrap_or_else(|| Self::up_to(largest))
     }
 

@@ -129,7 +129,7 @@ pub(super) fn page(
         svg.line("grid", (MARGIN, top), (WIDTH - MARGIN, top));
         svg.text("question", Anchor::Start, (MARGIN, top + 24.0), section.question);
         if let Some(value) = &section.value {
-            svg.text("figure", Anchor::Start, (MARGIN, top + 52.0), value);
+            svg.text("metric", Anchor::Start, (MARGIN, top + 52.0), value);
         }
         for (line, text) in lines(&section.meaning, VALUES_WIDTH).iter().enumerate() {
             svg.text(
@@ -210,7 +210,7 @@ pub fn matrix_chart(index: &Index, wanted: &[Metric]) -> Option<String> {
 }
 
 /// Rows of charts below a heading.
-pub(super) fn arrange(
+pub fn arrange(
     heading: &str,
     answer: &str,
     legend: &[(String, String)],

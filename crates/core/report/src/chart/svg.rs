@@ -27,7 +27,7 @@ const SHAPES: [&[(f64, f64)]; 8] = [
 
 /// An SVG chart. It contains only numbers and escaped texts.
 #[derive(Clone, Debug)]
-pub(crate) struct Svg {
+pub struct Svg {
     width: f64,
     height: f64,
     body: String,
@@ -127,7 +127,7 @@ impl Svg {
 
     /// The mean of a variant in a chart. Each variant has its own shape, because charts are often printed without colours. Lower bounds are
     /// open shapes.
-    pub(super) fn marker(&mut self, variant: usize, is_bound: bool, at: (f64, f64), title: &str, data: &str) {
+    pub fn marker(&mut self, variant: usize, is_bound: bool, at: (f64, f64), title: &str, data: &str) {
         let class = format!("{} {}", if is_bound { "dot" } else { "spot" }, colour(variant));
         let corners = SHAPES[variant % SHAPES.len()];
         if corners.is_empty() {

@@ -164,7 +164,7 @@ fn footer() -> Markup {
     html! {
         footer {
             p {
-                "The main metrics of each run are in " (link("figures.csv")) " for spreadsheets and in "
+                "The main metrics of each run are in " (link("metrics.csv")) " for spreadsheets and in "
                 (link("index.json")) " for scripts. "
                 (link("intervals.csv")) " has means with confidence intervals. "
                 (link("scenario.toml")) " repeats all runs. "

@@ -25,8 +25,7 @@ fn cut_off() -> VariantResult {
         until_us: Some(80_000_000),
         ..FaultReport::default()
     }];
-    one.detection.false_positives = 6;
-    one.detection.false_positive_observers_max = 1;
+    one.detection.false_deaths = 6;
     (one.detection.partition_50_us, one.detection.partition_99_us) = (Some(12_000_000), Some(31_000_000));
     (one.detection.recovery_95_us, one.detection.recovery_99_us) = (Some(8_000_000), Some(13_000_000));
     one.detection.recovery_us = Some(89_000_000);
@@ -82,7 +81,7 @@ fn answers(page: &str) -> Vec<(String, String, usize)> {
             let answer = answer.split("</section>").next().expect("an answer");
             let bars =
                 answer.matches("<rect class=\"bar").count() + answer.matches("<rect class=\"fill").count();
-            (between(answer, "<h2>", "</h2>"), between(answer, "<p class=\"figure\">", "</p>"), bars)
+            (between(answer, "<h2>", "</h2>"), between(answer, "<p class=\"metric\">", "</p>"), bars)
         })
         .collect()
 }

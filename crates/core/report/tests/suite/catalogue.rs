@@ -1,11 +1,11 @@
 //! Checks that each metric of the catalogue appears in all tables and files of its level. So a new metric
 //! needs only a line in the catalogue.
 
+use rumormill_diff::{ComparedCell, Comparison, Criteria, Sides};
 use rumormill_metrics::{
-    Busiest, Compared, ComparedCell, Conflicts, ConsensusResult, DeathsInReach, ElectionResult, Environment,
-    EpidemicResult, LastTimes, Level, METHOD_VERSION, Metric, QueueDepths, Record, Reduction, RunResult,
-    SCHEMA_VERSION, Shards, Staleness, Throughput, Utilization, VariantResult, Verdict, cause_path, diff,
-    metrics,
+    Busiest, Conflicts, ConsensusResult, DeathsInReach, ElectionResult, Environment, EpidemicResult,
+    LastTimes, Level, METHOD_VERSION, Metric, QueueDepths, Record, Reduction, RunResult, SCHEMA_VERSION,
+    Shards, Staleness, Throughput, Utilization, VariantResult, Verdict, cause_path, metrics,
 };
 use rumormill_report::{Detail, Index, IndexEntry, comparison, exports};
 use rumormill_scenario::BackendKind;
@@ -87,7 +87,7 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
         ..VariantResult::default()
     };
     (cluster.boot.mode, cluster.membership.observers) = ("join".into(), 1);
-    (cluster.turnover.joined, cluster.turnover.restarts) = (1, 1);
+    (cluster.churn.joined, cluster.churn.restarts) = (1, 1);
     cluster.bandwidth.reduction = Some(reduction);
     cluster.convergence.last_times = Some(LastTimes::default());
     cluster.detection.deaths_in_reach = Some(DeathsInReach::default());
@@ -112,14 +112,14 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
             let file = files.iter().find(|file| file.name == name).expect("the file exists");
             String::from_utf8(file.content.clone()).expect("text")
         };
-        let cells = [old.clone(), new].map(|run| [ComparedCell { name: String::new(), runs: vec![run] }]);
-        let Compared::Done(found) = diff(&cells[0], &cells[1], None) else {
-            panic!("the results are comparable")
-        };
-        let table = rumormill_report::diff(&found, None);
+        let [before, after] =
+            [old.clone(), new].map(|run| vec![ComparedCell { name: String::new(), runs: vec![run] }]);
+        let sides = Sides { old: before, new: after };
+        let found = Comparison::of_settings(&sides, &Criteria::default()).expect("both results are valid");
+        let table = found.text();
         let terminal = comparison(&old, &[], Detail::Full);
         let [page, markdown, csv, prometheus] =
-            ["report.html", "result.md", "figures.csv", "metrics.prom"].map(text);
+            ["report.html", "result.md", "metrics.csv", "metrics.prom"].map(text);
         for metric in all {
             let Metric { path, label, level, .. } = metric;
             assert!(prometheus.contains(&exposed(path)), "{path} is not in metrics.prom");
@@ -136,7 +136,7 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
             let head = csv.lines().next().expect("a head");
             assert_eq!(head.split(',').any(|name| name == path), *level >= Level::Listed, "{path}");
             let is_in_diff =
-                found.rows.iter().any(|row| row.metric == *metric) && table.contains(label.as_str());
+                found.diff.rows.iter().any(|row| row.metric == *metric) && table.contains(label.as_str());
             assert_eq!(is_in_diff, metric.is_compared(), "{path} in diff");
         }
     }

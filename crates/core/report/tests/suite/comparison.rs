@@ -3,11 +3,11 @@
 use expect_test::{expect, expect_file};
 use rumormill_metrics::{
     AgentResult, Bandwidth, BootResult, Conflicts, Convergence, Detection, Difference, Environment,
-    FailureTimes, FalseDeathSpan, FaultReport, FleetResult, Layers, LoadReport, METHOD_VERSION,
-    MembershipResult, Problem, Reduction, ReplicationResult, RunResult, SCHEMA_VERSION, SpreadResult,
-    Staleness, Strategy, Summary, VariantResult, Verdict, VerdictStatus,
+    FailureTimes, FaultReport, FleetResult, Layers, LoadReport, METHOD_VERSION, MembershipResult, Problem,
+    Reduction, ReplicationResult, RunResult, SCHEMA_VERSION, SpreadResult, Staleness, Strategy, Summary,
+    VariantResult, Verdict,
 };
-use rumormill_report::{Detail, Index, IndexEntry, better, matrix};
+use rumormill_report::{Detail, Index, IndexEntry, matrix};
 use rumormill_scenario::{BackendKind, FaultKind};
 
 fn summary(count: u64, us: u64) -> Summary {
@@ -335,33 +335,6 @@ fn the_terminal_shows_at_most_25_rows_unless_all_are_requested() {
     assert!(rows(full(&result)) > 50);
 }
 
-#[test]
-fn a_note_says_when_and_in_which_zones_live_nodes_were_considered_dead() {
-    let span = |zone: Option<&str>, from_us, until_us| FalseDeathSpan {
-        by_zone: zone.map(str::to_owned),
-        of_zone: zone.map(str::to_owned),
-        nodes: 12,
-        from_us,
-        until_us,
-    };
-    let note = |spans, faults| {
-        let mut one = variant("consul", 310.0, "delta", valid());
-        one.detection.false_death_spans = spans;
-        one.faults = faults;
-        on_one_line(&comparison(&result(vec![one])))
-    };
-    let text = note(vec![span(None, 80_000_000, None)], Vec::new());
-    assert!(text.contains("From 80.0 s until the end, live nodes were considered dead."), "{text}");
-    let partition = FaultReport { kind: FaultKind::Partition, nodes: 30, ..FaultReport::default() };
-    let spans =
-        vec![span(Some("b"), 80_000_000, Some(81_000_000)), span(Some("a"), 80_500_000, Some(84_500_000))];
-    let sentence = "Between 80.0 s and 84.5 s, live nodes of zones a and b were considered dead by nodes that could \
-                    reach them.";
-    let text = note(spans, vec![partition]);
-    assert!(text.contains(sentence), "{text}");
-    assert!(!note(Vec::new(), Vec::new()).contains("considered dead"));
-}
-
 /// The sentences at the beginning of a result.
 fn answer(variants: Vec<VariantResult>) -> String {
     let text = on_one_line(&comparison(&result(variants)));
@@ -374,7 +347,7 @@ fn every_result_starts_with_its_answer() {
     let mut other = variant("full", 84_200.0, "full-state", valid());
     other.convergence.t100_us.p50 = 2_000_000;
     let mut failed = one.clone();
-    (failed.detection.undetected, failed.detection.false_positives) = (1, 2);
+    (failed.detection.undetected, failed.detection.false_deaths) = (1, 2);
     failed.convergence.unconverged_writes = 3;
     let said =
         [vec![one.clone()], vec![other, one], vec![failed]].map(answer).join("\n").replace(". ", ".\n")
@@ -565,8 +538,7 @@ fn each_row_of_a_matrix_names_its_cell() {
     let result = result(vec![variant("delta", 2_000.0, "delta", valid())]);
     run.finish(&result);
     let limited = vec!["bandwidth.wire_bytes_per_node_per_second.p99".to_owned()];
-    let text =
-        matrix(&Index { scenario: "many".into(), repetitions: 1, runs: vec![run], limited, better: None });
+    let text = matrix(&Index { scenario: "many".into(), repetitions: 1, runs: vec![run], limited });
     assert!(text.contains("bandwidth-node-p99"), "a metric with a limit has a column: {text}");
     let rows: Vec<_> = text.lines().filter(|line| line.starts_with("delta ")).collect();
     assert!(rows.len() > 1, "{text}");
@@ -646,37 +618,4 @@ fn the_title_names_the_fidelity() {
     let mut result = result(vec![one]);
     result.backend = BackendKind::Sim;
     assert!(comparison(&result).contains("backend sim, fidelity quic"));
-}
-
-#[test]
-fn the_first_sentence_names_the_better_version_of_a_library() {
-    let runs = |new: f64| -> Vec<RunResult> {
-        let noise = [0.0, 30.0, -20.0, 10.0, -30.0, 20.0];
-        let libraries = noise.map(|noise| {
-            let [mut old, mut new] = [("old", 2_000.0 + noise), ("new", new - noise)]
-                .map(|(name, wire)| variant(name, wire, "delta", valid()));
-            (old.protocol, new.protocol) = ("library".into(), "library-2".into());
-            result(vec![old, new])
-        });
-        libraries.into()
-    };
-    let sentence = |new| better(&runs(new)).expect("two libraries");
-    assert_eq!(
-        sentence(1_000.0),
-        "new is better than old in \"Bandwidth (sent per node), mean\" (-50.4 %). Chance does not explain this."
-    );
-    assert!(
-        sentence(3_000.0).starts_with("new is worse than old in \"Bandwidth (sent per node), mean\""),
-        "{}",
-        sentence(3_000.0)
-    );
-    assert!(sentence(2_000.0).contains("Chance can explain all differences"), "{}", sentence(2_000.0));
-    let mut interrupted = runs(1_000.0);
-    for run in &mut interrupted {
-        run.verdict.status = VerdictStatus::Invalid;
-    }
-    assert_eq!(better(&interrupted), None, "results that are not valid have no answer");
-    let protocols =
-        result(vec![variant("foca", 1.0, "delta", valid()), variant("serf", 2.0, "delta", valid())]);
-    assert_eq!(better(&[protocols]), None);
 }

@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use rumormill_metrics::{Metric, VerdictStatus};
-use rumormill_report::{
-    Candidate, Index, IndexEntry, Per, Role, Tradeoff, VariantOutline, matrix_chart, tradeoff_page,
-};
+use rumormill_report::{Index, IndexEntry, VariantOutline, matrix_chart};
 use serde_json::{Number, Value, json};
 
 const WIRE: &str = "bandwidth.wire_bytes_per_node_per_second.mean";
@@ -46,14 +44,14 @@ fn said<'a>(page: &'a str, attribute: &str) -> Vec<&'a str> {
 }
 
 #[test]
-fn figures_csv_begins_with_the_keys_and_has_a_line_per_variant() {
+fn metrics_csv_begins_with_the_keys_and_has_a_line_per_variant() {
     let cell = "cluster.nodes=100, network.latency=20ms";
     let mut unfinished = run(cell, 3, VerdictStatus::Valid, &[]);
     unfinished.variants.clear();
     let mut longer = run(cell, 1, VerdictStatus::Valid, &[(WIRE, 574.25), (T100, 14_000.0)]);
     longer.variants[0].bounds.insert(T100.to_owned());
     let index = index(vec![longer, run(cell, 2, VerdictStatus::Saturated, &[(WIRE, 600.0)]), unfinished]);
-    let table = file(&index, "figures.csv");
+    let table = file(&index, "metrics.csv");
     let rows: Vec<Vec<&str>> = table.lines().map(|line| line.split(',').collect()).collect();
     assert_eq!(
         rows[0][..6],
@@ -69,7 +67,7 @@ fn figures_csv_begins_with_the_keys_and_has_a_line_per_variant() {
     assert!(!table.contains("epidemic."), "{table}");
     let json: Value = serde_json::from_str(&index.json()).expect("JSON");
     assert_eq!(json["runs"][0]["values"], json!({"cluster.nodes": 100, "network.latency": "20ms"}));
-    assert_eq!(json["runs"][0]["variants"][0]["figures"][WIRE], 574.25);
+    assert_eq!(json["runs"][0]["variants"][0]["metrics"][WIRE], 574.25);
 }
 
 #[test]
@@ -96,7 +94,7 @@ fn the_page_shows_means_over_valid_runs_and_leads_to_each_report() {
 #[test]
 fn repetitions_begin_with_what_happened() {
     let run = |repetition, deaths| {
-        let metrics = [(WIRE, 935.0), ("detection.deaths_in_reach.nodes", deaths)];
+        let metrics = [(WIRE, 935.0), ("detection.false_deaths", deaths)];
         run("", repetition, VerdictStatus::Valid, &metrics)
     };
     let summary = file(&index(vec![run(1, 3.0), run(2, 0.0), run(3, 6.0)]), "summary.txt").replace('\n', " ");
@@ -138,37 +136,6 @@ fn repetitions_never_tell_a_lower_bound_as_an_event_that_happened() {
     );
     let summary = file(&index(vec![run(1, 0.0), run(2, 0.0)]), "summary.txt").replace('\n', " ");
     assert!(summary.starts_with("A write reaches all nodes after 14.0 ms. 2 of 2 runs"), "{summary}");
-}
-
-/// The page of `tune` begins with the settings, and names two points of its chart.
-#[test]
-fn the_page_of_tune_marks_the_current_and_the_proposed_settings() {
-    let tried = |mult: u32, role: Option<Role>| Candidate {
-        settings: format!("suspicion_mult = {mult}"),
-        detection_seconds: f64::from(mult) * 2.6,
-        wire_bytes_per_second: 650.0,
-        false_deaths: 8.0 / f64::from(mult),
-        is_estimate: role.is_none(),
-        role,
-    };
-    let page = tradeoff_page(&Tradeoff {
-        leaves_out: None,
-        title: "Settings".into(),
-        headline: "Change one setting.".into(),
-        lines: "gossip_lan {\n  suspicion_mult = 14\n}\n".into(),
-        applied: String::new(),
-        per: Per::Incident,
-        tried: vec![tried(4, Some(Role::Now)), tried(9, None), tried(14, Some(Role::Proposed))],
-    });
-    assert!(
-        page.contains("gossip_lan {\n  suspicion_mult = 14\n}"),
-        "the lines of a file stay separate: {page}"
-    );
-    let [settings, chart] = ["<pre", "<svg"].map(|part| page.find(part).expect("it is there"));
-    assert!(settings < chart, "settings come first");
-    for name in [">now</text>", ">proposed</text>"] {
-        assert_eq!(page.matches(name).count(), 1, "{name} in {page}");
-    }
 }
 
 #[test]
@@ -314,5 +281,5 @@ fn names_of_cells_are_escaped() {
     let index = index(vec![hostile]);
     let page = file(&index, "index.html");
     assert!(page.contains("href=\"./javascript:alert(1)&quot;/report.html\"") && !page.contains("<b>"));
-    assert!(file(&index, "figures.csv").contains("\"'=cmd,<b>\""));
+    assert!(file(&index, "metrics.csv").contains("\"'=cmd,<b>\""));
 }

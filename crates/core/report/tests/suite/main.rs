@@ -3,7 +3,6 @@
 mod answers;
 mod catalogue;
 mod comparison;
-mod diff;
 mod epidemic;
 mod exports;
 mod index;

@@ -1,12 +1,10 @@
 //! Checks that the documents quote the kept results correctly. If a table differs, the test prints the right
 //! one.
 
+use rumormill_load::{LoadResult, rate};
 use rumormill_metrics::{RunResult, Summary, VariantResult};
 use rumormill_protocol::units;
-use rumormill_report::{
-    Detail, comparison,
-    load_test::{LoadResult, rate},
-};
+use rumormill_report::{Detail, comparison};
 
 const README: &str = include_str!("../../../../../README.md");
 const METRICS: &str = include_str!("../../../../../docs/results/MEASUREMENTS.md");
@@ -165,7 +163,7 @@ fn the_table_of_detection_with_loss_equals_the_kept_results() {
             middle(|run| &run.detection.all_dead_us),
             sum(|run| run.detection.undetected),
             sum(|run| run.detection.false_suspicions),
-            sum(|run| run.detection.false_positives),
+            sum(|run| run.detection.false_deaths),
         ])
     });
     is_shown(&table(
@@ -176,7 +174,7 @@ fn the_table_of_detection_with_loss_equals_the_kept_results() {
             "known to all",
             "undetected",
             "false suspicions",
-            "false positives",
+            "false deaths",
         ],
         rows,
     ));
@@ -352,10 +350,13 @@ fn simulated_cassandra_nodes_match_real_ones() {
             rows.push(row([nodes.clone(), name.to_owned(), shown(real), shown(sim)]));
         }
         let [real, sim] = [&real, &sim].map(|v| {
-            let [span] = &v.detection.false_death_spans[..] else { panic!("one false death") };
+            let deaths = v.detection.deaths_in_reach.expect("a false death");
             // The long pause begins after 82 s.
-            assert!(span.from_us > 82_000_000 && v.detection.false_dead_pairs + 1 == v.nodes, "{span:?}");
-            units::duration_us(span.until_us.expect("the node returns") - span.from_us)
+            assert!(
+                deaths.nodes == 1 && deaths.from_us > 82_000_000 && v.detection.false_deaths_by_several == 1,
+                "{deaths:?}"
+            );
+            units::duration_us(deaths.longest_us)
         });
         rows.push(row([nodes, "a node counts as dead in a pause of 30 s".to_owned(), real, sim]));
     }

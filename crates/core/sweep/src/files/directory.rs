@@ -170,17 +170,6 @@ impl RunDirectory {
         fs::remove_file(&trial)
     }
 
-    /// Tries whether the disk has room for a result.
-    ///
-    /// # Errors
-    /// If 1 MiB cannot be written.
-    pub fn try_room(&self) -> io::Result<()> {
-        const ROOM_BYTES: usize = 1 << 20;
-        let trial = self.path.join("trial");
-        write(&trial, &vec![0; ROOM_BYTES])?;
-        fs::remove_file(trial)
-    }
-
     /// The path of the directory.
     pub fn path(&self) -> &Path {
         &self.path

@@ -62,7 +62,7 @@ mod tests {
         let home = tempfile::tempdir().expect("a temporary directory");
         let asked = home.path().join("answer");
         let write = || {
-            let answer = NewDirectory::claim(Some(&asked), "tune").expect("it is empty");
+            let answer = NewDirectory::claim(Some(&asked), "hunt").expect("it is empty");
             answer.staging.within("now").and_then(|now| now.write("result.json", b"{}")).expect("writable");
             assert!(!asked.join("now").exists());
             answer
@@ -71,7 +71,7 @@ mod tests {
         assert!(!asked.exists(), "nothing is left");
         write().finish().expect("writable");
         assert!(asked.join("now/result.json").exists());
-        let refusal = NewDirectory::claim(Some(&asked), "tune").err();
+        let refusal = NewDirectory::claim(Some(&asked), "hunt").err();
         assert!(matches!(refusal, Some(Error::BadInput(why)) if why.ends_with("choose another directory")));
     }
 }

@@ -100,7 +100,7 @@ fn steps(command: &str, run: &VariantResult, repeated: &VariantResult) -> Vec<Ch
                 run.detection.first_suspect_us.count > 0 || run.lacks(Unreported::Suspicions),
                 "nodes report suspicions (suspected), or that they have none (lacks suspected)",
             ),
-            CheckStep::new(run.detection.false_positives == 0, "live nodes are not declared dead"),
+            CheckStep::new(run.detection.false_deaths == 0, "live nodes are not declared dead"),
             CheckStep::new(
                 is_known_after_restart(run, LONG_RESTART),
                 "all nodes know a node again that was down for 20 s, in its new generation (alive)",

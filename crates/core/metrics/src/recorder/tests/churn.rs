@@ -25,7 +25,7 @@ fn a_join_storm_heals_when_old_and_new_nodes_know_each_other() {
     let report = &result(&recorder).faults[0];
     assert_eq!((report.kind.name(), report.nodes, report.at_us), ("join_storm", 2, 1_000_000));
     assert_eq!((report.until_us, report.healed_us, report.agreed_us), (None, Some(1_000_000), None));
-    let churn = result(&recorder).turnover;
+    let churn = result(&recorder).churn;
     assert_eq!((churn.joined, churn.left, churn.known_us.count), (2, 0, 2));
     assert!(near(churn.known_us.min, 700_000) && near(churn.known_us.max, 1_000_000));
     assert!(near(churn.knows_us.min, 200_000) && near(churn.knows_us.max, 400_000));
@@ -37,10 +37,9 @@ fn a_join_storm_heals_when_old_and_new_nodes_know_each_other() {
         &[(4_000, 1, Event::Suspected(NodeId(2))), (4_500, 3, Event::DeclaredDead(NodeId(0)))],
     );
     let detection = detected(&recorder);
-    assert_eq!((detection.false_suspicions, detection.false_positives), (1, 1));
+    assert_eq!((detection.false_suspicions, detection.false_deaths), (1, 1));
     // A join storm is no harmful fault, so members and observers count as healthy.
     assert_eq!((detection.false_deaths_of_healthy, detection.false_deaths_of_healthy_at_healthy), (1, 1));
-    assert_eq!(detection.false_dead_pairs_at_healthy, 1);
 }
 
 #[test]
@@ -56,14 +55,14 @@ fn a_leave_must_become_known_and_crashed_nodes_are_not_awaited() {
     recorder.left(NodeId(3), ms(4_000));
     feed(&mut recorder, &[(4_600, 0, Event::DeclaredDead(NodeId(3)))]);
     assert!(recorder.settled());
-    let churn = result(&recorder).turnover;
+    let churn = result(&recorder).churn;
     assert_eq!((churn.joined, churn.left), (2, 2));
     assert_eq!((churn.known_us.count, churn.knows_us.count, churn.missed_us.count), (2, 1, 2));
     assert!(near(churn.known_us.max, 1_000_000) && near(churn.knows_us.max, 1_000_000));
     assert!(near(churn.missed_us.min, 400_000) && near(churn.missed_us.max, 600_000));
     assert_eq!(recorder.truth.generations.seconds(&(ms(1_000)..END)), [10.0, 2.0, 9.0, 2.0]);
     let detection = detected(&recorder);
-    assert_eq!((detection.failures, detection.false_positives), (0, 0));
+    assert_eq!((detection.failures, detection.false_deaths), (0, 0));
 }
 
 #[test]
@@ -72,7 +71,7 @@ fn a_leave_is_not_awaited_at_nodes_that_never_knew_the_member() {
     feed(&mut recorder, &[knows(2_100, 0, 2)]);
     recorder.left(NodeId(2), ms(2_200));
     feed(&mut recorder, &[(2_500, 0, Event::Left(NodeId(2)))]);
-    let missed = result(&recorder).turnover.missed_us;
+    let missed = result(&recorder).churn.missed_us;
     assert!(missed.count == 1 && near(missed.max, 300_000), "{missed:?}");
 }
 

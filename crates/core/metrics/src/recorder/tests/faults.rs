@@ -50,30 +50,6 @@ fn false_alarms_shortly_after_a_fault_belong_to_it() {
     assert_eq!(result(&recorder).faults[0].healed_us, Some(1_500_000));
 }
 
-#[test]
-fn an_observer_in_a_fault_is_not_healthy() {
-    let mut recorder = faulty(&[(FaultKind::Pause, 1)]);
-    recorder.begin(0, ms(2_000));
-    feed(&mut recorder, &[(2_500, 0, Event::DeclaredDead(NodeId(1)))]);
-    recorder.end(0, ms(3_000));
-    // The first declaration comes less than 1 s after the pause, the second one later.
-    feed(&mut recorder, &[(3_900, 1, Event::DeclaredDead(NodeId(0)))]);
-    let counts = |recorder: &Recorder| {
-        let detection = detected(recorder);
-        (detection.false_dead_pairs, detection.false_dead_pairs_at_healthy)
-    };
-    assert_eq!(counts(&recorder), (2, 1));
-    let again = |recorder: &mut Recorder, at| feed(recorder, &[(at, 1, Event::DeclaredDead(NodeId(0)))]);
-    let mut late = faulty(&[(FaultKind::Pause, 1)]);
-    late.begin(0, ms(2_000));
-    late.end(0, ms(3_000));
-    again(&mut late, 3_900);
-    again(&mut late, 11_500);
-    assert_eq!(counts(&late), (1, 1), "the observer was healthy the second time");
-    again(&mut recorder, 4_100);
-    assert_eq!(counts(&recorder), (2, 2));
-}
-
 /// A recorder for a scenario with this fault, which begins with the measured phase.
 fn recurring(fault: &str) -> Recorder {
     let mut builder = builder();
@@ -88,13 +64,14 @@ fn recurring(fault: &str) -> Recorder {
 #[test]
 fn a_node_is_healthy_between_recurring_faults() {
     let fault = r#"{at = "0s", kind = "pause", for = "1s", every = "5s", during = "10s", nodes = [2], timing = "together"}"#;
-    let at_healthy = |at| {
+    let is_by_fault = |at| {
         let mut recorder = recurring(fault);
         feed(&mut recorder, &[(at, 2, Event::DeclaredDead(NodeId(0)))]);
-        detected(&recorder).false_dead_pairs_at_healthy
+        result(&recorder).anomalies.iter().any(|anomaly| anomaly.kind == AnomalyKind::DeathByFault)
     };
     // The node is paused from 1 s to 2 s and from 6 s to 7 s, and unhealthy for 1 s after each pause.
-    assert_eq!([1_500, 2_500, 3_500, 5_500, 6_500, 7_500, 8_500].map(at_healthy), [0, 0, 1, 1, 0, 0, 1]);
+    assert_eq!([1_500, 2_500, 6_500, 7_500].map(is_by_fault), [true; 4]);
+    assert_eq!([3_500, 5_500, 8_500].map(is_by_fault), [false; 3]);
 }
 
 #[test]
@@ -113,22 +90,6 @@ fn false_deaths_of_healthy_members_exclude_nodes_hit_by_a_fault() {
     assert_eq!(counted, [3, 1]);
 }
 
-#[test]
-fn a_healthy_node_counts_once_for_each_outage_after_which_it_is_declared_dead() {
-    let block = |at| format!(r#"{{at = "{at}s", kind = "block", for = "1s", nodes = [2]}}"#);
-    let mut recorder = recurring(&[0, 4, 8].map(block).join(", "));
-    let dead = |at, observer, member| (at, observer, Event::DeclaredDead(NodeId(member)));
-    let alive = |at, observer, member| (at, observer, Event::Alive(NodeId(member)));
-    feed(&mut recorder, &[dead(2_000, 2, 0), dead(2_100, 1, 0), alive(2_200, 1, 0), dead(2_300, 1, 0)]);
-    assert_eq!(detected(&recorder).false_deaths_per_outage, None);
-    recorder.begin(1, ms(5_000));
-    // Node 2 is not healthy.
-    feed(&mut recorder, &[dead(6_000, 0, 2), dead(6_000, 0, 1), alive(7_000, 0, 1), dead(8_000, 0, 1)]);
-    recorder.begin(2, ms(9_000));
-    let per_outage = detected(&recorder).false_deaths_per_outage.expect("three outages");
-    assert!((per_outage - 2.0 / 3.0).abs() < 1e-9, "{per_outage}");
-}
-
 /// Links between node 0 and node 1 are cut. Both still reach node 2.
 #[test]
 fn a_fault_between_two_groups_hits_their_nodes_only_in_the_view_of_the_other_group() {
@@ -141,22 +102,17 @@ fn a_fault_between_two_groups_hits_their_nodes_only_in_the_view_of_the_other_gro
         ];
         feed(&mut recorder, &events);
         let detection = detected(&recorder);
-        let spans = detection.false_death_spans.iter().map(|span| (span.nodes, span.from_us, span.until_us));
-        assert_eq!(detection.false_dead_pairs, 1);
-        (
-            [
-                detection.false_deaths_of_healthy,
-                detection.false_deaths_of_healthy_at_healthy,
-                detection.false_dead_pairs_at_healthy,
-            ],
-            spans.collect::<Vec<_>>(),
-        )
+        [
+            detection.false_deaths,
+            detection.false_deaths_of_healthy,
+            detection.false_deaths_of_healthy_at_healthy,
+        ]
     };
     for (observer, member) in [(0, 1), (1, 0)] {
-        assert_eq!(deaths(observer, member), ([0; 3], Vec::new()));
+        assert_eq!(deaths(observer, member), [0; 3]);
     }
     for (observer, member) in [(0, 2), (2, 0), (1, 2), (2, 1)] {
-        assert_eq!(deaths(observer, member), ([1; 3], vec![(1, 1_000_000, Some(3_000_000))]));
+        assert_eq!(deaths(observer, member), [1; 3]);
     }
 }
 
@@ -253,7 +209,7 @@ fn nodes_that_others_still_consider_dead_at_the_end_count_as_false_deaths() {
         inspect(&mut recorder, 0, [Status::Alive, status, Status::Alive], 0);
         inspect(&mut recorder, 1, [status, Status::Alive, Status::Alive], 0);
         let detection = detected(&recorder);
-        (detection.false_positives, detection.deaths_in_reach.map(|deaths| deaths.lasting))
+        (detection.false_deaths, detection.deaths_in_reach.map(|deaths| deaths.lasting))
     };
     assert_eq!([true, false].map(deaths), [(0, Some(0)), (2, Some(2))]);
 }

@@ -16,7 +16,7 @@ fn late_news_of_an_earlier_life_is_no_false_alarm() {
     assert_eq!(result(&recorder).faults[0].healed_us, Some(2_000_000));
     assert_eq!(result(&recorder).faults[0].until_us, Some(4_000_000));
     let before = detected(&recorder);
-    assert_eq!((before.failures, before.false_suspicions, before.false_positives), (0, 0, 0));
+    assert_eq!((before.failures, before.false_suspicions, before.false_deaths), (0, 0, 0));
     // From now on the observer knows the new life, so its suspicion is false.
     feed(&mut recorder, &[(8_000, 1, Event::Suspected(NodeId(2))), (8_100, 2, Event::Suspected(NodeId(1)))]);
     assert_eq!(detected(&recorder).false_suspicions, 2);
@@ -76,10 +76,10 @@ fn a_restarted_node_has_all_data_when_the_last_older_write_arrives() {
     feed(&mut recorder, &[knows(5_010, 2, 0), knows(5_010, 2, 1)]);
     fetch(&mut recorder, 7_000, 2, 3);
     assert!(!recorder.settled());
-    let bound = result(&recorder).turnover.data_us.at_least.expect("it lacks a write");
+    let bound = result(&recorder).churn.data_us.at_least.expect("it lacks a write");
     assert!(bound.missing == 1 && near(bound.p50, 6_000_000), "{bound:?}");
     feed(&mut recorder, &[(9_000, 2, Event::Applied(dot(0, 1)))]);
-    let data = result(&recorder).turnover.data_us;
+    let data = result(&recorder).churn.data_us;
     assert!(data.count == 1 && near(data.max, 4_000_000), "{data:?}");
 }
 
@@ -168,10 +168,10 @@ fn a_restarted_node_is_missing_until_all_that_declared_it_dead_know_it_again() {
     feed(&mut recorder, &[dead(3_000, 0), dead(3_400, 1)]);
     recorder.end(0, ms(7_000));
     feed(&mut recorder, &[knows(7_100, 1, 2)]);
-    let bound = result(&recorder).turnover.restart_missing_us.at_least.expect("node 0 still misses it");
+    let bound = result(&recorder).churn.restart_missing_us.at_least.expect("node 0 still misses it");
     assert!(bound.missing == 1 && near(bound.max, 8_000_000), "{bound:?}");
     feed(&mut recorder, &[knows(7_500, 0, 2)]);
-    let churn = result(&recorder).turnover;
+    let churn = result(&recorder).churn;
     assert_eq!((churn.restarts, churn.restarts_declared_dead), (1, 1));
     assert!(near(churn.restart_dead_us.max, 1_000_000), "{churn:?}");
     assert!(near(churn.restart_missing_us.max, 4_500_000), "{churn:?}");
@@ -186,7 +186,7 @@ fn a_node_that_leaves_for_a_while_is_missing_but_not_declared_dead() {
     feed(&mut recorder, &[0, 1].map(|observer| (2_000, observer, Event::Left(NodeId(2)))));
     recorder.end(0, ms(7_000));
     feed(&mut recorder, &[0, 1].map(|observer| knows(7_000, observer, 2)));
-    let churn = result(&recorder).turnover;
+    let churn = result(&recorder).churn;
     assert_eq!((churn.left, churn.restarts, churn.restarts_declared_dead), (0, 1, 0));
     assert_eq!((churn.restart_dead_us.count, churn.restart_dead_us.at_least), (0, None));
     assert!(near(churn.restart_missing_us.max, 5_000_000), "{churn:?}");
@@ -199,7 +199,7 @@ fn each_stop_that_others_notice_is_an_absence() {
     recorder.begin(0, ms(2_000));
     recorder.end(0, ms(3_000));
     feed(&mut recorder, &[0, 1].map(|observer| knows(3_100, observer, 2)));
-    let unnoticed = result(&recorder).turnover;
+    let unnoticed = result(&recorder).churn;
     assert_eq!((unnoticed.restarts, unnoticed.restarts_declared_dead), (1, 0));
     assert_eq!(
         [unnoticed.restart_dead_us, unnoticed.restart_missing_us].map(|times| times.including_missing().max),
@@ -208,7 +208,7 @@ fn each_stop_that_others_notice_is_an_absence() {
     recorder.begin(1, ms(5_000));
     recorder.end(1, ms(6_000));
     feed(&mut recorder, &[knows(6_100, 0, 2), dead(6_500, 1), knows(6_700, 1, 2)]);
-    let churn = result(&recorder).turnover;
+    let churn = result(&recorder).churn;
     assert_eq!((churn.restarts, churn.restarts_declared_dead), (2, 1));
     assert!(near(churn.restart_dead_us.max, 1_500_000), "{churn:?}");
     assert!(near(churn.restart_missing_us.max, 200_000), "{churn:?}");
@@ -224,7 +224,7 @@ fn a_node_that_stops_again_while_it_is_missing_has_one_long_absence() {
     recorder.begin(1, ms(5_000));
     recorder.end(1, ms(6_000));
     feed(&mut recorder, &[knows(7_000, 0, 2)]);
-    let churn = result(&recorder).turnover;
+    let churn = result(&recorder).churn;
     assert_eq!((churn.restarts, churn.restarts_declared_dead), (2, 1));
     assert!(near(churn.restart_missing_us.max, 4_000_000), "{churn:?}");
 }
@@ -233,10 +233,10 @@ fn a_node_that_stops_again_while_it_is_missing_has_one_long_absence() {
 fn a_run_that_ends_before_the_restart_gives_lower_bounds() {
     let mut recorder = faulty(&[(FaultKind::Restart, 2)]);
     recorder.begin(0, ms(2_000));
-    let bound = result(&recorder).turnover.restart_dead_us.at_least.expect("nobody has noticed the stop");
+    let bound = result(&recorder).churn.restart_dead_us.at_least.expect("nobody has noticed the stop");
     assert!(near(bound.max, 9_000_000), "{bound:?}");
     feed(&mut recorder, &[dead(4_000, 0)]);
-    let churn = result(&recorder).turnover;
+    let churn = result(&recorder).churn;
     assert_eq!((churn.restarts_declared_dead, churn.restart_dead_us.at_least), (1, None));
     let bound = churn.restart_missing_us.at_least.expect("it is still down");
     assert!(near(bound.max, 7_000_000), "{bound:?}");

@@ -1,0 +1,237 @@
+//! The result of a load test, and its texts, charts and files.
+
+mod chart;
+mod page;
+mod table;
+
+use std::fmt;
+
+use rumormill_metrics::Environment;
+use rumormill_protocol::units;
+use rumormill_report::{Export, PAGE};
+use rumormill_scenario::BackendKind;
+use serde::{Deserialize, Serialize};
+
+/// The result of a load test, which is the content of `load.json`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct LoadResult {
+    /// Name and version of the program that made it.
+    pub tool: String,
+    /// Name of the scenario.
+    pub scenario: String,
+    /// Seed of the cluster.
+    pub seed: u64,
+    /// Number of nodes.
+    pub nodes: u64,
+    /// Size of each written value in bytes.
+    pub write_bytes: u64,
+    /// The limits that each step has to keep, as the user wrote them.
+    pub limits: Vec<String>,
+    /// The settings that differ from the defaults, without the rate of writes.
+    pub changed_settings: Vec<String>,
+    /// Sentences about the whole test, such as default values that decide its answer.
+    pub notes: Vec<String>,
+    /// Whether each variant has its answer. An interrupted test has only its finished steps.
+    pub finished: bool,
+    /// The variants in the requested order.
+    pub variants: Vec<VariantLoad>,
+    /// The machine and the program that made it.
+    pub environment: Environment,
+}
+
+/// The load test of one protocol with one set of settings.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct VariantLoad {
+    /// Name of the variant.
+    pub name: String,
+    /// Backend in which the nodes ran.
+    pub backend: BackendKind,
+    /// The highest rate that kept the limits. 0 if no rate did.
+    pub sustained_writes_per_second: f64,
+    /// Whether a long step kept the limits at this rate.
+    pub confirmed: bool,
+    /// The resource that ran out at the next higher rate.
+    pub limited_by: Bottleneck,
+    /// The answer in words.
+    pub answer: String,
+    /// Further findings, such as a cluster that did not recover.
+    pub notes: Vec<String>,
+    /// The steps in the order of time.
+    pub steps: Vec<LoadStep>,
+}
+
+/// The resource that limits the rate of writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Bottleneck {
+    /// The uplink or the downlink of a node.
+    Link,
+    /// The CPU of a simulated node.
+    Cpu,
+    /// A rule of the protocol, such as an interval, a queue or the size of a packet.
+    Protocol,
+    /// The machine that runs the real nodes. The cluster itself may sustain more.
+    Machine,
+    /// The generator of the writes. The cluster itself may sustain more.
+    Generator,
+    /// The test found no limit.
+    None,
+}
+
+impl Bottleneck {
+    /// Whether the cluster may sustain more than the test found.
+    pub const fn gives_lower_bound(self) -> bool {
+        matches!(self, Self::Machine | Self::Generator | Self::None)
+    }
+}
+
+/// One rate of a load test. Shares range from 0 to 1.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct LoadStep {
+    /// The scheduled writes per second in the whole cluster.
+    pub offered_per_second: f64,
+    /// The writes per second that arrived at their receivers. Skipped writes do not count.
+    pub delivered_per_second: f64,
+    /// Whether the step kept all limits.
+    pub kept: bool,
+    /// The reasons why the step is broken. Empty if it is kept.
+    pub problems: Vec<String>,
+    /// Whether this is a long step, which confirms an answer and has the faults of the scenario.
+    pub long: bool,
+    /// Duration of the measured phase.
+    pub seconds: f64,
+    /// Number of the cluster's boot, from 1.
+    pub boot: u32,
+    /// Median time until all nodes have a write. Missing if no write was made.
+    pub convergence_p50: Option<StepTime>,
+    /// The 99th percentile of this time.
+    pub convergence_p99: Option<StepTime>,
+    /// Bytes that a node sends per second, the mean of all nodes.
+    pub bandwidth_bytes_per_second: f64,
+    /// Share of the deliveries that arrived or were skipped.
+    pub arrived_share: f64,
+    /// Share of the deliveries that a later write replaced on their way.
+    pub skipped_share: f64,
+    /// Use of the busiest link. Missing if links have no limit.
+    pub link_share: Option<f64>,
+    /// Use of the busiest simulated CPU, or of the cores of the machine with real nodes.
+    pub cpu_share: Option<f64>,
+    /// Deliveries for each second of CPU time. Only real nodes have it.
+    pub deliveries_per_cpu_second: Option<f64>,
+    /// Whether writes took longer and longer.
+    pub backlog_grows: bool,
+    /// Time from the last write until all writes had arrived, in microseconds. Missing if some never did.
+    pub recovery_us: Option<u64>,
+}
+
+/// A percentile of the times of a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StepTime {
+    /// The time in microseconds.
+    pub us: u64,
+    /// Whether the true time is longer, because the step ended first.
+    pub is_lower_bound: bool,
+}
+
+impl fmt::Display for StepTime {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{}{}", if self.is_lower_bound { "> " } else { "" }, units::duration_us(self.us))
+    }
+}
+
+impl LoadResult {
+    /// The name of the file with the result.
+    pub const NAME: &str = "load.json";
+
+    /// The name of the file with the charts.
+    pub const CHART: &str = "load.svg";
+
+    /// The name of the file with a row for each step.
+    pub const STEPS: &str = "steps.csv";
+
+    /// The result as the text of its file.
+    pub fn json(&self) -> String {
+        serde_json::to_string_pretty(self).expect("all keys are texts") + "\n"
+    }
+
+    /// The files that are made from the result.
+    pub fn exports(&self) -> Vec<Export> {
+        let export = |name: &str, text: String| Export { name: name.to_owned(), content: text.into_bytes() };
+        let mut exports = vec![export(PAGE, self.page()), export(Self::STEPS, self.csv())];
+        exports.extend(self.chart().map(|chart| export(Self::CHART, chart)));
+        exports
+    }
+
+    /// The charts of latency and bandwidth as one SVG file. `None` if no step has finished.
+    pub fn chart(&self) -> Option<String> {
+        chart::load_chart(self)
+    }
+
+    /// The conditions of the test, as one sentence.
+    pub fn conditions(&self) -> String {
+        format!(
+            "{} nodes, writes of {}, limit: {}.",
+            units::count(self.nodes),
+            size(self.write_bytes),
+            self.limits.join(" and ")
+        )
+    }
+
+    /// The answer of each variant, with its name if there are several.
+    fn answers(&self) -> Vec<String> {
+        self.variants.iter().map(|variant| self.sentence_about(variant, &variant.answer)).collect()
+    }
+
+    /// The notes of all variants.
+    fn variant_notes(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+        for variant in &self.variants {
+            notes.extend(variant.notes.iter().map(|note| self.sentence_about(variant, note)));
+        }
+        notes
+    }
+
+    fn sentence_about(&self, variant: &VariantLoad, sentence: &str) -> String {
+        if self.variants.len() > 1 { format!("{}: {sentence}", variant.name) } else { sentence.to_owned() }
+    }
+}
+
+impl VariantLoad {
+    /// One step for each rate, the lowest rate first. A long step replaces the short one with its rate.
+    pub fn steps_by_rate(&self) -> Vec<&LoadStep> {
+        let mut steps: Vec<_> = self.steps.iter().rev().collect();
+        steps.sort_by(|left, right| left.offered_per_second.total_cmp(&right.offered_per_second));
+        steps.dedup_by_key(|step| step.offered_per_second);
+        steps
+    }
+
+    /// The sustained rate in words, such as `at least 1,200 writes/s`.
+    pub fn sustained(&self) -> String {
+        let rate = self.sustained_writes_per_second;
+        let is_bound = rate > 0.0 && self.limited_by.gives_lower_bound();
+        format!("{}{}", if is_bound { "at least " } else { "" }, writes_per_second(rate))
+    }
+}
+
+/// A rate without its unit: `2.5`, `1,200`.
+pub fn rate(per_second: f64) -> String {
+    if per_second >= 100.0 {
+        units::count(per_second.round() as u64)
+    } else {
+        ((per_second * 10.0).round() / 10.0).to_string()
+    }
+}
+
+/// A rate with its unit: `1 write/s`, `1,200 writes/s`.
+pub fn writes_per_second(per_second: f64) -> String {
+    format!("{} {}/s", rate(per_second), if per_second == 1.0 { "write" } else { "writes" })
+}
+
+/// The size of a value: `1 kB`, `1,024 B`.
+pub(crate) fn size(bytes: u64) -> String {
+    if bytes.is_multiple_of(1_000) {
+        format!("{} kB", bytes / 1_000)
+    } else {
+        format!("{} B", units::count(bytes))
+    }
+}

@@ -1,0 +1,357 @@
+//! Tests the command `diff`: its exit codes, no false alarms between seeds, and detection of deltas that are 20 % larger.
+
+use std::{fs, path::Path, sync::Arc};
+
+use rumormill::{
+    RUMORMILL,
+    protocol::{
+        Cause, ClusterShape, DecodeError, LinkEvent, NodeId, Output as Wish, Protocol, ProtocolSpec, Sizes,
+        Start, Time, View, Wire,
+    },
+};
+use rumormill_harness::Silent;
+use rumormill_metrics::RunResult;
+use rumormill_node::{Config, Dissemination, Message, Node, NodeSettings};
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::support::output;
+
+/// Our own node with deltas that are 20 % larger.
+struct HeavierNode(Node);
+
+#[derive(Clone)]
+struct Padded {
+    message: Message,
+    is_delta: bool,
+}
+
+impl Wire for Padded {
+    fn encode(&self, out: &mut Vec<u8>) -> Sizes {
+        let Sizes { payload, compressed } = self.message.encode(out);
+        let padding = if self.is_delta { payload / 5 } else { 0 };
+        out.resize(out.len() + padding, 0);
+        Sizes { payload: payload + padding, compressed: compressed + padding }
+    }
+
+    /// Never called, because the simulator passes messages on without encoding.
+    fn decode(_: &[u8]) -> Result<Self, DecodeError> {
+        Err(DecodeError::Truncated)
+    }
+}
+
+impl ProtocolSpec for HeavierNode {
+    const NAME: &'static str = RUMORMILL;
+    type Settings = NodeSettings;
+
+    fn config(_: &NodeSettings, _: &ClusterShape) -> Arc<Config> {
+        Arc::new(Config { dissemination: Dissemination::Tree, ..Config::default() })
+    }
+}
+
+impl Protocol for HeavierNode {
+    type Config = Arc<Config>;
+    type Message = Padded;
+
+    fn new(config: &Arc<Config>, start: &Start, now: Time) -> Self {
+        Self(Node::new(config, start, now))
+    }
+
+    fn handle_message(&mut self, now: Time, from: NodeId, message: Padded) {
+        self.0.handle_message(now, from, message.message);
+    }
+
+    fn handle_link(&mut self, now: Time, peer: NodeId, link: LinkEvent) {
+        self.0.handle_link(now, peer, link);
+    }
+
+    fn handle_timeout(&mut self, now: Time) {
+        self.0.handle_timeout(now);
+    }
+
+    fn handle_command(&mut self, now: Time, command: rumormill::protocol::Command) {
+        self.0.handle_command(now, command);
+    }
+
+    fn poll_output(&mut self) -> Option<Wish<Padded>> {
+        Some(match self.0.poll_output()? {
+            Wish::Send { to, channel, cause, message } => {
+                let message = Padded { message, is_delta: cause == Cause::Delta };
+                Wish::Send { to, channel, cause, message }
+            }
+            Wish::Connect(peer) => Wish::Connect(peer),
+            Wish::Disconnect(peer) => Wish::Disconnect(peer),
+            Wish::Release(peer) => Wish::Release(peer),
+            Wish::Introduce { id, address } => Wish::Introduce { id, address },
+            Wish::Event(event) => Wish::Event(event),
+        })
+    }
+
+    fn poll_timeout(&self) -> Option<Time> {
+        self.0.poll_timeout()
+    }
+
+    fn view(&self) -> &dyn View {
+        self.0.view()
+    }
+}
+
+const WRITES: &str =
+    "run --preset writes --nodes 40 --seconds 15 --set workload.write_bytes=256 --on sim --quiet --overwrite";
+
+fn run(home: &Path, options: &str, out: &str) {
+    let output = output(home, &format!("{WRITES} {options} --out {out}"));
+    assert_eq!(output.status.code(), Some(0), "{options}: {}", String::from_utf8_lossy(&output.stderr));
+}
+
+/// Like [`run`], for a version of rumormill with larger deltas. This version simulates each run again, and replaces its result.
+fn run_heavier(home: &Path, options: &str, out: &str) {
+    run(home, options, out);
+    let mut registry = rumormill::standard_registry();
+    registry.add::<HeavierNode>();
+    let mut directories = vec![home.join(out)];
+    directories
+        .extend(fs::read_dir(home.join(out)).expect("a result").map(|entry| entry.expect("readable").path()));
+    for file in
+        directories.iter().map(|directory| directory.join("result.json")).filter(|file| file.is_file())
+    {
+        let plain: RunResult = serde_json::from_slice(&fs::read(&file).expect("readable")).expect("a result");
+        let mut builder = registry.builder();
+        builder.overlay(plain.scenario_toml.as_deref().expect("it has its scenario")).expect("valid");
+        let experiment =
+            rumormill_sim::simulated(builder.finish().expect("valid"), &registry).expect("it can run");
+        let (heavier, _) = experiment.measure_variants(&registry, &mut Silent).expect("it runs");
+        fs::write(file, serde_json::to_vec(&heavier).expect("plain data")).expect("writable");
+    }
+}
+
+/// A new directory with the results `seed-1`, `seed-2` and so on.
+fn with_seeds(seeds: usize) -> TempDir {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    for seed in 1..=seeds {
+        run(home.path(), &format!("--seed {seed}"), &format!("seed-{seed}"));
+    }
+    home
+}
+
+/// The exit code and the output.
+fn diff(home: &Path, line: &str) -> (i32, String) {
+    let output = output(home, &format!("diff {line}"));
+    let text =
+        String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
+    (output.status.code().expect("it ends by itself"), text)
+}
+
+#[test]
+fn seeds_of_one_build_raise_no_alarm() {
+    let directory = with_seeds(21);
+    let home = directory.path();
+    let alarms: Vec<_> = (1..=20)
+        .map(|seed| diff(home, &format!("seed-{seed} seed-{}", seed + 1)))
+        .filter(|(code, _)| *code != 0)
+        .collect();
+    assert!(alarms.len() <= 1, "{alarms:#?}");
+}
+
+/// In some runs, the crash delays a write by seconds. Then they have several times as many stale reads as others.
+#[test]
+fn rare_stale_reads_raise_no_alarm() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let home = directory.path();
+    const CRASH: &str = "run --preset crash --nodes 20 --set workload.writes_per_second=1 --on sim --quiet";
+    for seed in 1..=21 {
+        let output = output(home, &format!("{CRASH} --seed {seed} --out crash-{seed}"));
+        assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
+    }
+    let alarms: Vec<_> = (1..=20)
+        .map(|seed| diff(home, &format!("crash-{seed} crash-{}", seed + 1)))
+        .filter(|(code, _)| *code != 0)
+        .collect();
+    assert!(alarms.len() <= 1, "{alarms:#?}");
+}
+
+/// The seeds have different numbers of writes, for which `diff` corrects changes but not values.
+#[test]
+fn limits_apply_to_measured_values() {
+    let directory = with_seeds(4);
+    let home = directory.path();
+    for seed in [2, 3, 4] {
+        let result = fs::read(home.join(format!("seed-{seed}/result.json"))).expect("it is there");
+        let result: Value = serde_json::from_slice(&result).expect("JSON");
+        let wire = &result["variants"][0]["bandwidth"]["wire_bytes_per_node_per_second"]["mean"];
+        let limits = format!("--require bandwidth<={wire}B/s --require bandwidth>={wire}B/s");
+        let (code, text) = diff(home, &format!("seed-1 seed-{seed} {limits}"));
+        assert_eq!(code, 0, "{text}");
+    }
+}
+
+/// Only one of the two variants has the metric.
+#[test]
+fn a_limit_applies_to_each_variant() {
+    let directory = with_seeds(1);
+    let home = directory.path();
+    let result = fs::read(home.join("seed-1/result.json")).expect("it is there");
+    let mut result: Value = serde_json::from_slice(&result).expect("JSON");
+    let mut other = result["variants"][0].clone();
+    other["name"] = "other".into();
+    other["unsupported"] = vec!["convergence"].into();
+    result["variants"].as_array_mut().expect("a list").push(other);
+    fs::write(home.join("two.json"), result.to_string()).expect("writable");
+    let (code, text) = diff(home, "two.json two.json --require convergence<=60s --json");
+    let found: Value = serde_json::from_str(&text).expect("JSON and nothing else");
+    let broken =
+        "other: convergence<=60s is not kept: Convergence (all nodes have a write), p50 was not measured.";
+    assert_eq!((code, &found["broken_limits"]), (1, &vec![broken].into()), "{text}");
+}
+
+#[test]
+fn larger_deltas_are_a_bandwidth_regression() {
+    let directory = with_seeds(3);
+    let home = directory.path();
+    run_heavier(home, "--seed 100", "heavier");
+    let (code, text) = diff(home, "seed-1 heavier --require convergence<=60s");
+    assert!(code == 1 && text.contains("Bandwidth (sent per node), mean became worse"), "{text}");
+    assert_eq!(diff(home, "seed-1 heavier --require convergence<=60s --only convergence").0, 0);
+    for seed in [1, 2, 3] {
+        let (code, text) = diff(home, &format!("seed-{seed} heavier"));
+        assert_eq!(code, 1, "{text}");
+        let verdict = text.split("REGRESSION").nth(1).expect("it says so");
+        let named =
+            |metric: &str| verdict.lines().any(|line| line.contains("bandwidth: ") && line.contains(metric));
+        assert!(
+            named("rumormill: Bandwidth (sent per node), mean: +") && named("rumormill: Sent for delta: +"),
+            "{text}"
+        );
+        assert!(!verdict.contains("convergence"), "nothing else became worse: {verdict}");
+        let (code, text) = diff(home, &format!("heavier seed-{seed}"));
+        assert!(code == 0 && text.contains("better"), "{text}");
+    }
+    let (code, text) = diff(home, "seed-1 heavier --min-effect 0.5");
+    assert_eq!(code, 0, "{text}");
+}
+
+#[test]
+fn repeatable_runs_are_compared_exactly() {
+    let directory = with_seeds(1);
+    let home = directory.path();
+    let (code, text) = diff(home, "seed-1 seed-1/result.json");
+    assert!(code == 0 && text.contains("The same: no metric differs"), "{text}");
+    run(home, "--seed 1 --shards 2", "again");
+    let (code, text) = diff(home, "seed-1 again");
+    assert!(code == 0 && text.contains("The same: no metric differs"), "{text}");
+    run_heavier(home, "--seed 1", "heavier-1");
+    let (code, text) = diff(home, "seed-1 heavier-1 --json");
+    let found: Value = serde_json::from_str(&text).expect("JSON and nothing else");
+    assert_eq!(
+        (code, &found["verdict"], &found["diff"]["method"]),
+        (1, &"regression".into(), &"exact".into())
+    );
+    let rows = found["diff"]["rows"].as_array().expect("a list");
+    let worse: Vec<_> = rows
+        .iter()
+        .filter(|row| row["finding"] == "worse")
+        .filter_map(|row| row["metric"].as_str())
+        .collect();
+    assert!(worse.iter().all(|metric| metric.starts_with("bandwidth.")), "{worse:?}");
+    let delta =
+        rows.iter().find(|row| row["metric"].as_str().is_some_and(|metric| metric.ends_with(".delta")));
+    let change = delta.expect("deltas are sent")["change"].as_f64().expect("a share");
+    assert!((change - 0.2).abs() < 0.01, "{change}");
+}
+
+#[test]
+fn each_exit_code_has_its_cause() {
+    let directory = with_seeds(2);
+    let home = directory.path();
+    run(home, "--seed 1 --set cluster.nodes=41", "larger");
+    let (code, text) = diff(home, "seed-1 larger");
+    assert_eq!(code, 4, "{text}");
+    assert!(text.contains("the number of nodes of \"rumormill\" is 40 in OLD and 41 in NEW"), "{text}");
+    assert!(text.contains("cluster.nodes is 40 in OLD and 41 in NEW"), "{text}");
+    run(home, "--seed 1 --set node.fanout=2", "other");
+    let (code, text) = diff(home, "seed-1 other");
+    assert!(code == 4 && text.contains("node.fanout is 3 in OLD and 2 in NEW"), "{text}");
+    // Only the sizes of the zones differ.
+    for (out, [a, b]) in [("even", [20, 20]), ("uneven", [21, 19])] {
+        let zones = format!(r#"zones=[{{name="a",nodes={a}}},{{name="b",nodes={b}}}]"#);
+        run(home, &format!("--seed 1 --set {zones}"), out);
+    }
+    let (code, text) = diff(home, "even uneven");
+    assert!(code == 4 && text.contains("zones 1.nodes is 20 in OLD and 21 in NEW"), "{text}");
+
+    let result = fs::read_to_string(home.join("seed-1/result.json")).expect("it is there");
+    // A program with another default for a setting that the user did not change.
+    fs::write(home.join("default.json"), result.replace("\\nfanout = 3\\n", "\\nfanout = 5\\n"))
+        .expect("written");
+    let (code, text) = diff(home, "seed-1 default.json");
+    assert!(code == 0 && text.contains("node.fanout is 3 in OLD and 5 in NEW"), "{text}");
+    let mut result: Value = serde_json::from_str(&result).expect("JSON");
+    result["verdict"]["status"] = "saturated".into();
+    result["verdict"]["reasons"] = vec!["the machine was busy"].into();
+    fs::write(home.join("saturated.json"), result.to_string()).expect("writable");
+    let (code, text) = diff(home, "saturated.json seed-1");
+    assert!(code == 3 && text.contains("OLD is saturated: the machine was busy"), "{text}");
+
+    for line in ["seed-1 nowhere", "seed-1 seed-1/scenario.toml", "seed-1", "seed-1 seed-2 --min-effect much"]
+    {
+        assert_eq!(diff(home, line).0, 2, "{line}");
+    }
+}
+
+/// The compression of digests changes the size of messages, but nothing else.
+#[test]
+fn two_settings_of_one_result_are_compared() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let home = directory.path();
+    let matrix = r#"--set matrix.node.fanout=[2,3] --set matrix.node.compression=["zstd","none"]"#;
+    run(home, &format!("--seed 1 --set node.state=digest {matrix}"), "cells");
+    let (code, text) = diff(home, "cells --across node.compression=zstd,none");
+    assert!(code == 0 && text.contains("metrics are compared exactly"), "{text}");
+    for fanout in [2, 3] {
+        let cell = format!(
+            "node.compression=zstd,none, node.fanout={fanout}, rumormill: Bandwidth (sent per node), mean: "
+        );
+        assert!(text.contains(&cell) && !text.contains("REGRESSION"), "{text}");
+    }
+    let (code, text) = diff(home, "cells --across node.compression=zstd,none --require bandwidth<=+0%");
+    assert_eq!(code, 1, "the user judges: {text}");
+    // This metric has no row in the comparison. A limit for it compares each cell with the same cell.
+    let (code, text) = diff(home, "cells cells --require bandwidth-node-p50<=+0%");
+    assert_eq!(code, 0, "{text}");
+    let (code, text) = diff(home, "cells --across compression=none,zstd");
+    assert!(code == 0 && text.contains(" less ("), "{text}");
+    let (code, text) = diff(home, "cells --across node.fanout=2,9");
+    assert!(code == 2 && text.contains("no finished run has node.fanout=9"), "{text}");
+    for line in [
+        "cells cells --across node.fanout=2,3",
+        "cells --across node.fanout",
+        "cells --across variant=digest,full",
+    ] {
+        assert_eq!(diff(home, line).0, 2, "{line}");
+    }
+}
+
+#[test]
+fn ranks_decide_if_there_are_enough_repetitions() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let home = directory.path();
+    let short = "--set cluster.nodes=20 --set phases.measure=15s --repetitions 9";
+    run(home, &format!("{short} --seed 1"), "many");
+    run(home, &format!("{short} --seed 2"), "others");
+    run_heavier(home, &format!("{short} --seed 3"), "heavy");
+    let (code, text) = diff(home, "many others");
+    assert_eq!(code, 0, "{text}");
+    let (code, text) = diff(home, "many heavy --json");
+    let found: Value = serde_json::from_str(&text).expect("JSON and nothing else");
+    assert_eq!((code, &found["diff"]["repetitions"]), (1, &vec![9, 9].into()), "{text}");
+    let rows = found["diff"]["rows"].as_array().expect("a list");
+    let delta =
+        rows.iter().find(|row| row["metric"].as_str().is_some_and(|metric| metric.ends_with(".delta")));
+    let delta = delta.expect("deltas are sent");
+    assert_eq!((&delta["finding"], &delta["probability"]), (&"worse".into(), &delta["rank_probability"]));
+    // All nine new values exceed all nine old ones: 2 of 48,620 arrangements. The normal approximation, which
+    // ties require, gives 1 in 2,442. There are ties because runs with the same number of writes send the
+    // same bytes along a tree.
+    let chance = delta["rank_probability"].as_f64().expect("a probability");
+    assert!((2.0 / 48_620.0 - 1e-9..=1.0 / 2_442.0).contains(&chance), "{chance}");
+}
