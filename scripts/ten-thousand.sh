@@ -39,7 +39,7 @@ if detection["failures"]:
     print(f"  {detection['failures']} failures, dead to all p50 {detection['all_dead_us']['p50'] / 1e6:.2f} s, "
           f"undetected {detection['undetected']}, false deaths {detection['false_deaths']}")
 for reason in variant["verdict"]["reasons"]:
-    print(f"  reason: {reason}")
+    print(f"  reason: {reason['text']}")
 PYTHON
 }
 

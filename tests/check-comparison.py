@@ -64,7 +64,7 @@ def main() -> None:
     for holds, claim in claims:
         print("ok  " if holds else "FAIL", claim)
     if status != "valid":
-        print("reasons:", *result["verdict"]["reasons"], sep="\n  ")
+        print("reasons:", *(reason["text"] for reason in result["verdict"]["reasons"]), sep="\n  ")
     if not all(holds for holds, _ in claims):
         sys.exit(1)
 

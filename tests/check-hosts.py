@@ -188,7 +188,7 @@ def partition(args):
     subprocess.run(["nft", "-f", "-"], input=rules, text=True, check=True, timeout=10)
     code, variant = run.ended()
     reasons = variant["verdict"]["reasons"]
-    expect(code == 3 and any("The network lost" in reason for reason in reasons), f"exit code {code}, {reasons}")
+    expect(code == 3 and any(reason["code"] == "network-loss" for reason in reasons), f"exit code {code}, {reasons}")
     detection, membership = variant["detection"], variant["membership"]
     side = HOSTS // 2 * NODES_PER_HOST
     print(f"{detection['false_deaths']} of {2 * side} nodes were declared dead; at the end {membership}")
@@ -222,8 +222,8 @@ def link_down(args):
     expect(code == 3 and variant["verdict"]["status"] == "invalid", f"exit code {code}, {variant['verdict']}")
     lost = [agent["address"] for agent in variant["fleet"]["agents"] if agent["lost"]]
     expect(lost == [addresses()[1]], f"the lost agents are {lost}")
-    reasons = json.dumps(variant["verdict"]["reasons"])
-    expect(f"{NODES_PER_HOST} of {HOSTS * NODES_PER_HOST} nodes ended" in reasons, f"the reasons are {reasons}")
+    reasons = variant["verdict"]["reasons"]
+    expect(any(reason["code"] == "lost-nodes" for reason in reasons), f"the reasons are {reasons}")
     membership = variant["membership"]
     expect(membership["observers"] == (HOSTS - 1) * NODES_PER_HOST, f"the number of observers is wrong: {membership}")
     expect(membership["phantom_pairs"] == 0, f"some nodes still consider the lost nodes alive: {membership}")
@@ -350,7 +350,7 @@ def loss(args):
     shares = [round(agent["loss"]["incoming"]["share"], 3) for agent in variant["fleet"]["agents"]]
     reasons = variant["verdict"]["reasons"]
     print(f"the hosts lost {shares} of their incoming packets")
-    expect(code == 3 and any(f"of the UDP packets to {addresses()[1]} " in reason for reason in reasons), f"exit code {code}, {reasons}")
+    expect(code == 3 and any(reason["code"] == "network-loss" and f"to {addresses()[1]} " in reason["text"] for reason in reasons), f"exit code {code}, {reasons}")
     expect(max(shares[0], *shares[2:]) < 0.02 < shares[1] < 0.35, "the shares are wrong")
 
 
@@ -386,7 +386,7 @@ def slow_host(args):
     code, variant = run.ended()
     expect(variant is not None, f"exit code {code}: {run.stderr_lines[-3:]}")
     reasons = variant["verdict"]["reasons"]
-    expect(code == 3 and any(f"A process on {addresses()[1]} stood still" in reason for reason in reasons), f"exit code {code}, {reasons}")
+    expect(code == 3 and any(reason["code"] == "stall" and f"{addresses()[1]} " in reason["text"] for reason in reasons), f"exit code {code}, {reasons}")
     late_us = [agent["actions_late_us"]["max"] for agent in variant["fleet"]["agents"]]
     print(f"the latest actions of the hosts in us: {late_us}")
     expect(max(late_us[0], *late_us[2:]) < late_us[1] / 3, "the other hosts were late too")

@@ -80,7 +80,7 @@ def throttled(fleet):
     quota, reasons = variant["cpu_quota"], variant["verdict"]["reasons"]
     expect(quota["cores"] == 0.1, f"the quota is {quota}")
     # On a busy machine, the pod may not even get its quota.
-    is_named = any(reason.startswith("On rumormill-throttled-") and "limit of 0.1 cores" in reason for reason in reasons)
+    is_named = any(reason["code"] == "throttled" and "rumormill-throttled-" in reason["text"] for reason in reasons)
     expect(is_named == (quota["throttled_share"] > 0.1), f"the quota is {quota}, and the reasons are {reasons}")
     return quota
 

@@ -58,7 +58,7 @@ pub(crate) fn check_verdicts(old: &[ComparedCell], new: &[ComparedCell]) -> Resu
             for (index, run) in cell.runs.iter().enumerate() {
                 let Verdict { status, reasons, .. } = &run.verdict;
                 if !status.is_valid() {
-                    let why = reasons.first().map_or("", String::as_str);
+                    let why = reasons.first().map_or("", |reason| &reason.text);
                     lines.push(format!("{side}{} is {status}: {why}", run_name(cell, index)));
                 }
             }

@@ -28,8 +28,10 @@ pub(crate) fn answer(variant: &Variant, stepper: &Stepper, command: &str) -> Var
     notes.extend(best.filter(|_| skipping.is_none()).and_then(skipped_note));
     notes.extend(stepper.disturbance_note());
     notes.extend(Shortcut::sentence(&stepper.shortcuts));
-    notes.extend(stepper.invalid_reasons.iter().map(|reason| format!("A kept step is not valid. {reason}")));
-    notes.extend(variant.warnings.iter().map(|warning| warning.text.clone()));
+    notes.extend(
+        stepper.invalid_reasons.iter().map(|reason| format!("A kept step is not valid. {}", reason.text)),
+    );
+    notes.extend(variant.warnings.iter().map(ToString::to_string));
     notes.extend(variant.scenario.node.product.map(Product::omissions));
     let mut result = VariantLoad {
         name: variant.name.to_owned(),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_harness::{Progress, Steps};
-use rumormill_metrics::{Family, Limit, Shortcut, VariantResult, VerdictStatus};
+use rumormill_metrics::{Family, Limit, Remark, Shortcut, VariantResult, VerdictStatus};
 use rumormill_scenario::Scenario;
 
 use crate::{
@@ -42,7 +42,7 @@ pub(crate) struct Stepper {
     /// The steps of each boot.
     pub(crate) boots: Vec<BootScenario>,
     /// The reasons why kept steps are invalid, such as an incomplete boot.
-    pub(crate) invalid_reasons: Vec<String>,
+    pub(crate) invalid_reasons: Vec<Remark>,
     /// The shortcuts of real nodes in the step with the most of them.
     pub(crate) shortcuts: Vec<Shortcut>,
     /// The rates after which the cluster did not recover.

@@ -45,7 +45,7 @@ impl Backend for EpidemicBackend {
             epidemic.repetition_unless(seed, number, interrupted)
         });
         let is_interrupted = (courses.len() as u64) < settings.repetitions;
-        let verdict = is_interrupted.then(Problem::interrupted).into_iter().collect();
+        let verdict = is_interrupted.then_some(Problem::Interrupted).into_iter().collect();
         let report = report(settings, nodes, &courses);
         let mut variant = VariantResult::from_epidemic(NAME.to_owned(), u64::from(nodes), verdict, report);
         variant.backend = Some(self.name());

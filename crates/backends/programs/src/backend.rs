@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc, time::Duration};
 use rumormill_harness::{
     Backend, Error, MeasuredVariant, NEW_LOGS, Progress, Resources, Variant, network, raise_descriptor_limit,
 };
-use rumormill_metrics::{Family, Gap, Problem, VariantResult, VerdictStatus, churn};
+use rumormill_metrics::{Family, Gap, Problem, VariantResult, churn};
 use rumormill_protocol::{IpVersion, Unreported};
 use rumormill_scenario::{BackendKind, Boot, Fault, FaultKind, Scenario};
 use tracing::info;
@@ -71,10 +71,8 @@ impl Backend for ProgramsBackend {
         result.program_version = version;
         result.congestion_control = Some(congestion_control.to_owned());
         // A program that ended unexpectedly makes the run invalid, even if a fault restarted its node later.
-        let endings = endings.sentences();
-        if !endings.is_empty() {
-            result.verdict.status = VerdictStatus::Invalid;
-            result.verdict.reasons.extend(endings);
+        for problem in endings.problems() {
+            result.verdict.add(problem);
         }
         Ok(measured)
     }
@@ -134,19 +132,15 @@ impl ProgramsBackend {
         measured.unsupported.extend(self.unsupported.iter().flat_map(|what| what.gaps()));
         // Programs do not report their messages, and the switch sees only UDP and TCP packets.
         measured.unsupported.extend(Gap::for_unknown_messages());
-        let what: Vec<_> = self.unsupported.iter().map(|what| what.name()).collect();
-        if !what.is_empty() {
-            measured.verdict.add(Problem::unsupported(&what));
+        let features: Vec<_> = self.unsupported.iter().map(|what| what.name()).collect();
+        if !features.is_empty() {
+            measured.verdict.add(Problem::Unsupported { features });
         }
         if self.recipe.steady_after.is_none() {
-            let text = "The recipe has no steady_after. Traffic that begins late is missing in this run, such as a full exchange every \
-                        few minutes. Set steady_after to the time until all periodic traffic of a node has begun.";
-            measured.verdict.add(Problem::warning(text.to_owned()));
+            measured.verdict.add(Problem::RecipeWithoutSteadyAfter);
         }
         if !self.recipe.changes.is_empty() {
-            let changes = self.recipe.changes.join("; ");
-            let text = format!("The recipe changes defaults of this program: {changes}.");
-            measured.verdict.add(Problem::warning(text));
+            measured.verdict.add(Problem::RecipeChangesDefaults { changes: self.recipe.changes.clone() });
         }
     }
 }

@@ -14,7 +14,7 @@ use rumormill_harness::{
     Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Interface, NodeSnapshot, Pulse,
     Stall, TimedEvent,
 };
-use rumormill_metrics::{Histogram, LoadReport};
+use rumormill_metrics::{Histogram, LoadReport, Problem};
 use rumormill_protocol::{Cause, Command, Dot, Event, NodeId, Refusal, Status, Time, Value};
 use tracing::{debug, info};
 
@@ -314,14 +314,11 @@ impl ProgramCluster {
             }
             let name = &self.common.hosts[node.id.index()].name;
             let log = tail(&self.common.reader.file(name));
-            let sentence = format!(
-                "{name} ended by itself ({}). The last lines of its log:\n{log}",
-                describe_exit(status)
-            );
+            let problem = Problem::ProgramEnded { node: name.clone(), exit: describe_exit(status), log };
             if !self.has_booted {
-                return Err(ClusterError::Programs(sentence));
+                return Err(ClusterError::Programs(problem.to_string()));
             }
-            self.endings.add(sentence);
+            self.endings.add(problem);
         }
         Ok(())
     }

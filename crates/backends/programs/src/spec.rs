@@ -5,6 +5,7 @@ use std::{
 };
 
 use rumormill_harness::Interrupted;
+use rumormill_metrics::Problem;
 use rumormill_net::NetworkConfig;
 
 use crate::recipe::Recipe;
@@ -39,15 +40,15 @@ pub(crate) fn never() -> Interrupted {
 
 /// Programs that ended without a fault of the scenario.
 #[derive(Clone, Debug, Default)]
-pub struct Endings(Arc<Mutex<Vec<String>>>);
+pub struct Endings(Arc<Mutex<Vec<Problem>>>);
 
 impl Endings {
-    /// One sentence each, with the last lines of the log.
-    pub fn sentences(&self) -> Vec<String> {
+    /// One problem each, with the last lines of the log.
+    pub fn problems(&self) -> Vec<Problem> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(crate) fn add(&self, sentence: String) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(sentence);
+    pub(crate) fn add(&self, problem: Problem) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(problem);
     }
 }

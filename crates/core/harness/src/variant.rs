@@ -107,8 +107,8 @@ impl Variant {
     /// # Errors
     /// If its cluster cannot start or continue.
     pub fn measure(&self, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
-        for Problem { text, .. } in &self.warnings {
-            progress.say(&format!("{}: {text}", self.name));
+        for problem in &self.warnings {
+            progress.say(&format!("{}: {problem}", self.name));
         }
         self.backend.run(self, progress)
     }

@@ -1,17 +1,12 @@
-//! Decides whether metrics can be trusted. Each rule has its limit, and the words for the user.
+//! Decides whether metrics can be trusted. Each rule has its limit, and finds a [`Problem`].
 
 mod hosts;
 mod machine;
 mod unfinished;
 
-use std::fmt;
+use rumormill_protocol::{Refusal, Unreported};
 
-use rumormill_protocol::{
-    Refusal, Unreported,
-    units::{bytes, count, duration_us, percent},
-};
-
-use crate::{Leaderless, Problem, QueueDepths, Split, VariantResult, Verdict};
+use crate::{Leaderless, LongestStall, Problem, QueueDepths, Split, StallEffect, VariantResult, Verdict};
 
 pub use machine::{
     BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, DROPS_SATURATED_SHARE, LAG_SATURATED_US, LAG_WARNING_US,
@@ -26,7 +21,7 @@ const REFUSED_WARNING_SHARE: f64 = 0.01;
 const DRIFT_WARNING_SHARE: f64 = 0.25;
 /// Share of handshakes in all bytes above which there is a warning.
 const HANDSHAKES_WARNING_SHARE: f64 = 0.5;
-/// Number of messages about members that fill a packet of memberlist. If more wait on average, no packet has
+/// Number of messages about members that fill a packet of 1,400 B. If more wait on average, no packet has
 /// room for writes.
 const MESSAGES_PER_PACKET: f64 = 20.0;
 /// Relative difference between the kernel's byte count and the nodes' byte count above which there is a
@@ -119,30 +114,6 @@ pub struct Learning {
     pub is_assumed: bool,
 }
 
-/// The effect of stalls on the times of one kind of event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct StallEffect {
-    /// The kind of event, as the end of "the time until".
-    pub until: &'static str,
-    /// The 99th percentile of the measured times.
-    pub p99_us: u64,
-    /// The same percentile after the stalls are subtracted from each time.
-    pub without_us: u64,
-}
-
-/// The longest time in which a process or a node thread did not run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LongestStall {
-    /// Its duration.
-    pub lasted_us: u64,
-    /// The phase in which it began.
-    pub phase: &'static str,
-    /// The time from the beginning of that phase to the beginning of the stall.
-    pub into_phase_us: u64,
-    /// The number of shorter stalls.
-    pub others: u64,
-}
-
 /// The disturbances of a cluster in real time.
 #[derive(Clone, Debug, Default)]
 pub struct RealTime {
@@ -188,59 +159,27 @@ fn judge_completeness(verdict: &mut Verdict, variant: &VariantResult, conditions
     let interrupted = conditions.interrupted;
     let measuring_began = !interrupted || variant.measured_seconds > 0.0;
     if interrupted {
-        verdict.add(Problem::interrupted());
+        verdict.add(Problem::Interrupted);
     }
     if measuring_began && conditions.booted < nodes {
-        verdict.add(Problem::invalid(format!(
-            "Only {} of {} nodes knew all members and had their connections when the measured phase began, so the metrics include \
-             the boot. Make phases.warm_up longer.",
-            count(conditions.booted),
-            count(nodes)
-        )));
+        verdict.add(Problem::IncompleteBoot { booted: conditions.booted, nodes });
     }
     if conditions.lost > 0 {
-        verdict.add(Problem::invalid(format!(
-            "{} of {} nodes ended without a fault of the scenario, so the metrics describe a smaller cluster. Look for the nodes' \
-             errors above, and repeat the run.",
-            count(conditions.lost),
-            count(nodes)
-        )));
+        verdict.add(Problem::LostNodes { lost: conditions.lost, nodes });
     }
     // An interrupted run needs no second reason for its missing data.
     if interrupted {
         return;
     }
     if variant.measured_seconds <= 0.0 || variant.transport.packets_sent == 0 && !conditions.can_be_silent {
-        verdict.add(Problem::nothing_measured());
+        verdict.add(Problem::NothingMeasured);
     } else if conditions.writes_asked && variant.lacks(Unreported::Writes) {
-        verdict.add(Problem::unsupported(&["writes"]));
+        verdict.add(Problem::Unsupported { features: vec!["writes"] });
     } else if conditions.writes_asked && variant.convergence.writes == 0 {
-        verdict.add(Problem::invalid(no_writes(conditions.writes_due, conditions.refusal)));
-    }
-}
-
-fn no_writes(due: u64, refusal: Option<Refusal>) -> String {
-    if due == 0 {
-        return "No write was scheduled in the measured phase. Make phases.measure longer, or write more often."
-            .to_owned();
-    }
-    let refused =
-        refusal.map_or_else(String::new, |refusal| format!(" Nodes refused them: {}.", cause(refusal)));
-    format!("{} writes were scheduled in the measured phase, but no node made one.{refused}", count(due))
-}
-
-/// Explains why a node refused a write.
-const fn cause(refusal: Refusal) -> &'static str {
-    match refusal {
-        Refusal::KeyLength => "the key is too long for this protocol",
-        Refusal::ValueLength => "the value is too long for this protocol, so lower workload.write_bytes",
-        Refusal::Unsupported => "this protocol has no deletes, so set workload.deletes to 0",
-        Refusal::Absent => "the key to delete did not exist",
-        Refusal::TooManyKeys => "nodes already have as many keys as this protocol allows",
-        Refusal::TooManyWaiting => {
-            "too many writes waited for a restarted node to get its earlier writes back"
-        }
-        Refusal::CommandFailed => "the write command of the recipe failed; the log of the node has the error",
+        verdict.add(match conditions.writes_due {
+            0 => Problem::NoWriteScheduled,
+            due => Problem::NoWriteMade { due, refusal: conditions.refusal },
+        });
     }
 }
 
@@ -248,107 +187,61 @@ fn judge_writes(verdict: &mut Verdict, variant: &VariantResult, conditions: &Con
     let refused = variant.convergence.refused_writes;
     let due = conditions.writes_due;
     // Without any writes, the refusals already made the run invalid.
-    if let Some(why) = conditions.refusal
+    if let Some(refusal) = conditions.refusal
         && variant.convergence.writes > 0
         && refused as f64 > due as f64 * REFUSED_WARNING_SHARE
     {
-        let refused = count(refused);
-        let due = count(due);
-        verdict.add(Problem::warning(format!("Nodes refused {refused} of {due} writes: {}.", cause(why))));
+        verdict.add(Problem::RefusedWrites { refused, due, refusal });
     }
 }
 
 fn judge_transport(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
     let transport = &variant.transport;
     if transport.crowded_out > 0 {
-        verdict.add(Problem::warning(format!(
-            "{} packets were dropped because they exceeded network.rate or group.up. Raise it, or reduce the traffic.",
-            count(transport.crowded_out)
-        )));
+        verdict.add(Problem::UplinkDrops { packets: transport.crowded_out });
     }
     if transport.downlink_drops > 0 {
-        verdict.add(Problem::warning(format!(
-            "{} packets were dropped because they exceeded network.down or group.down. Raise it, or reduce the traffic.",
-            count(transport.downlink_drops)
-        )));
+        verdict.add(Problem::DownlinkDrops { packets: transport.downlink_drops });
     }
     if transport.send_refused > 0 {
-        let refused = count(transport.send_refused);
-        verdict.add(Problem::warning(if conditions.real_time.is_some() {
-            format!(
-                "The operating system refused to send {refused} packets, so they are lost. The reason is a full send buffer \
-                 (net.core.wmem_max) or a firewall."
-            )
-        } else {
-            format!(
-                "{refused} datagrams were longer than 65,507 B, the limit of UDP. They were dropped, as on a real network. Send less \
-                 at once, or use TCP."
-            )
-        }));
+        verdict.add(match conditions.real_time {
+            Some(_) => Problem::RefusedPackets { packets: transport.send_refused },
+            None => Problem::LongDatagrams { datagrams: transport.send_refused },
+        });
     }
     if let Some(depths) = variant.queues {
         judge_queues(verdict, depths);
     }
     if transport.overflows > 0 {
-        let advice = if conditions.held_up || conditions.cut_off {
-            "Faults paused, blocked or cut off nodes, and such nodes receive nothing."
-        } else {
-            "Send less state, or send it less often."
-        };
-        verdict.add(Problem::warning(format!(
-            "{} connections were closed because too much data waited for the peer. {advice}",
-            count(transport.overflows)
-        )));
+        let is_by_fault = conditions.held_up || conditions.cut_off;
+        verdict.add(Problem::Overflows { connections: transport.overflows, is_by_fault });
     }
 }
 
-/// Messages that waited in the queues of memberlist and Serf.
+/// Messages that waited for gossip.
 fn judge_queues(
     verdict: &mut Verdict,
     QueueDepths { members, intents, writes, warnings, dropped }: QueueDepths,
 ) {
     if writes.max > 0 && members.mean > MESSAGES_PER_PACKET {
-        verdict.add(Problem::warning(format!(
-            "Writes waited because messages about members filled the packets, and agents send those first. {} of them waited in a \
-             node on average (metric memberlist.queue.broadcasts), and {} at most. Fewer false suspicions help.",
-            count(members.mean as u64),
-            count(members.max)
-        )));
+        verdict.add(Problem::WritesBehindMembers { members });
     }
     if warnings > 0 {
-        let name = if writes.max < intents.max { "Intent" } else { "Event" };
-        let dropped = if dropped > 0 {
-            format!("{} messages were dropped.", count(dropped))
-        } else {
-            "None was dropped.".to_owned()
-        };
-        verdict.add(Problem::warning(format!(
-            "These agents would log \"serf: {name} queue depth\", {} lines in all. Up to {} messages waited in one node. {dropped}",
-            count(warnings),
-            count(writes.max.max(intents.max))
-        )));
+        verdict.add(Problem::LongQueues { warnings, depth_max: writes.max.max(intents.max), dropped });
     }
 }
 
 fn judge_agreement(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
-    if let Some(why) = conditions.leaderless {
-        verdict.add(Problem::warning(why.to_string()));
+    if let Some(cause) = conditions.leaderless {
+        verdict.add(Problem::NoLeader(cause));
     }
     let time_us = variant.election.map_or(0, |election| election.two_leaders_us);
     if time_us > 0 {
-        verdict.add(Problem::warning(format!(
-            "There was more than one leader for a total of {}. {}",
-            duration_us(time_us),
-            conditions.two_leaders
-        )));
+        verdict.add(Problem::TwoLeaders { time_us, cause: conditions.two_leaders });
     }
     let slots = variant.consensus.as_ref().map_or(0, |consensus| consensus.acted_on_two);
     if slots > 0 {
-        verdict.add(Problem::warning(format!(
-            "Nodes acted on different values for {} slots. {}",
-            count(slots),
-            conditions.acted_on_two
-        )));
+        verdict.add(Problem::TwoValues { slots, cause: conditions.acted_on_two });
     }
 }
 
@@ -357,102 +250,43 @@ fn judge_circumstances(verdict: &mut Verdict, variant: &VariantResult, condition
     if let Some(change) = variant.boot.last_change
         && !conditions.steady
     {
-        verdict.add(Problem::warning(format!(
-            "Traffic still changed by {} between two windows when the warm-up began, so rates depend on the time of measurement. \
-             Make phases.warm_up longer.",
-            percent(change)
-        )));
+        verdict.add(Problem::UnsteadyTraffic { change });
     }
     if variant.lacks(Unreported::Hashes) {
-        let text = "The same seed can give slightly different metrics with this library. To see the difference, run it again, and \
-                    compare both directories with rumormill diff.";
-        verdict.add(Problem::warning(text.to_owned()));
+        verdict.add(Problem::LibraryNotRepeatable);
     }
     if let Some(ProbeTimeoutTooShort { round_trip_us, timeout_us, needs_handshake }) =
         conditions.probe_timeout_too_short
     {
-        let first = if needs_handshake { " that first needs a handshake" } else { "" };
-        verdict.add(Problem::warning(format!(
-            "The answer to a probe{first} takes at least {}, but node.probe_timeout is {}. This causes false suspicions or indirect \
-             probes. Raise node.probe_timeout, or use node.preset=wan.",
-            duration_us(round_trip_us),
-            duration_us(timeout_us)
-        )));
+        verdict.add(Problem::ShortProbeTimeout { round_trip_us, timeout_us, needs_handshake });
     }
     if let Some(Learning { age_us, needed_us, is_assumed }) = conditions.learning {
-        let otherwise = if is_assumed {
-            ". If the detector has fixed timeouts, set fixed_detector = true in the recipe instead"
-        } else {
-            ""
-        };
-        verdict.add(Problem::warning(format!(
-            "The first node crashed {} after the warm-up began. A failure detector that learns from heartbeats is then slower than in \
-             a cluster that has run for a while. Set phases.warm_up to {}{otherwise}.",
-            duration_us(age_us),
-            duration_us(needed_us)
-        )));
+        verdict.add(Problem::YoungDetector { age_us, needed_us, is_assumed });
     }
     if let Some(seeds) = conditions.replaced_seeds {
-        let seeds: Vec<_> = (0..seeds).map(|seed| seed.to_string()).collect();
-        verdict.add(Problem::warning(format!(
-            "A fault stopped all seed nodes together, so restarted nodes joined through others that stayed up. To see whether the \
-             cluster also recovers without these, set cluster.seeds to [{}].",
-            seeds.join(", ")
-        )));
+        verdict.add(Problem::ReplacedSeeds { seeds });
     }
 }
 
 fn judge_traffic(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
-    let reported = variant.bandwidth.handed_over_wire_bytes;
-    if let Some(kernel) = variant.bandwidth.kernel_wire_bytes
-        && kernel.abs_diff(reported) as f64 > reported as f64 * KERNEL_WARNING_SHARE
+    let node_bytes = variant.bandwidth.handed_over_wire_bytes;
+    if let Some(kernel_bytes) = variant.bandwidth.kernel_wire_bytes
+        && kernel_bytes.abs_diff(node_bytes) as f64 > node_bytes as f64 * KERNEL_WARNING_SHARE
     {
-        verdict.add(Problem::warning(format!(
-            "The nodes passed {} to the kernel, but the kernel counted {}. Do not trust the bytes of this run until the difference \
-             is explained.",
-            bytes(reported as f64),
-            bytes(kernel as f64)
-        )));
+        verdict.add(Problem::KernelDisagrees { node_bytes, kernel_bytes });
     }
     // During a stall, nodes send nothing.
     let stalled = conditions.real_time.as_ref().is_some_and(|real_time| real_time.stall.is_some());
-    if let Some(drift) = conditions.drift.filter(|drift| !stalled && drift.abs() > DRIFT_WARNING_SHARE) {
-        let more = if drift < 0.0 { "fewer" } else { "more" };
-        verdict.add(Problem::warning(format!(
-            "Nodes sent {} {more} bytes in the second half of the measured phase than in the first, so rates depend on its length. \
-             Make phases.warm_up or phases.measure longer.",
-            percent(drift.abs())
-        )));
+    if let Some(change) = conditions.drift.filter(|drift| !stalled && drift.abs() > DRIFT_WARNING_SHARE) {
+        verdict.add(Problem::Drift { change });
     }
     let share = variant.bandwidth.handshake_share();
     if let Some(cause) = conditions.handshakes.filter(|_| share > HANDSHAKES_WARNING_SHARE) {
-        verdict.add(Problem::warning(format!(
-            "{} of the bytes set up connections (QUIC handshakes). {cause}",
-            percent(share)
-        )));
-    }
-}
-
-impl fmt::Display for Handshaking {
-    /// Explains the cause, with advice if there is any.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::FirstContacts => f.write_str(
-                "Their share falls while nodes connect for the first time. Make phases.warm_up longer to measure a cluster that has \
-                 run for a while.",
-            ),
-            Self::ToTheDead { dials, failed } => write!(
-                f,
-                "{} of {} attempts to connect failed, because nodes tried to reach crashed nodes. A system that uses UDP does not \
-                 have this cost.",
-                count(*failed),
-                count(*dials)
-            ),
-            Self::Repeated => f.write_str(
-                "Their share does not fall, because these nodes open connections again and again. A system that uses UDP does not \
-                 have this cost.",
-            ),
-        }
+        verdict.add(match cause {
+            Handshaking::FirstContacts => Problem::FirstContacts { share },
+            Handshaking::ToTheDead { dials, failed } => Problem::DialsToDeadNodes { share, dials, failed },
+            Handshaking::Repeated => Problem::RepeatedHandshakes { share },
+        });
     }
 }
 

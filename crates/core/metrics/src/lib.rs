@@ -43,7 +43,6 @@ mod schema;
 mod series;
 pub mod shards;
 mod snapshot;
-mod split;
 mod stall;
 pub mod statistics;
 pub mod throughput;
@@ -75,8 +74,8 @@ pub use histogram::Histogram;
 pub use histograms::Histograms;
 pub use judge::{
     BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, Conditions, DROPS_SATURATED_SHARE, FEW_FAILURES, Handshaking,
-    LAG_SATURATED_US, LAG_WARNING_US, Learning, LongestStall, ProbeTimeoutTooShort, RealTime,
-    STALLED_SATURATED_SHARE, STALLED_WARNING_SHARE, StallEffect, judge,
+    LAG_SATURATED_US, LAG_WARNING_US, Learning, ProbeTimeoutTooShort, RealTime, STALLED_SATURATED_SHARE,
+    STALLED_WARNING_SHARE, judge,
 };
 pub use limit::{Limit, LimitError, LimitResult};
 pub use load::{CpuQuota, LoadReport};
@@ -86,7 +85,10 @@ pub use metric::{Better, Item, Level, Metric, Section};
 pub use metric_spec::{MetricSpec, Percentiles};
 pub(crate) use noise::{PartCounts, alarm_errors, time_errors};
 pub use phase::Phase;
-pub use problem::Problem;
+pub use problem::{
+    Awaited, Direction, Leaderless, LongestStall, MissingEvents, Problem, Relief, Severity, Split,
+    StallEffect,
+};
 pub use queues::{QueueDepth, QueueDepths};
 pub use reading::ParseResultError;
 pub use record::Record;
@@ -97,7 +99,6 @@ pub use schema::RESULT_SCHEMA;
 pub use series::{SAMPLES_MAX, Sample, Span, TimeSeries};
 pub use shards::{Shards, UnservedAt};
 pub use snapshot::{BootStamps, Capabilities, CounterSnapshot, Interface, Look, TimedSnapshot};
-pub use split::{Leaderless, Split};
 pub use stall::Stall;
 pub use throughput::Throughput;
 pub use utilization::{Busiest, Utilization};

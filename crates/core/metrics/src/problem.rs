@@ -1,67 +1,208 @@
-use crate::VerdictStatus;
+//! The problems of a measurement, as values. `judge` finds most of them, and `text` has the words of all.
 
-/// A problem of a measurement.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Problem {
-    /// The status that it causes. After a warning, the metrics are still valid.
-    pub status: VerdictStatus,
-    /// Two sentences: the problem, and the remedy.
-    pub text: String,
-    /// Whether the run ended before everything was measured.
-    pub is_unfinished: bool,
-    /// Whether the problem changes times, but leaves bytes as they would be on a quiet machine.
-    pub only_times: bool,
+mod details;
+mod text;
+
+use std::time::Duration;
+
+use rumormill_protocol::Refusal;
+use strum::{IntoStaticStr, VariantNames};
+
+pub use details::{Awaited, Direction, Leaderless, LongestStall, MissingEvents, Relief, Split, StallEffect};
+
+use crate::{CpuQuota, LostPackets, QueueDepth, Reduction, VerdictStatus};
+
+/// A reason or a warning of a verdict. Its `Display` states the problem, and then the remedy. Shares range from 0 to 1.
+///
+/// The name of a variant is its [code](Self::code), which scripts rely on. `docs/reference/VERDICTS.md` lists all codes.
+#[derive(Clone, Debug, PartialEq, IntoStaticStr, VariantNames)]
+#[strum(serialize_all = "kebab-case")]
+#[expect(missing_docs, reason = "the comment of each variant explains its fields")]
+pub enum Problem {
+    // Missing data.
+    /// The user interrupted the run.
+    Interrupted,
+    /// The run ended before this variant was measured.
+    MissingVariant { name: String },
+    /// The measured phase took no time, or nodes sent no packet in it.
+    NothingMeasured,
+    /// Only `booted` nodes knew all members when the measured phase began.
+    IncompleteBoot { booted: u64, nodes: u64 },
+    /// Nodes ended without a fault of the scenario.
+    LostNodes { lost: u64, nodes: u64 },
+    /// The program of a node ended without a fault of the scenario. `exit` is its exit code or signal, and `log` has its last lines.
+    ProgramEnded { node: String, exit: String, log: String },
+    /// The scenario has writes, but none fell into the measured phase.
+    NoWriteScheduled,
+    /// No node made any of the `due` writes.
+    NoWriteMade { due: u64, refusal: Option<Refusal> },
+
+    // The scenario and the nodes.
+    /// Nodes refused some of the `due` writes. `refusal` is the most frequent reason.
+    RefusedWrites { refused: u64, due: u64, refusal: Refusal },
+    /// The scenario uses features that the program does not support or does not log.
+    Unsupported { features: Vec<&'static str> },
+    /// The user set these keys, but the run ignores them.
+    SettingsWithoutEffect { settings: Vec<String> },
+    /// The machine could not carry the requested interval of full state.
+    LongerInterval(Reduction),
+    /// The traffic of writes needs a longer warm-up to become steady.
+    ShortWarmUp { warm_up: Duration, needed: Duration },
+    /// The traffic still changed by this share between two windows when the warm-up began.
+    UnsteadyTraffic { change: f64 },
+    /// The relative change of the bytes from the first half of the measured phase to the second.
+    Drift { change: f64 },
+    /// The recipe does not say when the traffic of its program is steady.
+    RecipeWithoutSteadyAfter,
+    /// The recipe changes these defaults of its program.
+    RecipeChangesDefaults { changes: Vec<String> },
+    /// The same seed can give other metrics with this library.
+    LibraryNotRepeatable,
+    /// Live nodes miss the probe timeout. `needs_handshake` limits this to probes that first have to open a connection.
+    ShortProbeTimeout { round_trip_us: u64, timeout_us: u64, needs_handshake: bool },
+    /// A node crashed while the failure detector was still learning. `is_assumed` means that nobody knows whether this program's detector learns.
+    YoungDetector { age_us: u64, needed_us: u64, is_assumed: bool },
+    /// A fault stopped all `seeds` seed nodes together, and others replaced them.
+    ReplacedSeeds { seeds: u64 },
+    /// Events had not reached all nodes when the run ended.
+    MissingEvents(MissingEvents),
+
+    // Agreement.
+    /// The nodes had no leader in the whole measured phase.
+    NoLeader(Leaderless),
+    /// The nodes had more than one leader for this time.
+    TwoLeaders { time_us: u64, cause: Split },
+    /// Nodes acted on different values for this number of slots.
+    TwoValues { slots: u64, cause: Split },
+
+    // Links, queues and connections.
+    /// Packets exceeded the rate of their sender.
+    UplinkDrops { packets: u64 },
+    /// Packets exceeded the rate of their receiver.
+    DownlinkDrops { packets: u64 },
+    /// Too much work waited for simulated CPUs.
+    CpuDrops { packets: u64 },
+    /// Simulated nodes need no CPU time, but the busiest one would need this share of a real core.
+    NoCpuTime { packets_per_second: f64, core_share: f64 },
+    /// Simulated nodes sent datagrams above the limit of UDP.
+    LongDatagrams { datagrams: u64 },
+    /// Messages about members filled the packets, so writes waited.
+    WritesBehindMembers { members: QueueDepth },
+    /// Nodes would log `warnings` lines about long queues. `depth_max` is the longest queue of a node, in messages.
+    LongQueues { warnings: u64, depth_max: u64, dropped: u64 },
+    /// Connections were closed, because too much data waited for the peer. `is_by_fault` means that a fault kept nodes from receiving.
+    Overflows { connections: u64, is_by_fault: bool },
+    /// Handshakes make up this share of the bytes, because nodes connect for the first time.
+    FirstContacts { share: f64 },
+    /// Handshakes make up this share of the bytes, because nodes try to reach crashed nodes.
+    DialsToDeadNodes { share: f64, dials: u64, failed: u64 },
+    /// Handshakes make up this share of the bytes, because nodes open connections again and again.
+    RepeatedHandshakes { share: f64 },
+
+    // The machine of real nodes.
+    /// Nodes woke up late. `changes_bytes` means that late nodes share enough packets to lower the bytes.
+    Lag { severity: Severity, p99_us: u64, changes_bytes: bool, relief: Relief },
+    /// A process stood still after the warm-up began. Only a fleet has a `host`.
+    Stall { stall: LongestStall, host: Option<String> },
+    /// A process stood still before the warm-up.
+    BootStall(LongestStall),
+    /// Many short stalls changed a percentile.
+    ShortStalls(StallEffect),
+    /// The operating system does not tell the load of the machine.
+    UnknownLoad,
+    /// The cores were busy for this share of the time.
+    BusyCores { severity: Severity, share: f64, relief: Relief },
+    /// Other programs used this share of the CPU.
+    OtherPrograms { share: f64 },
+    /// The kernel throttled the container.
+    Throttled { severity: Severity, quota: CpuQuota },
+    /// The machine read pages back from swap. About `fitting_nodes` fit into its memory.
+    Swap { pages: u64, fitting_nodes: Option<u64> },
+    /// Processes waited for memory for this share of the time.
+    MemoryWaits { severity: Severity, share: f64, fitting_nodes: Option<u64> },
+    /// Little memory was free beside that of the run.
+    LittleMemory { free_bytes: u64, used_bytes: u64 },
+    /// The kernel dropped some of the `sent` packets, because socket buffers were full.
+    KernelDrops { severity: Severity, dropped: u64, sent: u64, fitting_nodes: Option<u64> },
+    /// The operating system refused to send packets.
+    RefusedPackets { packets: u64 },
+    /// Nodes received packets that no node had sent.
+    ForeignPackets { packets: u64 },
+    /// The kernel counted other bytes than the nodes.
+    KernelDisagrees { node_bytes: u64, kernel_bytes: u64 },
+
+    // The hosts of a fleet.
+    /// Writes or faults reached the nodes of a host late.
+    LateActions { severity: Severity, host: String, late_us: u64 },
+    /// The real network lost test packets to or from a host.
+    NetworkLoss { severity: Severity, host: String, direction: Direction, packets: LostPackets },
+    /// A problem of a machine, on the worst host of a fleet. `others` are as bad. It has the code of `problem`.
+    OnHost { host: String, others: Vec<String>, problem: Box<Problem> },
+}
+
+/// The effect of a problem on the verdict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Severity {
+    /// The reader should know the problem, but the metrics are valid.
+    Warning,
+    /// The machine was overloaded. That changed only times.
+    Delayed,
+    /// The machine was overloaded. That changed times and bytes.
+    Saturated,
+    /// Data is missing.
+    Invalid,
+}
+
+impl Severity {
+    /// The status of a verdict with such a problem.
+    pub const fn status(self) -> VerdictStatus {
+        match self {
+            Self::Warning => VerdictStatus::Valid,
+            Self::Delayed | Self::Saturated => VerdictStatus::Saturated,
+            Self::Invalid => VerdictStatus::Invalid,
+        }
+    }
 }
 
 impl Problem {
-    const fn new(status: VerdictStatus, text: String) -> Self {
-        Self { status, text, is_unfinished: false, only_times: false }
+    /// The name of the problem in `result.json`, such as `busy-cores`.
+    pub fn code(&self) -> &'static str {
+        match self {
+            Self::OnHost { problem, .. } => problem.code(),
+            other => other.into(),
+        }
     }
 
-    /// A problem that the reader of the metrics should know.
-    pub const fn warning(text: String) -> Self {
-        Self::new(VerdictStatus::Valid, text)
+    /// The effect on the verdict.
+    pub fn severity(&self) -> Severity {
+        match self {
+            Self::Interrupted
+            | Self::MissingVariant { .. }
+            | Self::NothingMeasured
+            | Self::IncompleteBoot { .. }
+            | Self::LostNodes { .. }
+            | Self::ProgramEnded { .. }
+            | Self::NoWriteScheduled
+            | Self::NoWriteMade { .. } => Severity::Invalid,
+            Self::Stall { .. } => Severity::Saturated,
+            Self::Swap { .. } => Severity::Delayed,
+            Self::Lag { severity, .. }
+            | Self::BusyCores { severity, .. }
+            | Self::Throttled { severity, .. }
+            | Self::MemoryWaits { severity, .. }
+            | Self::KernelDrops { severity, .. }
+            | Self::LateActions { severity, .. }
+            | Self::NetworkLoss { severity, .. } => *severity,
+            Self::OnHost { problem, .. } => problem.severity(),
+            _ => Severity::Warning,
+        }
     }
 
-    /// The machine was overloaded. That changed times and bytes.
-    pub const fn saturated(text: String) -> Self {
-        Self::new(VerdictStatus::Saturated, text)
-    }
-
-    /// The machine was overloaded. That changed only times.
-    pub fn delayed(text: String) -> Self {
-        Self { only_times: true, ..Self::saturated(text) }
-    }
-
-    /// Data is missing.
-    pub const fn invalid(text: String) -> Self {
-        Self::new(VerdictStatus::Invalid, text)
-    }
-
-    /// The run was interrupted.
-    pub fn interrupted() -> Self {
-        let text = "The run was interrupted, so the metrics cover only a part of it. Repeat the run, and let it finish.";
-        Self { is_unfinished: true, ..Self::invalid(text.to_owned()) }
-    }
-
-    /// The run ended before this variant was measured.
-    pub fn missing(variant: &str) -> Self {
-        let text = "The run ended before this variant was measured. Repeat the run, and let it finish.";
-        Self { is_unfinished: true, ..Self::invalid(format!("{variant}: {text}")) }
-    }
-
-    /// The measured phase took no time, or nodes sent no packet in it.
-    pub(crate) fn nothing_measured() -> Self {
-        let text = "The measured phase has no data: it took no time, or no node sent a packet. Make phases.measure longer than \
-                    node.protocol_period.";
-        Self::invalid(text.to_owned())
-    }
-
-    /// The scenario uses features that the program does not support or does not log.
-    pub fn unsupported(features: &[&str]) -> Self {
-        Self::warning(format!(
-            "This program does not support {}. The run left it out, and has no metrics for it.",
-            features.join(" or ")
-        ))
+    /// Whether the run ended before everything was measured.
+    pub(crate) const fn is_unfinished(&self) -> bool {
+        matches!(self, Self::Interrupted | Self::MissingVariant { .. })
     }
 }
+
+#[cfg(test)]
+mod tests;

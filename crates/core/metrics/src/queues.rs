@@ -23,15 +23,15 @@ pub(crate) use collector::QueuesCollector;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct QueueDepths {
-    /// Messages about the state of members, in memberlist's own queue.
+    /// Messages about the state of members.
     pub members: QueueDepth,
-    /// Announcements of joins and leaves, in Serf's queue `Intent`.
+    /// Announcements of joins and leaves.
     pub intents: QueueDepth,
-    /// Writes, in Serf's queue `Event`.
+    /// Writes.
     pub writes: QueueDepth,
-    /// Messages that all nodes dropped, because a queue of Serf was too long.
+    /// Messages that all nodes dropped, because a queue was too long.
     pub dropped: u64,
-    /// Log lines of all nodes that warn of a long queue (`queue depth`). Serf checks its queues every 30 s.
+    /// Log lines of all nodes that warn of a long queue.
     pub warnings: u64,
 }
 

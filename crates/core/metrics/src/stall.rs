@@ -5,7 +5,7 @@ use std::time::Duration;
 use rumormill_protocol::Time;
 use serde::{Deserialize, Serialize};
 
-use crate::{Histogram, LongestStall, Phase, StallEffect};
+use crate::{Awaited, Histogram, LongestStall, Phase, StallEffect};
 
 /// The shortest stall that makes a run saturated. It equals the default probe timeout, so peers suspect a node
 /// that stalls for longer.
@@ -71,7 +71,7 @@ fn phase_at(phases: &[(Phase, Time)], time: Time) -> Option<(Phase, Time)> {
 
 /// Compares the times from `began` to `end` with those that events would have needed without stalls. `stalls`
 /// do not overlap. `None` without stalls or events.
-pub(crate) fn effect(until: &'static str, events: &[(Time, Time)], stalls: &[Stall]) -> Option<StallEffect> {
+pub(crate) fn effect(awaited: Awaited, events: &[(Time, Time)], stalls: &[Stall]) -> Option<StallEffect> {
     if stalls.is_empty() || events.is_empty() {
         return None;
     }
@@ -81,7 +81,7 @@ pub(crate) fn effect(until: &'static str, events: &[(Time, Time)], stalls: &[Sta
         measured.record(end - began);
         without.record(time_without(stalls, began, end));
     }
-    Some(StallEffect { until, p99_us: measured.quantile(0.99), without_us: without.quantile(0.99) })
+    Some(StallEffect { awaited, p99_us: measured.quantile(0.99), without_us: without.quantile(0.99) })
 }
 
 #[cfg(test)]
@@ -139,7 +139,7 @@ mod tests {
     fn a_stall_changes_the_percentile_only_if_it_hits_a_slow_write() {
         let stalls = [Stall { began: at(5_000), lasted: Duration::from_millis(440) }];
         let p99 = |events: &[(Time, Time)]| {
-            let effect = effect("all nodes have a write", events, &stalls).expect("there are events");
+            let effect = effect(Awaited::Write, events, &stalls).expect("there are events");
             [effect.p99_us / 1_000, effect.without_us / 1_000]
         };
         let mut writes: Vec<_> = (0..20).map(|write| (at(write * 1_000), at(write * 1_000 + 2))).collect();

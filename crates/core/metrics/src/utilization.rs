@@ -2,16 +2,13 @@
 
 mod collector;
 
-use rumormill_protocol::{
-    Unit::{Count, Plain, Share},
-    units::{count, duration_us, percent},
-};
+use rumormill_protocol::Unit::{Count, Plain, Share};
 use rumormill_scenario::TYPICAL_CPU_PER_PACKET;
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Basis, Better::Lower, Family, Level::Full, Problem, Section, Verdict, field::field, metric::Cases,
-    metric_spec::MetricGroup, time::micros,
+    metric_spec::MetricGroup,
 };
 
 pub(crate) use collector::finish;
@@ -70,22 +67,12 @@ impl Utilization {
     /// Warns if simulated nodes had too little CPU time, or if they would have needed some.
     pub(crate) fn judge_simulation(&self, verdict: &mut Verdict) {
         if self.dropped_by_cpu > 0 {
-            verdict.add(Problem::warning(format!(
-                "{} packets were dropped because nodes could not handle them in time. Lower cluster.cpu_per_packet, or reduce the \
-                 traffic.",
-                count(self.dropped_by_cpu)
-            )));
+            verdict.add(Problem::CpuDrops { packets: self.dropped_by_cpu });
         }
-        let cores = self.packets_per_second_max * TYPICAL_CPU_PER_PACKET.as_secs_f64();
-        if self.cpu.is_none() && cores > CORE_WARNING_SHARE {
-            let typical_us = micros(TYPICAL_CPU_PER_PACKET);
-            verdict.add(Problem::warning(format!(
-                "The busiest node sent and received {} packets per second, and simulated nodes need no CPU time. At {} per packet, a \
-                 real node would need {} of a core, and may not keep up. Set cluster.cpu_per_packet={typical_us}us to simulate this.",
-                count(self.packets_per_second_max as u64),
-                duration_us(typical_us),
-                percent(cores)
-            )));
+        let packets_per_second = self.packets_per_second_max;
+        let core_share = packets_per_second * TYPICAL_CPU_PER_PACKET.as_secs_f64();
+        if self.cpu.is_none() && core_share > CORE_WARNING_SHARE {
+            verdict.add(Problem::NoCpuTime { packets_per_second, core_share });
         }
     }
 }
@@ -94,17 +81,17 @@ impl Utilization {
 mod tests {
     use super::*;
 
-    fn warnings(utilization: Utilization) -> String {
+    fn is_warned(utilization: Utilization) -> bool {
         let mut verdict = Verdict::default();
         utilization.judge_simulation(&mut verdict);
-        verdict.warnings.concat()
+        verdict.warnings.iter().any(|warning| warning.code == "no-cpu-time")
     }
 
     #[test]
     fn many_packets_without_cpu_time_have_a_warning() {
         let many = Utilization { packets_per_second_max: 15_000.0, ..Utilization::default() };
-        assert!(warnings(many).contains("Set cluster.cpu_per_packet=25us"));
-        assert_eq!(warnings(Utilization { packets_per_second_max: 11_000.0, ..many }), "");
-        assert_eq!(warnings(Utilization { cpu: Some(Busiest::default()), ..many }), "");
+        assert!(is_warned(many));
+        assert!(!is_warned(Utilization { packets_per_second_max: 11_000.0, ..many }));
+        assert!(!is_warned(Utilization { cpu: Some(Busiest::default()), ..many }));
     }
 }

@@ -19,8 +19,9 @@ impl Suite {
     /// One suite for each variant. `run` is the directory of the run in a sweep, or empty.
     pub fn from_result(result: &RunResult, run: &str) -> Vec<Self> {
         let verdict = &result.verdict;
+        let reasons: Vec<_> = verdict.reasons.iter().map(|reason| reason.text.as_str()).collect();
         let error = (!verdict.status.is_valid())
-            .then(|| format!("The result is {}. {}", verdict.status, verdict.reasons.join(" ")));
+            .then(|| format!("The result is {}. {}", verdict.status, reasons.join(" ")));
         let name =
             if run.is_empty() { result.scenario.clone() } else { format!("{}/{run}", result.scenario) };
         if result.variants.is_empty() {

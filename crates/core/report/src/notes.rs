@@ -1,6 +1,8 @@
 use std::{cmp::Reverse, collections::BTreeSet};
 
-use rumormill_metrics::{LastTimes, MembershipResult, RunResult, Shortcut, VariantResult, VerdictStatus};
+use rumormill_metrics::{
+    LastTimes, MembershipResult, Remark, RunResult, Shortcut, VariantResult, VerdictStatus,
+};
 use rumormill_protocol::{
     text::{list, paragraph},
     units,
@@ -134,10 +136,10 @@ fn kernel(variant: &VariantResult) -> Option<String> {
 
 /// The sentences of a run's verdict. A problem of several variants appears once, with their names. Numbers that differ stand in the order
 /// of the names, as in `a, b: Nodes woke up 120 ms / 1.50 s late.`
-pub(crate) fn merged_sentences(sentences: &[String], variants: &[VariantResult]) -> Vec<String> {
+pub(crate) fn merged_sentences(remarks: &[Remark], variants: &[VariantResult]) -> Vec<String> {
     let mut problems: Vec<Vec<Note<'_>>> = Vec::new();
-    for sentence in sentences {
-        let (name, text) = split_name(sentence, variants);
+    for remark in remarks {
+        let (name, text) = split_name(&remark.text, variants);
         let note = Note { name, words: split_words(&text) };
         match problems.iter_mut().find(|problem| problem.iter().all(|other| other.is_like(&note))) {
             Some(problem) => problem.push(note),
@@ -276,6 +278,12 @@ mod tests {
             "a, b: Nodes woke up 120 ms / 1.50 s late (p99). Other programs used 97.0 % / 95.0 %.",
             "a: The kernel dropped 5 packets.",
         ];
-        assert_eq!(merged_sentences(&reasons.map(str::to_owned), &variants), expected);
+        assert_eq!(
+            merged_sentences(
+                &reasons.map(|text| Remark { code: String::new(), text: text.to_owned() }),
+                &variants
+            ),
+            expected
+        );
     }
 }

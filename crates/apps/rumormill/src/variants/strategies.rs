@@ -5,9 +5,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use humantime::format_duration;
 use rumormill_harness::{Backend, Error, Registry, Variant};
-use rumormill_metrics::{Problem, Reduction, ReplicationResult, Strategy};
+use rumormill_metrics::{Problem, ReplicationResult, Strategy};
 use rumormill_node::{DisseminationMode, NodeSettings, Peers, StateMode};
 use rumormill_protocol::SettingValue;
 use rumormill_scenario::Scenario;
@@ -52,7 +51,7 @@ pub(super) fn variants(
         let mut variant = Variant {
             name: strategy.name(),
             reduction,
-            warnings: reduction.iter().map(Reduction::problem).collect(),
+            warnings: reduction.into_iter().map(Problem::LongerInterval).collect(),
             ..Variant::new(scenario, factory, Arc::clone(backend))
         };
         lengthen_warm_up(&mut variant, strategy);
@@ -67,12 +66,7 @@ fn lengthen_warm_up(variant: &mut Variant, strategy: Strategy) {
     let warm_up = &mut variant.scenario.phases.warm_up;
     *warm_up = needed.min(WARM_UP_MAX).max(*warm_up);
     if *warm_up < needed {
-        variant.warnings.push(Problem::warning(format!(
-            "The warm-up lasted {}, but the traffic of writes needs {} to become steady. So the metrics can be too low. Set \
-             phases.warm_up to that time, or use --on sim.",
-            format_duration(*warm_up),
-            format_duration(needed)
-        )));
+        variant.warnings.push(Problem::ShortWarmUp { warm_up: *warm_up, needed });
     }
 }
 

@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-use crate::support::{count, run};
+use crate::support::{codes, count, run};
 
 /// Runs a scenario with each seed and returns the variants.
 fn results(text: &str, options: &[&str], seeds: std::ops::Range<u64>) -> Vec<Value> {
@@ -101,8 +101,7 @@ phases = { measure = \"60s\" }
     let unmade = writes(&paused, "unmade_writes");
     assert_eq!(made + unmade, writes(&running, "writes"));
     assert!(unmade > 200 && writes(&running, "unmade_writes") == 0, "{unmade}");
-    let warnings = paused["verdict"]["warnings"].to_string();
-    assert!(warnings.contains(&format!("{unmade} scheduled writes had not been made")), "{warnings}");
+    assert!(codes(&paused).contains(&"missing-events"), "{}", paused["verdict"]);
 }
 
 /// The leader wakes up just after its lease expired, while other nodes are already candidates.

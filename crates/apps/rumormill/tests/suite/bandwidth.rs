@@ -4,7 +4,7 @@ use std::{fs, path::Path, process::Command};
 
 use serde_json::Value;
 
-use crate::support::BINARY;
+use crate::support::{BINARY, codes};
 
 /// A row of `nodes.csv`.
 struct Node {
@@ -128,6 +128,5 @@ fn handshakes_count_as_first_contacts_if_nodes_keep_all_connections() {
         .output()
         .expect("the binary runs");
     let result: Value = serde_json::from_slice(&output.stdout).expect("JSON");
-    let warnings = result["verdict"]["warnings"].to_string();
-    assert!(warnings.contains("Their share falls while nodes connect for the first time"), "{warnings}");
+    assert!(codes(&result).contains(&"first-contacts"), "{}", result["verdict"]);
 }

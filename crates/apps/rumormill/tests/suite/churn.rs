@@ -1,6 +1,6 @@
 //! Simulated joins, leaves, restarts and clock errors on the command line.
 
-use crate::support::{count, run};
+use crate::support::{codes, count, run};
 
 /// All kinds of changes together, on a network with packet loss.
 const SCENARIO: &str = r#"
@@ -350,8 +350,7 @@ nodes = [0, 1, 2]
     let home = tempfile::tempdir().expect("a temporary directory");
     let views = |options: &[&str]| {
         let variant = run(home.path(), SCENARIO, options);
-        let warnings = variant["verdict"]["warnings"].to_string();
-        (count(&variant["membership"]["alive_pairs"]), warnings.contains("set cluster.seeds to [0, 1, 2]"))
+        (count(&variant["membership"]["alive_pairs"]), codes(&variant).contains(&"replaced-seeds"))
     };
     assert_eq!(views(&[]), (18, false), "each node knows its own three");
     assert_eq!(views(&["--set", "cluster.seeds=3"]), (36, true), "others have replaced the seed nodes");

@@ -287,7 +287,8 @@ fn each_exit_code_has_its_cause() {
     assert!(code == 0 && text.contains("node.fanout is 3 in OLD and 5 in NEW"), "{text}");
     let mut result: Value = serde_json::from_str(&result).expect("JSON");
     result["verdict"]["status"] = "saturated".into();
-    result["verdict"]["reasons"] = vec!["the machine was busy"].into();
+    result["verdict"]["reasons"] =
+        serde_json::json!([{"code": "busy-cores", "text": "the machine was busy"}]);
     fs::write(home.join("saturated.json"), result.to_string()).expect("writable");
     let (code, text) = diff(home, "saturated.json seed-1");
     assert!(code == 3 && text.contains("OLD is saturated: the machine was busy"), "{text}");

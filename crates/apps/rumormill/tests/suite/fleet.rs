@@ -17,7 +17,7 @@ use k8s_openapi::api::core::v1::PodSpec;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{BINARY, share_machine};
+use crate::support::{BINARY, codes, share_machine};
 
 /// Time limit between two lines of output. Generous, because the machine may be busy.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -253,8 +253,7 @@ fn a_run_can_continue_without_a_killed_agent() {
     assert_eq!(code, Some(3), "{printed}");
     let result = result(coordinator.home.path());
     assert_eq!((&result["backend"], &result["verdict"]["status"]), (&"fleet".into(), &"invalid".into()));
-    let reasons = result["verdict"]["reasons"].to_string();
-    assert!(reasons.contains("3 of 6 nodes ended without a fault"), "{reasons}");
+    assert!(codes(&result).contains(&"lost-nodes"), "{}", result["verdict"]);
     let agents = result["variants"][0]["fleet"]["agents"].as_array().expect("a list").clone();
     assert_eq!(agents.iter().map(|agent| agent["lost"] == true).collect::<Vec<_>>(), [true, false]);
 }

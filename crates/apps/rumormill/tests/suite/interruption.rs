@@ -58,8 +58,7 @@ fn interrupt_in(phase: &str, signals: &[&str]) -> (Option<i32>, Value) {
 fn assert_interrupted(verdict: &Value) {
     assert_eq!(verdict["status"], "invalid");
     let reasons = verdict["reasons"].as_array().expect("a list");
-    let printed = |reason: &Value| reason.as_str().is_some_and(|text| text.contains("interrupted"));
-    assert!(reasons.iter().any(printed), "{reasons:?}");
+    assert!(reasons.iter().any(|reason| reason["code"] == "interrupted"), "{reasons:?}");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::support::{count, run};
+use crate::support::{codes, count, run};
 
 /// A cluster that writes more than its links can carry. `limit` is a setting of `[network]`.
 fn overloaded(limit: &str, protocol: &str, options: &[&str]) -> Value {
@@ -66,7 +66,10 @@ fn a_full_downlink_loses_packets_and_is_reported() {
         let variant = overloaded(r#"down = "1mbit""#, protocol, &options);
         assert!(wire(&variant) > 50_000.0);
         assert!(count(&variant["transport"]["downlink_drops"]) > 0, "{protocol} {options:?}");
-        let warnings = variant["verdict"]["warnings"].to_string();
-        assert!(warnings.contains("exceeded network.down"), "{protocol} {options:?}: {warnings}");
+        assert!(
+            codes(&variant).contains(&"downlink-drops"),
+            "{protocol} {options:?}: {}",
+            variant["verdict"]
+        );
     }
 }

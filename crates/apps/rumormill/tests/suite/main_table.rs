@@ -2,9 +2,11 @@
 
 use std::{fs, path::Path, process::Command};
 
+use rumormill_metrics::Bandwidth;
+use rumormill_protocol::units::percent;
 use serde_json::Value;
 
-use crate::support::BINARY;
+use crate::support::{BINARY, codes};
 
 /// Runs a preset in virtual time. Returns the text and the variant in `result.json`.
 fn run(home: &Path, options: &str) -> (String, Value) {
@@ -129,11 +131,12 @@ fn the_headline_and_the_warning_agree_about_handshakes() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let (text, variant) =
         run(home.path(), "--preset crash --nodes 50 --set node.peers=uniform --set fault.nodes=20");
-    let warning = variant["verdict"]["warnings"][0].as_str().expect("a warning");
-    let share = warning.split(" of the bytes").next().expect("a share");
+    assert_eq!(codes(&variant), ["dials-to-dead-nodes"]);
+    let bandwidth: Bandwidth =
+        serde_json::from_value(variant["bandwidth"].clone()).expect("a block of metrics");
+    let share = percent(bandwidth.handshake_share());
     let on_one_line = text.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(on_one_line.contains(&format!("{share} of these bytes set up connections")), "{text}");
-    assert!(warning.contains("tried to reach crashed nodes") && !warning.contains("warm_up"), "{warning}");
 }
 
 /// Phi accrual learns the interval between heartbeats, and is slower in a new cluster.

@@ -12,7 +12,7 @@ use std::{
 
 use serde_json::Value;
 
-use crate::support::BINARY;
+use crate::support::{BINARY, codes};
 
 /// Runs a scenario in a directory and returns its variant.
 fn measure(home: &Path, options: &str) -> Value {
@@ -72,7 +72,7 @@ fn serf_reports_a_crash_and_a_write_at_each_live_node() {
         file.display()
     );
     let serf = measure(home.path(), &options);
-    assert!(serf["verdict"]["warnings"].to_string().contains("no steady_after"), "{}", serf["verdict"]);
+    assert!(codes(&serf).contains(&"recipe-without-steady-after"), "{}", serf["verdict"]);
     assert_eq!([&serf["backend"], &serf["protocol"]], ["programs", "serf"]);
     assert_eq!(serf["boot"]["nodes_up"], 10, "{serf:#}");
     let detection = &serf["detection"];

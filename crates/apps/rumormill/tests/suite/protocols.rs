@@ -5,7 +5,7 @@ use std::{fs, process::Command, thread};
 use rumormill_scenario::presets;
 use serde_json::Value;
 
-use crate::support::BINARY;
+use crate::support::{BINARY, codes};
 
 /// The coordinator of the protocol central crashes, and later three other nodes.
 const COORDINATOR_DEATH: &str = r#"
@@ -101,7 +101,7 @@ fn a_setting_without_effect_causes_a_warning() {
         let run =
             ["run", "--preset", "idle", "--nodes", "5", "--seconds", "5", "--set", "node.full_interval=9s"];
         let variants = variants(&[&run[..], &["--set", &format!("node.state={state}")]].concat());
-        variants[0]["verdict"]["warnings"].to_string().contains("node.full_interval has no effect")
+        codes(&variants[0]).contains(&"settings-without-effect")
     };
     assert_eq!([warns("delta"), warns("digest")], [true, false]);
 }
@@ -286,10 +286,8 @@ fn a_result_says_if_messages_about_members_hold_up_writes() {
         let run = ["run", "--preset", "writes", "--protocol", "serf", "--nodes", "100", "--set", loss];
         let gossip = ["--set", "node.gossip_nodes=1", "--set", "node.gossip_interval=1s"];
         let load = ["--set", "workload.write_bytes=128", "--set", "workload.writes_per_second=2"];
-        let warnings = variants(&[&run[..], &gossip, &load, &["--set", "phases.warm_up=30s"]].concat())[0]
-            ["verdict"]["warnings"]
-            .to_string();
-        warnings.contains("messages about members filled the packets")
+        let variants = variants(&[&run[..], &gossip, &load, &["--set", "phases.warm_up=30s"]].concat());
+        codes(&variants[0]).contains(&"writes-behind-members")
     };
     assert_eq!([held_up("network.loss=0"), held_up("network.loss=0.3")], [false, true]);
 }

@@ -94,8 +94,8 @@ fn poison(json: &mut Value, text: &str) {
                     {
                         printed.push_str(text);
                     }
-                    Value::Array(sentences) if ["reasons", "warnings"].contains(&key.as_str()) => {
-                        sentences.push(text.into());
+                    Value::Array(remarks) if ["reasons", "warnings"].contains(&key.as_str()) => {
+                        remarks.push(serde_json::json!({"code": text, "text": text}));
                     }
                     other => poison(other, text),
                 }

@@ -1,6 +1,6 @@
 //! Each key that changes nothing is named in the result.
 
-use rumormill_metrics::{LoadReport, VariantResult, Verdict};
+use rumormill_metrics::{LoadReport, Remark, VariantResult, Verdict};
 use rumormill_sim::simulated;
 
 use crate::simulated::{registry, simulate};
@@ -41,7 +41,7 @@ const CHANGES: [&str; 18] = [
 ];
 
 /// The metrics that depend on the scenario, and the warnings.
-fn measure(protocol: &str, change: Option<&str>) -> (VariantResult, Vec<String>) {
+fn measure(protocol: &str, change: Option<&str>) -> (VariantResult, Vec<Remark>) {
     let mut builder = registry().builder();
     let protocol = format!("protocol={protocol}");
     for setting in COMMON.into_iter().chain([&*protocol]).chain(change) {
@@ -61,7 +61,9 @@ fn no_key_is_ignored_silently() {
         for change in CHANGES {
             let (variant, warnings) = measure(protocol, Some(change));
             let key = change.split('=').next().expect("a key");
-            let is_named = warnings.iter().any(|warning| warning.contains(key));
+            let is_named = warnings
+                .iter()
+                .any(|warning| warning.code == "settings-without-effect" && warning.text.contains(key));
             assert!(variant != usual || is_named, "{protocol} ignores {key}: {warnings:?}");
         }
     }

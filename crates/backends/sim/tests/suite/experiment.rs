@@ -58,9 +58,11 @@ fn finished_variants_survive_the_failure_of_a_later_one() {
     assert_eq!((names, records.len()), (vec!["foca", "rumormill"], 2));
     assert!(!result.is_finished());
     for name in ["all-to-all", "central"] {
-        let missing = format!("{name}: The run ended before this variant was measured.");
         let reasons = &result.verdict.reasons;
-        assert!(reasons.iter().any(|reason| reason.starts_with(&missing)), "{reasons:?}");
+        assert!(
+            reasons.iter().any(|reason| reason.code == "missing-variant" && reason.text.starts_with(name)),
+            "{reasons:?}"
+        );
     }
     let nothing = run(&["foca", "central"], &["central"]);
     assert_eq!(nothing.err(), Some(Error::Failed("no cluster".to_owned())));

@@ -64,8 +64,8 @@ impl Experiment {
         progress.say(&format!(
             "{name}: {nodes} nodes {place}, at most {duration_max} besides booting and settling"
         ));
-        if let Some(Problem { text, .. }) = self.idle_settings(registry) {
-            progress.say(&format!("{name}: {text}"));
+        if let Some(problem) = self.idle_settings(registry) {
+            progress.say(&format!("{name}: {problem}"));
         }
         let mut backends = self.variants.iter().map(|variant| variant.backend.name());
         let has_real_nodes = backends.any(|backend| !backend.has_virtual_time() && !backend.has_hosts());
@@ -80,12 +80,7 @@ impl Experiment {
     /// Warns of settings that have no effect, if there are any.
     fn idle_settings(&self, registry: &Registry) -> Option<Problem> {
         let settings = self.settings_without_effect(registry);
-        let text = match &settings[..] {
-            [] => return None,
-            [only] => format!("{only} has no effect in this run. Remove it."),
-            several => format!("{} have no effect in this run. Remove them.", several.join(" and ")),
-        };
-        Some(Problem::warning(text))
+        (!settings.is_empty()).then_some(Problem::SettingsWithoutEffect { settings })
     }
 
     /// Puts the measured variants together, in the order of the experiment. Also returns the recorded data of each.
@@ -128,12 +123,12 @@ impl Experiment {
     /// The verdict of a run. It names missing variants.
     fn verdict(&self, variants: &[VariantResult]) -> Verdict {
         if variants.is_empty() {
-            return Verdict::from_iter([Problem::interrupted()]);
+            return Verdict::from_iter([Problem::Interrupted]);
         }
         let mut verdict = Verdict::from_variants(variants);
         for missing in &self.variants {
             if variants.iter().all(|variant| variant.name != missing.name) {
-                verdict.add(Problem::missing(missing.name));
+                verdict.add(Problem::MissingVariant { name: missing.name.to_owned() });
             }
         }
         verdict

@@ -185,7 +185,7 @@ fn a_cluster_that_does_not_boot_gives_an_invalid_result() {
     cluster.boots = false;
     let variant = run_with(&scenario("warm", ""), cluster, &mut Seen::default());
     assert_eq!(variant.verdict.status, VerdictStatus::Invalid);
-    assert!(variant.verdict.reasons[0].contains("Only 9 of 10 nodes"), "{variant:?}");
+    assert_eq!(variant.verdict.reasons[0].code, "incomplete-boot");
     assert!((60.0..61.0).contains(&variant.boot.seconds), "{}", variant.boot.seconds);
 }
 
@@ -208,11 +208,11 @@ fn traffic_that_never_settles_causes_a_warning() {
     assert_eq!(variant.boot.settle_seconds, 30.0);
     // After two seconds, traffic is 1.2² times as high.
     assert!(variant.boot.last_change.is_some_and(|change| (change - (1.0 - 1.0 / 1.44)).abs() < 0.02));
-    assert!(variant.verdict.warnings[0].contains("still changed by 30."), "{:?}", variant.verdict);
+    assert_eq!(variant.verdict.warnings[0].code, "unsteady-traffic");
 }
 
 #[test]
-fn a_stall_is_reported_with_its_length_and_phase() {
+fn a_stall_is_a_warning_in_the_boot_and_a_reason_later() {
     // The measured phase lasts from about 10 s to 50 s.
     for (began, lasted, phase) in [(20, 5, "measure"), (7, 1, "warm-up"), (0, 2, "boot")] {
         let [began, lasted] = [began, lasted].map(Duration::from_secs);
@@ -220,11 +220,9 @@ fn a_stall_is_reported_with_its_length_and_phase() {
         cluster.stall = Some(Stall { began: Time::ZERO + began, lasted });
         let verdict = run_with(&scenario("warm", ""), cluster, &mut Seen::default()).verdict;
         // The test machine may be busy, which adds other reasons.
-        let said = if phase == "boot" { &verdict.warnings } else { &verdict.reasons };
-        let length = format!("stood still for {}.00 s", lasted.as_secs());
-        let is_told =
-            |text: &String| text.contains(&length) && text.contains(&format!("into the {phase} phase"));
-        assert!(said.iter().any(is_told), "{verdict:?}");
+        let (remarks, code) =
+            if phase == "boot" { (&verdict.warnings, "boot-stall") } else { (&verdict.reasons, "stall") };
+        assert!(remarks.iter().any(|remark| remark.code == code), "{phase}: {verdict:?}");
     }
 }
 
@@ -345,7 +343,7 @@ fn an_interrupted_run_ends_immediately_and_keeps_its_data() {
         let since = seen.interrupted.get().expect("it was interrupted");
         assert!(clock.get() - since <= Duration::from_millis(200), "{phase}: {:?}", clock.get() - since);
         assert_eq!(variant.verdict.status, VerdictStatus::Invalid);
-        assert!(variant.verdict.reasons[0].contains("interrupted"), "{:?}", variant.verdict.reasons);
+        assert_eq!(variant.verdict.reasons[0].code, "interrupted");
         assert!((variant.measured_seconds - seconds).abs() <= 1.2, "{phase}: {}", variant.measured_seconds);
         let writes = variant.convergence.writes as f64;
         assert!((writes - 5.0 * variant.measured_seconds).abs() <= 85.0 && (writes > 0.0) == (seconds > 0.0));

@@ -1,21 +1,15 @@
 //! Disturbances of a fleet: slow hosts, late actions, and the loss of the real network.
 
-use rumormill_protocol::{
-    text::list,
-    units::{count, duration_us, percent},
-};
+use std::mem;
 
 use super::{
     DROPS_SATURATED_SHARE, LAG_SATURATED_US, LAG_WARNING_US, RealTime,
     machine::{Machine, MachineRule},
 };
-use crate::{AgentResult, FleetResult, LostPackets, Problem, Verdict};
+use crate::{AgentResult, Direction, FleetResult, LostPackets, Problem, Severity, Verdict};
 
 /// Fewer lost test packets than this say too little about the share, so they only cause a warning.
 const LOST_PACKETS_MIN: u64 = 5;
-
-/// A sentence names at most this many other hosts with the same problem.
-const NAMED_MAX: usize = 4;
 
 /// The problems that a rule finds on the worst host. They name it, and the other hosts with the same status.
 pub(super) fn worst_problems(fleet: &FleetResult, rule: MachineRule) -> Vec<Problem> {
@@ -23,20 +17,23 @@ pub(super) fn worst_problems(fleet: &FleetResult, rule: MachineRule) -> Vec<Prob
     for agent in fleet.agents.iter().filter(|agent| !agent.lost) {
         let problems =
             rule(Machine { nodes: agent.nodes, lag_p99_us: agent.scheduler_lag_us.p99, load: &agent.load });
-        if let Some(status) = problems.iter().map(|problem| problem.status).max() {
+        if let Some(status) = problems.iter().map(|problem| problem.severity().status()).max() {
             affected.push((status, agent, problems));
         }
     }
     affected.sort_by_key(|(status, agent, _)| (*status, agent.scheduler_lag_us.p99));
-    let Some((worst_status, worst, mut problems)) = affected.pop() else { return Vec::new() };
-    for problem in &mut problems {
-        problem.text = format!("On {}: {}", worst.name, problem.text);
+    let Some((worst_status, worst, problems)) = affected.pop() else { return Vec::new() };
+    affected.retain(|(status, ..)| *status == worst_status);
+    let mut other_hosts: Vec<_> = affected.iter().map(|(_, agent, _)| agent.name.clone()).collect();
+    other_hosts.sort();
+    let mut on_host = Vec::new();
+    for problem in problems {
+        // Only the first of the worst problems names the other hosts.
+        let is_worst = problem.severity().status() == worst_status;
+        let others = if is_worst { mem::take(&mut other_hosts) } else { Vec::new() };
+        on_host.push(Problem::OnHost { host: worst.name.clone(), others, problem: Box::new(problem) });
     }
-    let others = affected.iter().filter(|(status, ..)| *status == worst_status).map(|(_, agent, _)| *agent);
-    if let Some(problem) = problems.iter_mut().find(|problem| problem.status == worst_status) {
-        problem.text += &also(others);
-    }
-    problems
+    on_host
 }
 
 /// The host with the longest stall.
@@ -52,16 +49,9 @@ pub(super) fn judge_actions(verdict: &mut Verdict, fleet: &FleetResult, conditio
     // The lag of the nodes or a stall explains the delay, and is already named.
     let is_named =
         conditions.stall.is_some() || conditions.has_hosts && agent.scheduler_lag_us.p99 > LAG_SATURATED_US;
-    let text = format!(
-        "Writes or faults reached the nodes of {} {} late, and the measured times include this delay. Check its connection with the \
-         coordinator and the load of both, or write less.",
-        agent.name,
-        duration_us(late_us)
-    );
-    if late_us > LAG_SATURATED_US && !is_named {
-        verdict.add(Problem::delayed(text));
-    } else if late_us > LAG_WARNING_US && !is_named {
-        verdict.add(Problem::warning(text));
+    if late_us > LAG_WARNING_US && !is_named {
+        let severity = if late_us > LAG_SATURATED_US { Severity::Delayed } else { Severity::Warning };
+        verdict.add(Problem::LateActions { severity, host: agent.name.clone(), late_us });
     }
 }
 
@@ -75,8 +65,8 @@ pub(super) fn judge_loss(verdict: &mut Verdict, fleet: &FleetResult) {
     let mut paths = Vec::new();
     for agent in &fleet.agents {
         if let Some(loss) = agent.loss {
-            paths.push((agent, "from", loss.outgoing));
-            paths.push((agent, "to", loss.incoming));
+            paths.push((agent, Direction::Outgoing, loss.outgoing));
+            paths.push((agent, Direction::Incoming, loss.incoming));
         }
     }
     // Between two hosts, the packets from one are those to the other. The receiver is named then.
@@ -85,28 +75,10 @@ pub(super) fn judge_loss(verdict: &mut Verdict, fleet: &FleetResult) {
         status.then(left.share.total_cmp(&right.share)).then(left_way.cmp(right_way))
     });
     let Some(&(agent, direction, packets)) = worst.filter(|(.., packets)| packets.lost > 0) else { return };
-    let text = format!(
-        "The network lost {} of the UDP packets {direction} {} ({} of {} test packets), and the scenario did not ask for this loss. \
-         Check the firewall and the links of this host.",
-        percent(packets.share),
-        agent.name,
-        count(packets.lost),
-        count(packets.sent)
-    );
-    verdict.add(if is_too_lossy(packets) { Problem::invalid(text) } else { Problem::warning(text) });
+    let severity = if is_too_lossy(packets) { Severity::Invalid } else { Severity::Warning };
+    verdict.add(Problem::NetworkLoss { severity, host: agent.name.clone(), direction, packets });
 }
 
 fn is_too_lossy(packets: LostPackets) -> bool {
     packets.lost >= LOST_PACKETS_MIN && packets.share > DROPS_SATURATED_SHARE
-}
-
-/// A sentence about further hosts, with a space before it. Empty without hosts.
-fn also<'a>(agents: impl Iterator<Item = &'a AgentResult>) -> String {
-    let mut names: Vec<_> = agents.map(|agent| agent.name.clone()).collect();
-    names.sort();
-    match names.len() {
-        0 => String::new(),
-        1..=NAMED_MAX => format!(" This also affects {}.", list(&names)),
-        more => format!(" This also affects {more} other hosts."),
-    }
 }

@@ -1,7 +1,9 @@
+use expect_test::expect;
+
 use super::{machine::rounded_down, *};
 use crate::{
-    AgentResult, ConsensusResult, CpuQuota, ElectionResult, FleetResult, LoadReport, NetworkLoss, QueueDepth,
-    VerdictStatus,
+    AgentResult, Awaited, ConsensusResult, CpuQuota, ElectionResult, FleetResult, LoadReport, NetworkLoss,
+    QueueDepth, Summary,
 };
 
 fn calm() -> (VariantResult, Conditions) {
@@ -47,14 +49,19 @@ fn on_machine(disturb: impl FnOnce(&mut RealTime)) -> Verdict {
     with(|_, conditions| disturb(conditions.real_time.get_or_insert_default()))
 }
 
-fn outcome(verdict: &Verdict) -> (VerdictStatus, usize, usize) {
-    (verdict.status, verdict.reasons.len(), verdict.warnings.len())
+/// The status, and then the code of each reason and warning.
+fn outcome(verdict: &Verdict) -> String {
+    let remarks = verdict.reasons.iter().chain(&verdict.warnings);
+    remarks.fold(verdict.status.to_string(), |all, remark| all + " " + &remark.code)
 }
 
-const VALID: (VerdictStatus, usize, usize) = (VerdictStatus::Valid, 0, 0);
-const WARNED: (VerdictStatus, usize, usize) = (VerdictStatus::Valid, 0, 1);
-const SATURATED: (VerdictStatus, usize, usize) = (VerdictStatus::Saturated, 1, 0);
-const INVALID: (VerdictStatus, usize, usize) = (VerdictStatus::Invalid, 1, 0);
+/// The texts of the reasons and warnings of several verdicts, one in each line.
+fn texts(verdicts: &[Verdict]) -> String {
+    let remarks = verdicts.iter().flat_map(|verdict| verdict.reasons.iter().chain(&verdict.warnings));
+    remarks.map(|remark| remark.text.clone() + "\n").collect()
+}
+
+const VALID: &str = "valid";
 
 #[test]
 fn a_calm_run_is_valid_without_warnings() {
@@ -63,7 +70,9 @@ fn a_calm_run_is_valid_without_warnings() {
 
 #[test]
 fn lag_warns_above_25_ms_and_saturates_above_100_ms() {
-    for (p99, expected) in [(25_000, VALID), (25_001, WARNED), (100_000, WARNED), (100_001, SATURATED)] {
+    for (p99, expected) in
+        [(25_000, VALID), (25_001, "valid lag"), (100_000, "valid lag"), (100_001, "saturated lag")]
+    {
         assert_eq!(outcome(&with(|variant, _| variant.scheduler_lag_us.p99 = p99)), expected);
     }
 }
@@ -71,13 +80,12 @@ fn lag_warns_above_25_ms_and_saturates_above_100_ms() {
 #[test]
 fn short_stalls_warn_if_they_change_a_percentile() {
     let changed = |p99_us, without_us| {
-        let effect = StallEffect { until: "all nodes have a write", p99_us, without_us };
+        let effect = StallEffect { awaited: Awaited::Write, p99_us, without_us };
         on_machine(|machine| machine.stall_effects = vec![effect])
     };
     // Two stalls of 0.44 s among 20 writes.
     let warned = changed(297_000, 1_300);
-    assert_eq!(outcome(&warned), WARNED);
-    assert!(warned.warnings[0].contains("would be 1.30 ms instead of 297 ms"), "{warned:?}");
+    assert_eq!(outcome(&warned), "valid short-stalls");
     assert_eq!(outcome(&changed(1_300, 1_300)), VALID);
     // A failure that takes 9 s to detect hardly depends on them.
     assert_eq!(outcome(&changed(9_440_000, 9_000_000)), VALID);
@@ -87,85 +95,75 @@ fn short_stalls_warn_if_they_change_a_percentile() {
 fn one_stall_makes_a_run_saturated() {
     let stall = LongestStall { lasted_us: 5_020_000, phase: "measure", into_phase_us: 7_200_000, others: 0 };
     let stalled = on_machine(|machine| machine.stall = Some(stall));
-    assert_eq!(outcome(&stalled), SATURATED);
-    let reason = &stalled.reasons[0];
-    assert!(reason.contains("5.02 s") && reason.contains("7.20 s into the measure phase"), "{reason}");
-    assert_eq!(outcome(&on_machine(|machine| machine.boot_stall = Some(stall))), WARNED);
+    assert_eq!(outcome(&stalled), "saturated stall");
+    assert_eq!(outcome(&on_machine(|machine| machine.boot_stall = Some(stall))), "valid boot-stall");
 }
 
 #[test]
 fn a_busy_machine_warns_above_65_percent_and_saturates_above_90() {
-    for (share, expected) in [(0.65, VALID), (0.66, WARNED), (0.90, WARNED), (0.91, SATURATED)] {
+    for (share, expected) in [
+        (0.65, VALID),
+        (0.66, "valid busy-cores"),
+        (0.90, "valid busy-cores"),
+        (0.91, "saturated busy-cores"),
+    ] {
         assert_eq!(outcome(&with(|variant, _| variant.load.machine_busy_share = Some(share))), expected);
     }
-    assert_eq!(outcome(&with(|variant, _| variant.load.machine_busy_share = None)), WARNED);
-    assert_eq!(outcome(&with(|variant, _| variant.load.foreign_share = Some(0.11))), WARNED);
+    assert_eq!(outcome(&with(|variant, _| variant.load.machine_busy_share = None)), "valid unknown-load");
+    assert_eq!(outcome(&with(|variant, _| variant.load.foreign_share = Some(0.11))), "valid other-programs");
 }
 
 #[test]
 fn the_advice_names_the_cause_of_the_load() {
-    for (foreign_share, culprit) in
-        [(Some(0.75), "other programs, which used 75.0 %"), (Some(0.05), "Run fewer nodes")]
-    {
-        let verdict = with(|variant, _| {
+    let busy = |foreign_share| {
+        with(|variant, _| {
             variant.load.machine_busy_share = Some(0.95);
             variant.load.foreign_share = foreign_share;
             variant.scheduler_lag_us.p99 = 200_000;
-        });
-        assert!(verdict.reasons.iter().all(|reason| reason.contains(culprit)), "{:?}", verdict.reasons);
-    }
-    let unknown = with(|variant, _| {
-        variant.load.machine_busy_share = Some(0.95);
-        variant.load.foreign_share = None;
-    });
-    assert_eq!(outcome(&unknown), SATURATED);
+        })
+    };
+    // In the second case, the 100 nodes use 0.90 of the CPU, and may use 0.60. So two thirds of them fit.
+    expect![[""]].assert_eq(&texts(&[Some(0.75), Some(0.05), None].map(busy)));
 }
 
 #[test]
 fn any_page_from_swap_saturates() {
-    assert_eq!(outcome(&with(|variant, _| variant.load.swapped_in_pages = Some(1))), SATURATED);
+    assert_eq!(outcome(&with(|variant, _| variant.load.swapped_in_pages = Some(1))), "saturated swap");
     assert_eq!(outcome(&with(|variant, _| variant.load.swapped_in_pages = None)), VALID);
 }
 
 #[test]
 fn waiting_for_memory_warns_above_1_percent_and_saturates_above_5() {
-    for (share, expected) in [(0.01, VALID), (0.02, WARNED), (0.05, WARNED), (0.06, SATURATED)] {
+    for (share, expected) in [
+        (0.01, VALID),
+        (0.02, "valid memory-waits"),
+        (0.05, "valid memory-waits"),
+        (0.06, "saturated memory-waits"),
+    ] {
         assert_eq!(outcome(&with(|variant, _| variant.load.memory_stalled_share = Some(share))), expected);
     }
     assert_eq!(outcome(&with(|variant, _| variant.load.memory_stalled_share = None)), VALID);
     let left = |bytes| with(|variant, _| variant.load.memory_available_bytes = bytes);
-    assert_eq!(outcome(&left(Some(1 << 24))), WARNED, "1/16 of the run's memory");
+    assert_eq!(outcome(&left(Some(1 << 24))), "valid little-memory", "1/16 of the run's memory");
     assert_eq!([outcome(&left(Some(1 << 26))), outcome(&left(None))], [VALID; 2]);
 }
 
 #[test]
-fn a_saturated_run_estimates_how_many_nodes_fit() {
-    // Other programs use 0.05 of the CPU. The 100 nodes use 0.90, and may use 0.60. So two thirds of them fit.
-    let busy = |foreign| {
-        with(|variant, _| {
-            variant.load.machine_busy_share = Some(0.95);
-            variant.load.foreign_share = Some(foreign);
-            variant.scheduler_lag_us.p99 = 200_000;
-        })
-    };
-    let verdict = busy(0.05);
-    assert!(
-        verdict.reasons.iter().all(|reason| reason.contains("about 66 fit on this machine")),
-        "{verdict:?}"
-    );
-    assert!(busy(0.6).reasons.iter().all(|reason| !reason.contains("fit on")), "other programs used the CPU");
-    // The run used 256 MiB and nothing was left. It should use 80 % of that.
+fn a_run_without_memory_estimates_how_many_nodes_fit() {
+    // The run of 100 nodes used 256 MiB and nothing was left. It should use 80 % of that.
     let swapping = with(|variant, _| {
         variant.load.swapped_in_pages = Some(1);
         variant.load.memory_available_bytes = Some(0);
     });
-    assert!(swapping.reasons[0].contains("about 80 fit on this machine"), "{swapping:?}");
+    expect![[""]].assert_eq(&texts(&[swapping]));
     assert_eq!([0.9, 9.9, 99.9, 1_239.0].map(rounded_down), [0, 9, 99, 1_200]);
 }
 
 #[test]
 fn kernel_drops_warn_from_the_first_and_saturate_above_one_in_a_thousand() {
-    for (kernel_drops, expected) in [(0, VALID), (1, WARNED), (100, WARNED), (101, SATURATED)] {
+    for (kernel_drops, expected) in
+        [(0, VALID), (1, "valid kernel-drops"), (100, "valid kernel-drops"), (101, "saturated kernel-drops")]
+    {
         assert_eq!(outcome(&with(|variant, _| variant.transport.kernel_drops = kernel_drops)), expected);
     }
 }
@@ -173,7 +171,7 @@ fn kernel_drops_warn_from_the_first_and_saturate_above_one_in_a_thousand() {
 #[test]
 fn many_packets_from_other_programs_cause_a_warning() {
     assert_eq!(outcome(&on_machine(|machine| machine.strange_packets = 1_000)), VALID);
-    assert_eq!(outcome(&on_machine(|machine| machine.strange_packets = 1_001)), WARNED);
+    assert_eq!(outcome(&on_machine(|machine| machine.strange_packets = 1_001)), "valid foreign-packets");
 }
 
 #[test]
@@ -189,9 +187,16 @@ fn a_run_with_missing_data_is_invalid() {
         |variant, _| variant.transport.packets_sent = 0,
         |variant, _| variant.convergence.writes = 0,
     ];
-    for (case, change) in broken.into_iter().enumerate() {
-        assert_eq!(outcome(&with(change)), INVALID, "case {case}");
-    }
+    let codes = [
+        "interrupted",
+        "interrupted",
+        "incomplete-boot",
+        "lost-nodes",
+        "nothing-measured",
+        "nothing-measured",
+        "no-write-made",
+    ];
+    assert_eq!(broken.map(|change| outcome(&with(change))), codes.map(|code| format!("invalid {code}")));
     let idle = with(|variant, conditions| (variant.convergence.writes, conditions.writes_asked) = (0, false));
     assert_eq!(outcome(&idle), VALID);
 }
@@ -224,9 +229,23 @@ fn each_quality_problem_causes_one_warning() {
         |variant, _| variant.bandwidth.kernel_wire_bytes = Some(10_101),
         |variant, _| variant.bandwidth.kernel_wire_bytes = Some(9_899),
     ];
-    for (case, change) in doubtful.into_iter().enumerate() {
-        assert_eq!(outcome(&with(change)), WARNED, "case {case}");
-    }
+    let codes = [
+        "uplink-drops",
+        "downlink-drops",
+        "refused-packets",
+        "overflows",
+        "no-leader",
+        "two-leaders",
+        "two-values",
+        "drift",
+        "missing-events",
+        "unsteady-traffic",
+        "first-contacts",
+        "short-probe-timeout",
+        "kernel-disagrees",
+        "kernel-disagrees",
+    ];
+    assert_eq!(doubtful.map(|change| outcome(&with(change))), codes.map(|code| format!("valid {code}")));
     assert_eq!(outcome(&with(|variant, _| variant.bandwidth.kernel_wire_bytes = Some(10_100))), VALID);
 }
 
@@ -235,20 +254,15 @@ fn connect_often(variant: &mut VariantResult, bytes: f64) {
     variant.bandwidth.by_cause_bytes_per_node_per_second.insert("quic-handshake".into(), bytes);
 }
 
-/// The only reason or warning after a change.
-fn hint(change: impl FnOnce(&mut VariantResult, &mut Conditions)) -> String {
-    let Verdict { reasons, warnings, .. } = with(change);
-    let all = [reasons, warnings].concat();
-    let [hint] = &all[..] else { panic!("expected one reason or warning, not {all:?}") };
-    hint.clone()
-}
-
 #[test]
 fn the_advice_to_send_less_state_needs_nodes_that_can_receive() {
-    let advice = |cut_off| {
-        hint(|variant, conditions| (variant.transport.overflows, conditions.cut_off) = (1, cut_off))
+    let overflow = |cut_off| {
+        with(|variant, conditions| {
+            variant.transport.overflows = 8;
+            conditions.cut_off = cut_off;
+        })
     };
-    assert!(advice(false).contains("Send less state") && !advice(true).contains("Send less state"));
+    expect![[""]].assert_eq(&texts(&[false, true].map(overflow)));
 }
 
 #[test]
@@ -263,82 +277,81 @@ fn many_refused_writes_cause_a_warning_with_their_reason() {
     };
     assert_eq!(
         [(0, 380), (3, 377), (4, 376)].map(|(no, yes)| outcome(&with(refused(no, yes)))),
-        [VALID, VALID, WARNED]
+        [VALID, VALID, "valid refused-writes"]
     );
-    let most = hint(refused(353, 27));
-    assert!(most.contains("353 of 380") && most.contains("workload.deletes"), "{most}");
-    assert_eq!(outcome(&with(refused(380, 0))), INVALID, "a run without writes needs no second sentence");
+    assert_eq!(
+        outcome(&with(refused(380, 0))),
+        "invalid no-write-made",
+        "a run without writes needs no second sentence"
+    );
 }
 
 #[test]
 fn the_advice_to_write_more_often_needs_a_missing_schedule() {
-    let none_due = hint(|variant, conditions| (variant.convergence.writes, conditions.writes_due) = (0, 0));
-    assert!(none_due.contains("write more often"), "{none_due}");
-    let refused = hint(|variant, conditions| {
-        (variant.convergence.writes, conditions.refusal) = (0, Some(Refusal::ValueLength));
+    let none_due = with(|variant, conditions| {
+        variant.convergence.writes = 0;
+        conditions.writes_due = 0;
     });
-    assert!(refused.contains("value is too long") && !refused.contains("more often"), "{refused}");
-    let unknown = hint(|variant, _| variant.convergence.writes = 0);
-    assert!(unknown.contains("60 writes were scheduled") && !unknown.contains("more often"), "{unknown}");
+    assert_eq!(outcome(&none_due), "invalid no-write-scheduled");
+    let none_made = |refusal| {
+        with(|variant, conditions| {
+            variant.convergence.writes = 0;
+            conditions.refusal = refusal;
+        })
+    };
+    expect![[""]].assert_eq(&texts(&[Some(Refusal::ValueLength), None].map(none_made)));
 }
 
 #[test]
 fn the_advice_to_wait_longer_needs_events_that_can_still_arrive() {
-    let advice = |writes, failures, unmade_writes, may_lose_writes| {
-        hint(|variant, conditions| {
+    let missing = |writes, failures, unmade_writes, may_lose_writes| {
+        with(|variant, conditions| {
             variant.convergence.unconverged_writes = writes;
             variant.convergence.unmade_writes = unmade_writes;
             variant.detection.undetected = failures;
             conditions.may_lose_writes = may_lose_writes;
         })
     };
-    assert!(advice(3, 0, 0, false).contains("phases.cool_down longer"));
-    assert!(!advice(3, 0, 0, true).contains("cool_down"), "{}", advice(3, 0, 0, true));
-    assert!(advice(3, 1, 0, true).contains("For the rest, make phases.cool_down longer"));
-    let unmade = advice(0, 0, 2, false);
-    assert!(unmade.contains("were down") && !unmade.contains("cool_down"), "{unmade}");
+    let verdicts =
+        [missing(3, 0, 0, false), missing(3, 0, 0, true), missing(3, 1, 0, true), missing(0, 0, 2, false)];
+    expect![[""]].assert_eq(&texts(&verdicts));
 }
 
 #[test]
-fn the_advice_to_warm_up_longer_needs_first_contacts() {
-    let advice = |cause| {
-        hint(|variant, conditions| {
+fn each_cause_of_handshakes_has_its_code() {
+    for (cause, expected) in [
+        (Handshaking::FirstContacts, "valid first-contacts"),
+        (Handshaking::ToTheDead { dials: 918, failed: 569 }, "valid dials-to-dead-nodes"),
+        (Handshaking::Repeated, "valid repeated-handshakes"),
+    ] {
+        let verdict = with(|variant, conditions| {
             connect_often(variant, 80.0);
             conditions.handshakes = Some(cause);
-        })
-    };
-    assert!(advice(Handshaking::FirstContacts).contains("phases.warm_up longer"));
-    let dead = advice(Handshaking::ToTheDead { dials: 918, failed: 569 });
-    assert!(dead.contains("569 of 918") && !dead.contains("warm_up"), "{dead}");
-    assert!(!advice(Handshaking::Repeated).contains("warm_up"));
+        });
+        assert_eq!(outcome(&verdict), expected);
+    }
 }
 
 #[test]
 fn the_warning_explains_two_leaders() {
-    let outcome = |why| {
-        hint(|variant, conditions| {
+    let two_leaders = |cause| {
+        with(|variant, conditions| {
             variant.election =
                 Some(ElectionResult { two_leaders_us: 9_000_000, ..ElectionResult::default() });
-            conditions.two_leaders = why;
+            conditions.two_leaders = cause;
         })
     };
-    let skewed = outcome(Split { skewed: true, grew_apart: false });
-    assert!(skewed.contains("clocks") && !skewed.contains("joined"), "{skewed}");
-    let grew_apart = outcome(Split { skewed: false, grew_apart: true });
-    assert!(grew_apart.contains("joined") && !grew_apart.contains("clocks"), "{grew_apart}");
-    assert!(outcome(Split::default()).contains("report it"));
+    let causes = [
+        Split { skewed: true, grew_apart: false },
+        Split { skewed: false, grew_apart: true },
+        Split::default(),
+    ];
+    expect![[""]].assert_eq(&texts(&causes.map(two_leaders)));
 }
 
 #[test]
 fn the_machine_does_not_matter_in_virtual_time() {
     assert_eq!(outcome(&with(|_, conditions| conditions.real_time = None)), VALID);
-}
-
-#[test]
-fn messages_have_metrics_and_advice() {
-    let verdict = with(|variant, _| variant.transport.kernel_drops = 1_234);
-    assert!(verdict.reasons[0].contains("1,234 of 100,000 packets"), "{:?}", verdict.reasons);
-    assert!(verdict.reasons[0].contains("net.core.rmem_max"), "{:?}", verdict.reasons);
 }
 
 #[test]
@@ -351,30 +364,21 @@ fn long_queues_are_explained() {
             warnings,
             ..QueueDepths::default()
         };
-        let verdict = with(|variant, _| variant.queues = Some(queues));
-        assert_eq!(verdict.status, VerdictStatus::Valid);
-        verdict.warnings
+        outcome(&with(|variant, _| variant.queues = Some(queues)))
     };
-    assert_eq!(warnings(3.0, 0).len(), 0);
-    let held_up = warnings(140.0, 0);
-    assert!(
-        held_up.len() == 1 && held_up[0].contains("140 of them waited in a node on average"),
-        "{held_up:?}"
-    );
-    let logged = warnings(3.0, 7);
-    assert!(
-        logged.len() == 1 && logged[0].contains("\"serf: Event queue depth\", 7 lines in all"),
-        "{logged:?}"
-    );
+    assert_eq!(warnings(3.0, 0), VALID);
+    assert_eq!(warnings(140.0, 0), "valid writes-behind-members");
+    assert_eq!(warnings(3.0, 7), "valid long-queues");
 }
 
 #[test]
 fn throttling_warns_above_1_percent_of_the_periods_and_saturates_above_10() {
-    for (throttled_share, expected) in [(0.01, VALID), (0.02, WARNED), (204.0 / 209.0, SATURATED)] {
+    for (throttled_share, expected) in
+        [(0.01, VALID), (0.02, "valid throttled"), (204.0 / 209.0, "saturated throttled")]
+    {
         let quota = CpuQuota { cores: 0.5, throttled_share, throttled_seconds: 9.0 };
         let verdict = with(|variant, _| variant.load.cpu_quota = Some(quota));
         assert_eq!(outcome(&verdict), expected);
-        assert!(verdict.reasons.iter().all(|reason| reason.contains("limit of 0.5 cores")), "{verdict:?}");
     }
 }
 
@@ -402,16 +406,35 @@ fn one_slow_host_saturates_the_run_and_is_named() {
         |agent| agent.load.machine_busy_share = Some(0.95),
         |agent| agent.load.cpu_quota = Some(CpuQuota { throttled_share: 0.5, ..CpuQuota::default() }),
     ];
-    for change in changes {
-        let verdict = on_host_b(change);
-        assert_eq!(outcome(&verdict), SATURATED);
-        assert!(verdict.reasons[0].starts_with("On b: "), "{verdict:?}");
-    }
+    let verdicts = changes.map(on_host_b);
+    assert_eq!(
+        verdicts.each_ref().map(outcome),
+        ["saturated lag", "saturated busy-cores", "saturated throttled"]
+    );
+    expect![[""]].assert_eq(&texts(&verdicts));
+}
+
+#[test]
+fn the_worst_host_is_named_with_those_that_are_as_bad() {
+    let verdict = with(|variant, conditions| {
+        let agents =
+            [("a", 150_000), ("b", 300_000), ("c", 30_000), ("d", 200_000)].map(|(name, p99)| AgentResult {
+                name: name.into(),
+                load: variant.load,
+                scheduler_lag_us: Summary { p99, ..Summary::default() },
+                ..AgentResult::default()
+            });
+        variant.fleet = Some(FleetResult { agents: agents.into(), ..FleetResult::default() });
+        conditions.real_time = Some(RealTime { has_hosts: true, ..RealTime::default() });
+    });
+    expect![[""]].assert_eq(&texts(&[verdict]));
 }
 
 #[test]
 fn late_actions_have_the_limits_of_lag() {
-    for (late_us, expected) in [(25_000, VALID), (25_001, WARNED), (100_001, SATURATED)] {
+    for (late_us, expected) in
+        [(25_000, VALID), (25_001, "valid late-actions"), (100_001, "saturated late-actions")]
+    {
         assert_eq!(outcome(&on_host_b(|agent| agent.actions_late_us.p99 = late_us)), expected);
         assert_eq!(outcome(&on_host_b(|agent| agent.faults_late_us_max = late_us)), expected);
     }
@@ -419,15 +442,18 @@ fn late_actions_have_the_limits_of_lag() {
 
 #[test]
 fn loss_of_the_real_network_is_named_by_host_and_makes_a_run_invalid() {
-    for (sent, lost, expected) in [(500, 0, VALID), (500, 4, WARNED), (9_000, 9, WARNED), (500, 100, INVALID)]
-    {
+    let mut verdicts = Vec::new();
+    for (sent, lost, expected) in [
+        (500, 0, VALID),
+        (500, 4, "valid network-loss"),
+        (9_000, 9, "valid network-loss"),
+        (500, 100, "invalid network-loss"),
+    ] {
         let mut loss = NetworkLoss::default();
         loss.incoming.add(sent, sent - lost);
         let verdict = on_host_b(|agent| agent.loss = Some(loss));
         assert_eq!(outcome(&verdict), expected);
-        assert!(
-            verdict.reasons.iter().all(|reason| reason.contains("UDP packets to b (100 of 500")),
-            "{verdict:?}"
-        );
+        verdicts.push(verdict);
     }
+    expect![[""]].assert_eq(&texts(&verdicts));
 }

@@ -8,7 +8,7 @@ use rumormill_scenario::{PlannedFault, Scenario};
 
 use super::{Ending, Recorder};
 use crate::{
-    Churn, Conditions, CounterSnapshot, Handshaking, Leaderless, Learning, PartCounts, Phase,
+    Awaited, Churn, Conditions, CounterSnapshot, Handshaking, Leaderless, Learning, PartCounts, Phase,
     ProbeTimeoutTooShort, RealTime, Split, StallEffect, TransportCounts, VariantResult, is_member, mean,
     stall::{self, Stall, longest_stall},
     time::micros,
@@ -109,8 +109,8 @@ impl Recorder<'_> {
         let arrivals = self.collectors.convergence.completions(&self.truth);
         let detected = self.collectors.detection.detection_times(&self.truth);
         let effects = [
-            stall::effect("all nodes have a write", &arrivals, stalls),
-            stall::effect("all nodes know a failure", &detected, stalls),
+            stall::effect(Awaited::Write, &arrivals, stalls),
+            stall::effect(Awaited::Failure, &detected, stalls),
         ];
         effects.into_iter().flatten().collect()
     }

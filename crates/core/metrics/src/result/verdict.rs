@@ -2,7 +2,7 @@ use derive_more::Display;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Problem, VariantResult};
+use crate::{Problem, Severity, VariantResult};
 
 /// Whether metrics can be trusted, and why not. A result that is not valid passes no check and cannot be a
 /// baseline.
@@ -12,15 +12,32 @@ pub struct Verdict {
     /// The status.
     pub status: VerdictStatus,
     /// The reasons if the status is not valid. Empty otherwise.
-    pub reasons: Vec<String>,
+    pub reasons: Vec<Remark>,
     /// Problems that the reader of the metrics should know, but that do not make them invalid.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Remark>,
     /// Whether the run ended before everything was measured. Missing if it finished.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unfinished: bool,
     /// Whether the status is `saturated`, but the reasons affect only times. The bytes are then valid. Missing otherwise.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub only_times: bool,
+}
+
+/// A reason or a warning, as a result keeps it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Remark {
+    /// The name of the problem for scripts, such as `busy-cores`. VERDICTS.md lists all codes. Later versions may add some.
+    pub code: String,
+    /// The problem and its remedy, for people.
+    pub text: String,
+}
+
+impl Remark {
+    /// The same remark in the verdict of a whole run.
+    fn of_variant(&self, name: &str) -> Self {
+        Self { code: self.code.clone(), text: format!("{name}: {}", self.text) }
+    }
 }
 
 /// How far metrics can be trusted, from good to bad.
@@ -79,10 +96,12 @@ impl FromIterator<Problem> for Verdict {
 
 impl Verdict {
     /// Adds a problem. The verdict is as bad as the worst one.
-    pub fn add(&mut self, Problem { status, text, is_unfinished, only_times }: Problem) {
-        self.worsen(status, only_times);
-        self.unfinished |= is_unfinished;
-        if status.is_valid() { &mut self.warnings } else { &mut self.reasons }.push(text);
+    pub fn add(&mut self, problem: Problem) {
+        let severity = problem.severity();
+        self.worsen(severity.status(), severity == Severity::Delayed);
+        self.unfinished |= problem.is_unfinished();
+        let remarks = if severity == Severity::Warning { &mut self.warnings } else { &mut self.reasons };
+        remarks.push(Remark { code: problem.code().to_owned(), text: problem.to_string() });
     }
 
     /// Whether metrics with this basis can be trusted.
@@ -101,13 +120,13 @@ impl Verdict {
     /// warnings with the names of the variants. A run without variants is invalid.
     pub fn from_variants(variants: &[VariantResult]) -> Self {
         if variants.is_empty() {
-            return Self::from_iter([Problem::nothing_measured()]);
+            return Self::from_iter([Problem::NothingMeasured]);
         }
         let mut all = Self::default();
         for VariantResult { name, verdict, .. } in variants {
             all.worsen(verdict.status, verdict.only_times);
-            all.reasons.extend(verdict.reasons.iter().map(|text| format!("{name}: {text}")));
-            all.warnings.extend(verdict.warnings.iter().map(|text| format!("{name}: {text}")));
+            all.reasons.extend(verdict.reasons.iter().map(|remark| remark.of_variant(name)));
+            all.warnings.extend(verdict.warnings.iter().map(|remark| remark.of_variant(name)));
             all.unfinished |= verdict.unfinished;
         }
         all
@@ -118,22 +137,23 @@ impl Verdict {
 mod tests {
     use super::*;
 
+    fn drops(severity: Severity) -> Problem {
+        Problem::KernelDrops { severity, dropped: 1, sent: 100, fitting_nodes: None }
+    }
+
     #[test]
     fn a_verdict_is_as_bad_as_its_worst_problem() {
         let status = |problems: Vec<Problem>| Verdict::from_iter(problems).status;
-        let saturated = || Problem::saturated("The machine was busy.".to_owned());
-        assert_eq!(status(vec![Problem::warning("Other programs ran.".to_owned())]), VerdictStatus::Valid);
-        assert_eq!(
-            status(vec![saturated(), Problem::warning("Other programs ran.".to_owned())]),
-            VerdictStatus::Saturated
-        );
-        assert_eq!(status(vec![Problem::interrupted(), saturated()]), VerdictStatus::Invalid);
+        let saturated = || drops(Severity::Saturated);
+        assert_eq!(status(vec![drops(Severity::Warning)]), VerdictStatus::Valid);
+        assert_eq!(status(vec![saturated(), drops(Severity::Warning)]), VerdictStatus::Saturated);
+        assert_eq!(status(vec![Problem::Interrupted, saturated()]), VerdictStatus::Invalid);
     }
 
     #[test]
     fn bytes_stay_valid_until_one_reason_affects_them() {
-        let delayed = Problem::delayed("The machine was busy.".to_owned());
-        let lossy = Problem::saturated("The kernel dropped packets.".to_owned());
+        let delayed = drops(Severity::Delayed);
+        let lossy = drops(Severity::Saturated);
         let trusted = |problems: &[&Problem]| {
             let verdict: Verdict = problems.iter().copied().cloned().collect();
             [Basis::Bytes, Basis::Times, Basis::Facts].map(|basis| verdict.trusts(basis))
@@ -142,7 +162,7 @@ mod tests {
         assert_eq!(trusted(&[&delayed, &delayed]), [true, false, true]);
         assert_eq!(trusted(&[&delayed, &lossy]), [false, false, true]);
         assert_eq!(trusted(&[&lossy, &delayed]), [false, false, true]);
-        assert_eq!(trusted(&[&Problem::interrupted(), &delayed]), [false, false, false]);
+        assert_eq!(trusted(&[&Problem::Interrupted, &delayed]), [false, false, false]);
     }
 
     #[test]
@@ -150,10 +170,10 @@ mod tests {
         let variant =
             |problem| VariantResult { verdict: Verdict::from_iter([problem]), ..VariantResult::default() };
         let interrupted =
-            Verdict::from_variants(&[variant(Problem::nothing_measured()), variant(Problem::interrupted())]);
+            Verdict::from_variants(&[variant(Problem::NothingMeasured), variant(Problem::Interrupted)]);
         let json = serde_json::to_string(&interrupted).expect("a verdict is plain data");
         assert!(serde_json::from_str::<Verdict>(&json).expect("written above").unfinished);
-        assert!(!Verdict::from_variants(&[variant(Problem::nothing_measured())]).unfinished);
+        assert!(!Verdict::from_variants(&[variant(Problem::NothingMeasured)]).unfinished);
     }
 
     #[test]

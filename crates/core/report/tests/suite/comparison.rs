@@ -4,8 +4,8 @@ use expect_test::{expect, expect_file};
 use rumormill_metrics::{
     AgentResult, Bandwidth, BootResult, Conflicts, Convergence, Detection, Difference, Environment,
     FailureTimes, FaultReport, FleetResult, Layers, LoadReport, METHOD_VERSION, MembershipResult, Problem,
-    Reduction, ReplicationResult, RunResult, SCHEMA_VERSION, SpreadResult, Staleness, Strategy, Summary,
-    VariantResult, Verdict,
+    Reduction, Relief, ReplicationResult, RunResult, SCHEMA_VERSION, Severity, SpreadResult, Staleness,
+    Strategy, Summary, VariantResult, Verdict,
 };
 use rumormill_report::{Detail, Index, IndexEntry, matrix};
 use rumormill_scenario::{BackendKind, FaultKind};
@@ -109,9 +109,10 @@ fn fault(kind: FaultKind, at: i64, until: Option<i64>, healed: Option<u64>) -> F
     }
 }
 
+const RELIEF: Relief = Relief::FewerNodes { fitting_nodes: None };
+
 fn overflow() -> Problem {
-    let text = "1 connections were closed because too much data waited for the peer. Send less state, or send it less often.";
-    Problem::warning(text.to_owned())
+    Problem::Overflows { connections: 1, is_by_fault: false }
 }
 
 fn valid() -> Verdict {
@@ -119,9 +120,9 @@ fn valid() -> Verdict {
 }
 
 fn saturated() -> Verdict {
-    let late = "Nodes woke up 180 ms late (p99), so the measured times depend on this machine and not on the protocol. Run fewer \
-                nodes, or use a machine with more cores.";
-    Verdict::from_iter([Problem::saturated(late.to_owned()), overflow()])
+    let late =
+        Problem::Lag { severity: Severity::Saturated, p99_us: 180_000, changes_bytes: true, relief: RELIEF };
+    Verdict::from_iter([late, overflow()])
 }
 
 fn result(variants: Vec<VariantResult>) -> RunResult {
@@ -242,11 +243,12 @@ fn a_difference_that_chance_can_explain_has_no_ratio() {
 
 #[test]
 fn a_busy_machine_keeps_the_bytes_and_marks_the_times() {
-    let busy =
-        |share| Verdict::from_iter([Problem::delayed(format!("The cores were busy {share} % of the time."))]);
+    let busy = |share| {
+        Verdict::from_iter([Problem::BusyCores { severity: Severity::Delayed, share, relief: RELIEF }])
+    };
     let text = comparison(&result(vec![
-        strategy(Strategy::Full, 84_200.0, busy(99)),
-        strategy(Strategy::Delta, 2_000.0, busy(100)),
+        strategy(Strategy::Full, 84_200.0, busy(0.99)),
+        strategy(Strategy::Delta, 2_000.0, busy(1.0)),
     ]));
     assert!(text.starts_with("Full state needs 42.1 times"), "{text}");
     assert!(on_one_line(&text).contains("the times are not valid"), "{text}");
@@ -255,7 +257,7 @@ fn a_busy_machine_keeps_the_bytes_and_marks_the_times() {
         row(&text, "Convergence (all nodes have a write), p50").iter().all(|cell| cell.ends_with('!')),
         "{text}"
     );
-    assert_eq!(text.matches("The cores were busy").count(), 1, "{text}");
+    assert_eq!(text.matches("cores were busy").count(), 1, "{text}");
 }
 
 #[test]
@@ -518,7 +520,7 @@ fn a_longer_interval_is_reported() {
         fitting_bytes_per_second: 50e6,
     };
     full.bandwidth.reduction = Some(reduction);
-    full.verdict.add(reduction.problem());
+    full.verdict.add(Problem::LongerInterval(reduction));
     let text = on_one_line(&comparison(&result(vec![full, strategy(Strategy::Delta, 2_000.0, valid())])));
     assert!(text.contains("All periodic variants send every 25 s instead of every 1 s"), "{text}");
     assert!(text.contains("full: Nodes exchanged state every 25.0 s instead of every"), "{text}");

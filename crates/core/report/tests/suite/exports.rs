@@ -62,7 +62,7 @@ fn record(variant: &mut VariantResult, samples: usize) -> Record {
 }
 
 fn variant(name: &str) -> VariantResult {
-    let verdict = Verdict::from_iter([Problem::warning("2 connections were closed.".to_owned())]);
+    let verdict = Verdict::from_iter([Problem::Overflows { connections: 2, is_by_fault: false }]);
     let mut variant = VariantResult::from_epidemic(name.into(), 100, verdict, EpidemicResult::default());
     variant.epidemic = None;
     variant.protocol = "rumormill".into();

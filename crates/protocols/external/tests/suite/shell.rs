@@ -95,7 +95,7 @@ fn metrics_that_a_library_lacks_are_not_reported() {
     );
     assert!(variant.verdict.status.is_valid(), "{:?}", variant.verdict);
     assert!(
-        variant.verdict.warnings.iter().any(|text| text.contains("The same seed")),
+        variant.verdict.warnings.iter().any(|warning| warning.code == "library-not-repeatable"),
         "{:?}",
         variant.verdict
     );
@@ -114,7 +114,7 @@ fn longer_datagrams_are_dropped_with_a_warning() {
         usual.bandwidth.wire_bytes_per_node_per_second
     );
     let warnings = &variant.verdict.warnings;
-    assert!(warnings.iter().any(|text| text.contains("longer than 65,507 B")), "{warnings:?}");
+    assert!(warnings.iter().any(|warning| warning.code == "long-datagrams"), "{warnings:?}");
 }
 
 /// A library can write any bytes to stderr, and more than a pipe holds.

@@ -1,0 +1,141 @@
+//! The data of problems that have more than a few numbers.
+
+/// Explains why there was more than one leader, or why nodes acted on different values.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Split {
+    /// A fault made clocks run at different speeds.
+    pub skewed: bool,
+    /// Nodes joined while other nodes were cut off.
+    pub grew_apart: bool,
+}
+
+/// Explains why there was no leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Leaderless {
+    /// The lease was shorter than an election takes.
+    ShortLease {
+        /// The lease.
+        lease_us: u64,
+        /// The shortest lease that is enough for this network latency.
+        needed_us: u64,
+    },
+    /// Too few members were up for a majority.
+    NoMajority {
+        /// Members that were up.
+        up: u64,
+        /// All members that had not left, including dead ones.
+        members: u64,
+    },
+    /// The reason is unknown.
+    Unexplained,
+}
+
+/// The effect of stalls on the times of one kind of event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StallEffect {
+    /// The kind of event.
+    pub awaited: Awaited,
+    /// The 99th percentile of the measured times.
+    pub p99_us: u64,
+    /// The same percentile after the stalls are subtracted from each time.
+    pub without_us: u64,
+}
+
+/// The longest time in which a process or a node thread did not run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LongestStall {
+    /// Its duration.
+    pub lasted_us: u64,
+    /// The phase in which it began.
+    pub phase: &'static str,
+    /// The time from the beginning of that phase to the beginning of the stall.
+    pub into_phase_us: u64,
+    /// The number of shorter stalls.
+    pub others: u64,
+}
+
+/// An event that has to reach all nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Awaited {
+    /// A write.
+    Write,
+    /// The news of a failure.
+    Failure,
+}
+
+/// The remedy for an overloaded machine.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Relief {
+    /// Other programs caused most of the load.
+    StopOtherPrograms {
+        /// Their share of the CPU, from 0 to 1.
+        share: f64,
+    },
+    /// The nodes caused the load.
+    FewerNodes {
+        /// An estimate of the number of nodes that fit.
+        fitting_nodes: Option<u64>,
+    },
+}
+
+/// The direction of packets, in the view of a host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Direction {
+    /// From the host.
+    Outgoing,
+    /// To the host.
+    Incoming,
+}
+
+/// The numbers of events that had not reached all nodes when the run ended.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MissingEvents {
+    /// Writes that some node lacked.
+    pub writes: u64,
+    /// Scheduled writes that no node had made.
+    pub unmade_writes: u64,
+    /// Failures that some node did not know.
+    pub failures: u64,
+    /// Joins and leaves that some node did not know. A join also counts if the new node did not know all nodes.
+    pub joins_and_leaves: u64,
+    /// Restarted nodes that were still missing.
+    pub restarts: u64,
+    /// Restarted or new nodes that lacked older data.
+    pub nodes_without_data: u64,
+    /// Slots that some node had not settled.
+    pub slots: u64,
+    /// Part of `slots`: at least half of the nodes had lost their votes.
+    pub slots_without_majority: u64,
+    /// Live nodes that followed no leader, although there was one.
+    pub nodes_without_leader: u64,
+    /// Pairs of live nodes in which one considered the other dead.
+    pub wrongly_gone_pairs: u64,
+    /// Whether a node that missed a write never gets it.
+    pub may_lose_writes: bool,
+    /// Whether so many primaries of shards are gone that the others cannot agree on a failover.
+    pub has_too_few_primaries: bool,
+}
+
+impl MissingEvents {
+    /// Whether no event is missing.
+    pub(crate) const fn is_empty(&self) -> bool {
+        !self.has_lower_bounds()
+            && self.unmade_writes + self.nodes_without_leader + self.wrongly_gone_pairs == 0
+    }
+
+    /// Whether the times of the result include events that are missing.
+    pub(super) const fn has_lower_bounds(&self) -> bool {
+        self.writes + self.slots + self.member_events() > 0
+    }
+
+    /// Whether a longer run could complete some of the events.
+    pub(super) const fn can_still_arrive(&self) -> bool {
+        self.writes > 0 && !self.may_lose_writes
+            || self.slots > 0 && self.slots != self.slots_without_majority
+            || self.member_events() + self.nodes_without_leader + self.wrongly_gone_pairs > 0
+    }
+
+    const fn member_events(&self) -> u64 {
+        self.failures + self.joins_and_leaves + self.restarts + self.nodes_without_data
+    }
+}

@@ -1,0 +1,119 @@
+use expect_test::expect_file;
+
+use super::*;
+
+/// An example of each problem, with each severity that it can have.
+#[rustfmt::skip]
+fn examples() -> Vec<Problem> {
+    use Problem::*;
+    use Severity::{Delayed, Invalid, Saturated, Warning};
+    let stall = LongestStall { lasted_us: 5_020_000, phase: "measure", into_phase_us: 7_200_000, others: 0 };
+    let relief = Relief::FewerNodes { fitting_nodes: Some(660) };
+    let quota = |throttled_share| CpuQuota { cores: 0.5, throttled_share, throttled_seconds: 9.0 };
+    let lost = |lost, sent| LostPackets { sent, lost, share: lost as f64 / sent as f64 };
+    vec![
+        Interrupted,
+        MissingVariant { name: "delta".into() },
+        NothingMeasured,
+        IncompleteBoot { booted: 97, nodes: 100 },
+        LostNodes { lost: 3, nodes: 100 },
+        ProgramEnded { node: "n4".into(), exit: "exit code 1".into(), log: "out of memory".into() },
+        NoWriteScheduled,
+        NoWriteMade { due: 60, refusal: Some(Refusal::ValueLength) },
+        RefusedWrites { refused: 353, due: 380, refusal: Refusal::Unsupported },
+        Unsupported { features: vec!["writes"] },
+        SettingsWithoutEffect { settings: vec!["node.full_interval".into()] },
+        LongerInterval(Reduction { asked_interval_us: 1_000_000, used_interval_us: 25_000_000, asked_bytes_per_second: 1.2e9, fitting_bytes_per_second: 50e6 }),
+        ShortWarmUp { warm_up: Duration::from_secs(30), needed: Duration::from_secs(90) },
+        UnsteadyTraffic { change: 0.3 },
+        Drift { change: -0.3 },
+        RecipeWithoutSteadyAfter,
+        RecipeChangesDefaults { changes: vec!["a small heap".into()] },
+        LibraryNotRepeatable,
+        ShortProbeTimeout { round_trip_us: 600_000, timeout_us: 500_000, needs_handshake: false },
+        YoungDetector { age_us: 10_000_000, needed_us: 60_000_000, is_assumed: true },
+        ReplacedSeeds { seeds: 3 },
+        MissingEvents(super::MissingEvents { writes: 12, failures: 1, ..super::MissingEvents::default() }),
+        NoLeader(Leaderless::NoMajority { up: 2, members: 5 }),
+        TwoLeaders { time_us: 9_000_000, cause: Split { skewed: true, grew_apart: false } },
+        TwoValues { slots: 2, cause: Split { skewed: false, grew_apart: true } },
+        UplinkDrops { packets: 1_200 },
+        DownlinkDrops { packets: 1_200 },
+        CpuDrops { packets: 1_200 },
+        NoCpuTime { packets_per_second: 15_000.0, core_share: 0.375 },
+        LongDatagrams { datagrams: 40 },
+        WritesBehindMembers { members: QueueDepth { mean: 140.0, max: 300 } },
+        LongQueues { warnings: 7, depth_max: 200, dropped: 0 },
+        Overflows { connections: 8, is_by_fault: false },
+        FirstContacts { share: 0.8 },
+        DialsToDeadNodes { share: 0.8, dials: 918, failed: 569 },
+        RepeatedHandshakes { share: 0.8 },
+        Lag { severity: Warning, p99_us: 60_000, changes_bytes: true, relief },
+        Lag { severity: Saturated, p99_us: 180_000, changes_bytes: true, relief },
+        Stall { stall, host: None },
+        BootStall(LongestStall { phase: "boot", ..stall }),
+        ShortStalls(StallEffect { awaited: Awaited::Write, p99_us: 297_000, without_us: 1_300 }),
+        UnknownLoad,
+        BusyCores { severity: Warning, share: 0.7, relief },
+        BusyCores { severity: Delayed, share: 0.95, relief: Relief::StopOtherPrograms { share: 0.75 } },
+        OtherPrograms { share: 0.2 },
+        Throttled { severity: Warning, quota: quota(0.02) },
+        Throttled { severity: Delayed, quota: quota(0.5) },
+        Swap { pages: 4_000, fitting_nodes: Some(800) },
+        MemoryWaits { severity: Warning, share: 0.02, fitting_nodes: None },
+        MemoryWaits { severity: Delayed, share: 0.2, fitting_nodes: Some(800) },
+        LittleMemory { free_bytes: 100_000_000, used_bytes: 2_000_000_000 },
+        KernelDrops { severity: Warning, dropped: 12, sent: 100_000, fitting_nodes: None },
+        KernelDrops { severity: Delayed, dropped: 500, sent: 100_000, fitting_nodes: None },
+        KernelDrops { severity: Saturated, dropped: 1_234, sent: 100_000, fitting_nodes: Some(660) },
+        RefusedPackets { packets: 40 },
+        ForeignPackets { packets: 5_000 },
+        KernelDisagrees { node_bytes: 10_000_000, kernel_bytes: 10_400_000 },
+        LateActions { severity: Warning, host: "b".into(), late_us: 40_000 },
+        LateActions { severity: Delayed, host: "b".into(), late_us: 400_000 },
+        NetworkLoss { severity: Warning, host: "b".into(), direction: Direction::Outgoing, packets: lost(4, 500) },
+        NetworkLoss { severity: Invalid, host: "b".into(), direction: Direction::Incoming, packets: lost(100, 500) },
+    ]
+}
+
+const PAGE_HEAD: &str = "\
+# Codes of a verdict
+
+A verdict in `result.json` has two lists. `reasons` say why the result is not valid, and `warnings` leave it valid. Each entry is an object:
+
+```json
+{ \"code\": \"busy-cores\", \"text\": \"The machine's cores were busy 70.0 % of the time, so a burst may overload it. …\" }
+```
+
+Scripts should compare the `code`, because a `text` can change in each version. In the verdict of a whole run, a text begins with the name of its
+variant. In a fleet, a text about a machine also names the worst host. [METHOD.md](../design/METHOD.md#verdicts) has the limits.
+
+Some codes have several rows, because their effect depends on the size of the problem. With `saturated (times)`, the bytes stay valid.
+
+<!-- The tests of crates/core/metrics/src/problem make this page. -->
+
+| code | effect | example |
+|---|---|---|
+";
+
+#[test]
+fn the_page_of_codes_has_an_example_of_each_problem() {
+    let mut page = PAGE_HEAD.to_owned();
+    let mut codes = Vec::new();
+    for problem in examples() {
+        let effect = match problem.severity() {
+            Severity::Warning => "warning",
+            Severity::Delayed => "saturated (times)",
+            Severity::Saturated => "saturated",
+            Severity::Invalid => "invalid",
+        };
+        page +=
+            &format!("| `{}` | {effect} | {} |\n", problem.code(), problem.to_string().replace('\n', " "));
+        codes.push(problem.code());
+    }
+    expect_file!["../../../../../docs/reference/VERDICTS.md"].assert_eq(&page);
+    codes.dedup();
+    // A problem on a host has no code of its own.
+    codes.push("on-host");
+    assert_eq!(codes, Problem::VARIANTS);
+}

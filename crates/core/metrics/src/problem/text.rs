@@ -1,0 +1,363 @@
+//! The words of all problems.
+
+use std::fmt;
+
+use humantime::format_duration;
+use rumormill_protocol::{
+    Refusal,
+    text::list,
+    units::{bytes, bytes_per_second, count, duration_us, percent, seconds},
+};
+use rumormill_scenario::TYPICAL_CPU_PER_PACKET;
+
+use super::{
+    Awaited, Direction, Leaderless, LongestStall, MissingEvents, Problem, Relief, Severity, Split,
+    StallEffect,
+};
+use crate::time::micros;
+
+/// A sentence names at most this many other hosts with the same problem.
+const HOSTS_NAMED_MAX: usize = 4;
+
+impl fmt::Display for Problem {
+    #[rustfmt::skip]
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Interrupted => write!(out,
+                "The run was interrupted, so the metrics cover only a part of it. Repeat the run, and let it finish."),
+            Self::MissingVariant { name } => write!(out,
+                "{name}: The run ended before this variant was measured. Repeat the run, and let it finish."),
+            Self::NothingMeasured => write!(out,
+                "The measured phase has no data: it took no time, or no node sent a packet. Make phases.measure longer than \
+                 node.protocol_period."),
+            Self::IncompleteBoot { booted, nodes } => write!(out,
+                "Only {} of {} nodes knew all members and had their connections when the measured phase began, so the metrics include \
+                 the boot. Make phases.warm_up longer.",
+                count(*booted), count(*nodes)),
+            Self::LostNodes { lost, nodes } => write!(out,
+                "{} of {} nodes ended without a fault of the scenario, so the metrics describe a smaller cluster. Look for the nodes' \
+                 errors above, and repeat the run.",
+                count(*lost), count(*nodes)),
+            Self::ProgramEnded { node, exit, log } => write!(out,
+                "{node} ended by itself ({exit}). The last lines of its log:\n{log}"),
+            Self::NoWriteScheduled => write!(out,
+                "No write was scheduled in the measured phase. Make phases.measure longer, or write more often."),
+            Self::NoWriteMade { due, refusal: None } => write!(out,
+                "{} writes were scheduled in the measured phase, but no node made one.",
+                count(*due)),
+            Self::NoWriteMade { due, refusal: Some(refusal) } => write!(out,
+                "{} writes were scheduled in the measured phase, but no node made one. Nodes refused them: {}.",
+                count(*due), cause_of_refusal(*refusal)),
+
+            Self::RefusedWrites { refused, due, refusal } => write!(out,
+                "Nodes refused {} of {} writes: {}.",
+                count(*refused), count(*due), cause_of_refusal(*refusal)),
+            Self::Unsupported { features } => write!(out,
+                "This program does not support {}. The run left it out, and has no metrics for it.",
+                features.join(" or ")),
+            Self::SettingsWithoutEffect { settings } if settings.len() == 1 => write!(out,
+                "{} has no effect in this run. Remove it.",
+                settings[0]),
+            Self::SettingsWithoutEffect { settings } => write!(out,
+                "{} have no effect in this run. Remove them.",
+                settings.join(" and ")),
+            Self::LongerInterval(reduction) => write!(out,
+                "Nodes exchanged state every {} instead of every {}. With the requested interval, the largest variant needs about {} in the \
+                 whole cluster. This machine can handle about {}. Run fewer nodes, or use --force to try the requested interval.",
+                duration_us(reduction.used_interval_us), duration_us(reduction.asked_interval_us),
+                bytes_per_second(reduction.asked_bytes_per_second), bytes_per_second(reduction.fitting_bytes_per_second)),
+            Self::ShortWarmUp { warm_up, needed } => write!(out,
+                "The warm-up lasted {}, but the traffic of writes needs {} to become steady. So the metrics can be too low. Set \
+                 phases.warm_up to that time, or use --on sim.",
+                format_duration(*warm_up), format_duration(*needed)),
+            Self::UnsteadyTraffic { change } => write!(out,
+                "Traffic still changed by {} between two windows when the warm-up began, so rates depend on the time of measurement. \
+                 Make phases.warm_up longer.",
+                percent(*change)),
+            Self::Drift { change } => write!(out,
+                "Nodes sent {} {} bytes in the second half of the measured phase than in the first, so rates depend on its length. \
+                 Make phases.warm_up or phases.measure longer.",
+                percent(change.abs()), if *change < 0.0 { "fewer" } else { "more" }),
+            Self::RecipeWithoutSteadyAfter => write!(out,
+                "The recipe has no steady_after. Traffic that begins late is missing in this run, such as a full exchange every \
+                 few minutes. Set steady_after to the time until all periodic traffic of a node has begun."),
+            Self::RecipeChangesDefaults { changes } => write!(out,
+                "The recipe changes defaults of this program: {}.",
+                changes.join("; ")),
+            Self::LibraryNotRepeatable => write!(out,
+                "The same seed can give slightly different metrics with this library. To see the difference, run it again, and \
+                 compare both directories with rumormill diff."),
+            Self::ShortProbeTimeout { round_trip_us, timeout_us, needs_handshake } => write!(out,
+                "The answer to a probe{} takes at least {}, but node.probe_timeout is {}. This causes false suspicions or indirect \
+                 probes. Raise node.probe_timeout, or use node.preset=wan.",
+                if *needs_handshake { " that first needs a handshake" } else { "" }, duration_us(*round_trip_us), duration_us(*timeout_us)),
+            Self::YoungDetector { age_us, needed_us, is_assumed } => write!(out,
+                "The first node crashed {} after the warm-up began. A failure detector that learns from heartbeats is then slower than in \
+                 a cluster that has run for a while. Set phases.warm_up to {}.{}",
+                duration_us(*age_us), duration_us(*needed_us),
+                if *is_assumed { " If the detector has fixed timeouts, set fixed_detector = true in the recipe instead." } else { "" }),
+            Self::ReplacedSeeds { seeds } => write!(out,
+                "A fault stopped all seed nodes together, so restarted nodes joined through others that stayed up. To see whether the \
+                 cluster also recovers without these, set cluster.seeds to {:?}.",
+                Vec::from_iter(0..*seeds)),
+            Self::MissingEvents(events) => write!(out,
+                "When the run ended, {}. {}{}",
+                missing_events(events).join(", "),
+                if events.has_lower_bounds() { "Missing events count with their waiting time, which is a lower bound (marked >). " } else { "" },
+                advice_for_missing_events(events).join(" ")),
+
+            Self::NoLeader(Leaderless::Unexplained) => write!(out,
+                "There was no leader in the whole measured phase."),
+            Self::NoLeader(Leaderless::ShortLease { lease_us, needed_us }) => write!(out,
+                "There was no leader in the whole measured phase. node.election_lease is {}, but an election takes about {} with this \
+                 network latency. Make the lease longer.",
+                duration_us(*lease_us), duration_us(*needed_us)),
+            Self::NoLeader(Leaderless::NoMajority { up, members }) => write!(out,
+                "There was no leader in the whole measured phase. A leader needs the votes of a majority of all members, but only {} of {} \
+                 were up.",
+                count(*up), count(*members)),
+            Self::TwoLeaders { time_us, cause } => write!(out,
+                "There was more than one leader for a total of {}. {}",
+                duration_us(*time_us), causes_of_split(*cause)),
+            Self::TwoValues { slots, cause } => write!(out,
+                "Nodes acted on different values for {} slots. {}",
+                count(*slots), causes_of_split(*cause)),
+
+            Self::UplinkDrops { packets } => write!(out,
+                "{} packets were dropped because they exceeded network.rate or group.up. Raise it, or reduce the traffic.",
+                count(*packets)),
+            Self::DownlinkDrops { packets } => write!(out,
+                "{} packets were dropped because they exceeded network.down or group.down. Raise it, or reduce the traffic.",
+                count(*packets)),
+            Self::CpuDrops { packets } => write!(out,
+                "{} packets were dropped because nodes could not handle them in time. Lower cluster.cpu_per_packet, or reduce the traffic.",
+                count(*packets)),
+            Self::NoCpuTime { packets_per_second, core_share } => write!(out,
+                "The busiest node sent and received {} packets per second, and simulated nodes need no CPU time. At {} per packet, a \
+                 real node would need {} of a core, and may not keep up. Set cluster.cpu_per_packet={}us to simulate this.",
+                count(*packets_per_second as u64), duration_us(micros(TYPICAL_CPU_PER_PACKET)), percent(*core_share),
+                micros(TYPICAL_CPU_PER_PACKET)),
+            Self::LongDatagrams { datagrams } => write!(out,
+                "{} datagrams were longer than 65,507 B, the limit of UDP. They were dropped, as on a real network. Send less \
+                 at once, or use TCP.",
+                count(*datagrams)),
+            Self::WritesBehindMembers { members } => write!(out,
+                "Writes waited because messages about members filled the packets, and nodes send those first. {} of them waited in a \
+                 node on average, and {} at most. Fewer false suspicions help.",
+                count(members.mean as u64), count(members.max)),
+            Self::LongQueues { warnings, depth_max, dropped: 0 } => write!(out,
+                "Real nodes would log {} warnings about long queues. Up to {} messages waited in one node. None was dropped.",
+                count(*warnings), count(*depth_max)),
+            Self::LongQueues { warnings, depth_max, dropped } => write!(out,
+                "Real nodes would log {} warnings about long queues. Up to {} messages waited in one node. {} messages were dropped.",
+                count(*warnings), count(*depth_max), count(*dropped)),
+            Self::Overflows { connections, is_by_fault: true } => write!(out,
+                "{} connections were closed because too much data waited for the peer. Faults paused, blocked or cut off nodes, and such \
+                 nodes receive nothing.",
+                count(*connections)),
+            Self::Overflows { connections, is_by_fault: false } => write!(out,
+                "{} connections were closed because too much data waited for the peer. Send less state, or send it less often.",
+                count(*connections)),
+            Self::FirstContacts { share } => write!(out,
+                "{} of the bytes set up connections (QUIC handshakes). Their share falls while nodes connect for the first time. Make \
+                 phases.warm_up longer to measure a cluster that has run for a while.",
+                percent(*share)),
+            Self::DialsToDeadNodes { share, dials, failed } => write!(out,
+                "{} of the bytes set up connections (QUIC handshakes). {} of {} attempts to connect failed, because nodes tried to reach \
+                 crashed nodes. A system that uses UDP does not have this cost.",
+                percent(*share), count(*failed), count(*dials)),
+            Self::RepeatedHandshakes { share } => write!(out,
+                "{} of the bytes set up connections (QUIC handshakes). Their share does not fall, because these nodes open connections \
+                 again and again. A system that uses UDP does not have this cost.",
+                percent(*share)),
+
+            Self::Lag { severity: Severity::Warning, p99_us, changes_bytes, relief } => write!(out,
+                "Nodes woke up {} late (p99), and all measured times include this delay.{} {}.",
+                duration_us(*p99_us), if *changes_bytes { " Late nodes share packets, which can lower the bytes by 3 % or more." } else { "" },
+                advice(*relief)),
+            Self::Lag { p99_us, relief, .. } => write!(out,
+                "Nodes woke up {} late (p99), so the measured times and bytes depend on this machine. {}, or use a machine with more cores.",
+                duration_us(*p99_us), advice(*relief)),
+            Self::Stall { stall, host } => write!(out,
+                "A process {} {}. The measured times include this stall, and it may have caused false suspicions. Repeat \
+                 the run, and do not pause its processes or suspend the machine.",
+                host.as_ref().map_or_else(|| "of this run".to_owned(), |host| format!("on {host}")), stood_still(stall)),
+            Self::BootStall(stall) => write!(out,
+                "A process of this run {}. The boot times include this stall.",
+                stood_still(stall)),
+            Self::ShortStalls(StallEffect { awaited, p99_us, without_us }) => write!(out,
+                "Threads of this run stood still for moments. Without these stalls, the time until all nodes {} would be {} instead of {} \
+                 (p99). Stop other programs, and repeat the run.",
+                match awaited { Awaited::Write => "have a write", Awaited::Failure => "know a failure" },
+                duration_us(*without_us), duration_us(*p99_us)),
+            Self::UnknownLoad => write!(out,
+                "The load of this machine cannot be read, so rumormill notices an overload only if nodes wake up late. Run on Linux \
+                 to check the load as well."),
+            Self::BusyCores { severity: Severity::Warning, share, relief } => write!(out,
+                "The machine's cores were busy {} of the time, so a burst may overload it. {}.",
+                percent(*share), advice(*relief)),
+            Self::BusyCores { share, relief, .. } => write!(out,
+                "The machine's cores were busy {} of the time, which leaves no reserve for bursts. {}.",
+                percent(*share), advice(*relief)),
+            Self::OtherPrograms { share } => write!(out,
+                "Other programs used {} of the machine's CPU. Stop them, and repeat the run.",
+                percent(*share)),
+            Self::Throttled { quota, .. } => write!(out,
+                "The container used up its CPU limit of {} cores in {} of all periods, and the kernel throttled it for {}. Raise the \
+                 limit, or run fewer nodes.",
+                quota.cores, percent(quota.throttled_share), seconds(quota.throttled_seconds)),
+            Self::Swap { pages, fitting_nodes } => write!(out,
+                "The machine read {} pages back from swap, which stops nodes for a while. Run {}, or free memory.",
+                count(*pages), fewer_nodes(*fitting_nodes)),
+            Self::MemoryWaits { severity: Severity::Warning, share, .. } => write!(out,
+                "Processes waited for memory {} of the time. Run fewer nodes, or free memory.",
+                percent(*share)),
+            Self::MemoryWaits { share, fitting_nodes, .. } => write!(out,
+                "Processes waited for memory {} of the time, which stops nodes for a while. Run {}, or free memory.",
+                percent(*share), fewer_nodes(*fitting_nodes)),
+            Self::LittleMemory { free_bytes, used_bytes } => write!(out,
+                "Only {} of memory was free while this run used {}. Run fewer nodes, or free memory.",
+                bytes(*free_bytes as f64), bytes(*used_bytes as f64)),
+            Self::KernelDrops { severity: Severity::Warning, dropped, sent, .. } => write!(out,
+                "The kernel dropped {} of {} packets because socket buffers were full. Raise net.core.rmem_max to avoid this.",
+                count(*dropped), count(*sent)),
+            Self::KernelDrops { dropped, sent, fitting_nodes, .. } => write!(out,
+                "The kernel dropped {} of {} packets because socket buffers were full. The scenario did not ask for this loss. Raise \
+                 net.core.rmem_max, or run {}.",
+                count(*dropped), count(*sent), fewer_nodes(*fitting_nodes)),
+            Self::RefusedPackets { packets } => write!(out,
+                "The operating system refused to send {} packets, so they are lost. The reason is a full send buffer \
+                 (net.core.wmem_max) or a firewall.",
+                count(*packets)),
+            Self::ForeignPackets { packets } => write!(out,
+                "Nodes received {} packets that no node had sent. Another program sends to their ports, and the nodes' answers count in \
+                 the bytes. Stop that program, or use other ports.",
+                count(*packets)),
+            Self::KernelDisagrees { node_bytes, kernel_bytes } => write!(out,
+                "The nodes passed {} to the kernel, but the kernel counted {}. Do not trust the bytes of this run until the difference \
+                 is explained.",
+                bytes(*node_bytes as f64), bytes(*kernel_bytes as f64)),
+
+            Self::LateActions { host, late_us, .. } => write!(out,
+                "Writes or faults reached the nodes of {host} {} late, and the measured times include this delay. Check its connection with the \
+                 coordinator and the load of both, or write less.",
+                duration_us(*late_us)),
+            Self::NetworkLoss { host, direction, packets, .. } => write!(out,
+                "The network lost {} of the UDP packets {} {host} ({} of {} test packets), and the scenario did not ask for this loss. \
+                 Check the firewall and the links of this host.",
+                percent(packets.share), match direction { Direction::Outgoing => "from", Direction::Incoming => "to" },
+                count(packets.lost), count(packets.sent)),
+            Self::OnHost { host, others, problem } => match others.len() {
+                0 => write!(out, "On {host}: {problem}"),
+                1..=HOSTS_NAMED_MAX => write!(out, "On {host}: {problem} This also affects {}.", list(others)),
+                more => write!(out, "On {host}: {problem} This also affects {more} other hosts."),
+            },
+        }
+    }
+}
+
+const fn cause_of_refusal(refusal: Refusal) -> &'static str {
+    match refusal {
+        Refusal::KeyLength => "the key is too long for this protocol",
+        Refusal::ValueLength => "the value is too long for this protocol, so lower workload.write_bytes",
+        Refusal::Unsupported => "this protocol has no deletes, so set workload.deletes to 0",
+        Refusal::Absent => "the key to delete did not exist",
+        Refusal::TooManyKeys => "nodes already have as many keys as this protocol allows",
+        Refusal::TooManyWaiting => {
+            "too many writes waited for a restarted node to get its earlier writes back"
+        }
+        Refusal::CommandFailed => "the write command of the recipe failed; the log of the node has the error",
+    }
+}
+
+fn causes_of_split(Split { skewed, grew_apart }: Split) -> String {
+    let mut causes = Vec::new();
+    if skewed {
+        causes.push("A fault made clocks run at different speeds, so a leader kept its lease longer than its voters did.");
+    }
+    if grew_apart {
+        causes.push("Nodes joined while others were cut off, so each side may have had a majority of the members that it knew.");
+    }
+    if causes.is_empty() {
+        causes.push(
+            "No fault of this scenario explains this. Please report it with the scenario and its seed.",
+        );
+    }
+    causes.join(" ")
+}
+
+/// One phrase for each kind of event that is missing.
+fn missing_events(events: &MissingEvents) -> Vec<String> {
+    #[rustfmt::skip]
+    let kinds = [
+        (events.writes, "write had not reached all nodes", "writes had not reached all nodes"),
+        (events.unmade_writes, "scheduled write had not been made", "scheduled writes had not been made"),
+        (events.failures, "failure was not known to all nodes", "failures were not known to all nodes"),
+        (events.joins_and_leaves, "join or leave was not known to all nodes", "joins and leaves were not known to all nodes"),
+        (events.restarts, "restarted node was still missing", "restarted nodes were still missing"),
+        (events.nodes_without_data, "restarted or new node lacked older data", "restarted or new nodes lacked older data"),
+        (events.slots, "slot was not settled at all nodes", "slots were not settled at all nodes"),
+        (events.nodes_without_leader, "live node followed no leader", "live nodes followed no leader"),
+        (events.wrongly_gone_pairs, "live node was considered dead by another", "pairs of live nodes had one that considered the other dead"),
+    ];
+    let mut phrases = Vec::new();
+    for (number, singular, plural) in kinds {
+        match number {
+            0 => {}
+            1 => phrases.push(format!("one {singular}")),
+            _ => phrases.push(format!("{} {plural}", count(number))),
+        }
+    }
+    phrases
+}
+
+fn advice_for_missing_events(events: &MissingEvents) -> Vec<&'static str> {
+    if events.has_too_few_primaries {
+        return vec!["A failover needs the votes of most primaries, so a longer run does not help."];
+    }
+    let mut advice = Vec::new();
+    if events.may_lose_writes && events.writes > 0 {
+        advice.push("Nodes may never get writes that they missed.");
+    }
+    if events.unmade_writes > 0 {
+        advice.push("The nodes that should make writes were down or stood still.");
+    }
+    if events.slots_without_majority > 0 {
+        advice.push("Nodes cannot agree on a value while most of them are down.");
+    }
+    if events.can_still_arrive() {
+        advice.push(if advice.is_empty() {
+            "Make phases.cool_down longer, or check whether faults or packet loss prevent this."
+        } else {
+            "For the rest, make phases.cool_down longer, or check whether faults or packet loss prevent this."
+        });
+    }
+    advice
+}
+
+fn advice(relief: Relief) -> String {
+    match relief {
+        Relief::StopOtherPrograms { share } => {
+            format!("Stop other programs, which used {} of the CPU", percent(share))
+        }
+        Relief::FewerNodes { fitting_nodes } => format!("Run {}", fewer_nodes(fitting_nodes)),
+    }
+}
+
+fn fewer_nodes(fitting_nodes: Option<u64>) -> String {
+    match fitting_nodes {
+        Some(nodes) => format!("fewer nodes (about {} fit on this machine)", count(nodes)),
+        None => "fewer nodes".to_owned(),
+    }
+}
+
+fn stood_still(stall: &LongestStall) -> String {
+    let lasted = duration_us(stall.lasted_us);
+    let into = duration_us(stall.into_phase_us);
+    let others = match stall.others {
+        0 => String::new(),
+        1 => ", and once more for a shorter time".to_owned(),
+        others => format!(", and {} more times for a shorter time", count(others)),
+    };
+    format!("stood still for {lasted}, {into} into the {} phase{others}", stall.phase)
+}
