@@ -123,7 +123,14 @@ fn the_advice_names_the_cause_of_the_load() {
         })
     };
     // In the second case, the 100 nodes use 0.90 of the CPU, and may use 0.60. So two thirds of them fit.
-    expect![[""]].assert_eq(&texts(&[Some(0.75), Some(0.05), None].map(busy)));
+    expect![[r#"
+        Nodes woke up 200 ms late (p99), so the measured times and bytes depend on this machine. Stop other programs, which used 75.0 % of the CPU, or use a machine with more cores.
+        The machine's cores were busy 95.0 % of the time, which leaves no reserve for bursts. Stop other programs, which used 75.0 % of the CPU.
+        Nodes woke up 200 ms late (p99), so the measured times and bytes depend on this machine. Run fewer nodes (about 66 fit on this machine), or use a machine with more cores.
+        The machine's cores were busy 95.0 % of the time, which leaves no reserve for bursts. Run fewer nodes (about 66 fit on this machine).
+        Nodes woke up 200 ms late (p99), so the measured times and bytes depend on this machine. Run fewer nodes, or use a machine with more cores.
+        The machine's cores were busy 95.0 % of the time, which leaves no reserve for bursts. Run fewer nodes.
+    "#]].assert_eq(&texts(&[Some(0.75), Some(0.05), None].map(busy)));
 }
 
 #[test]
@@ -155,7 +162,10 @@ fn a_run_without_memory_estimates_how_many_nodes_fit() {
         variant.load.swapped_in_pages = Some(1);
         variant.load.memory_available_bytes = Some(0);
     });
-    expect![[""]].assert_eq(&texts(&[swapping]));
+    expect![[r#"
+        The machine read 1 pages back from swap, which stops nodes for a while. Run fewer nodes (about 80 fit on this machine), or free memory.
+        Only 0 B of memory was free while this run used 268 MB. Run fewer nodes, or free memory.
+    "#]].assert_eq(&texts(&[swapping]));
     assert_eq!([0.9, 9.9, 99.9, 1_239.0].map(rounded_down), [0, 9, 99, 1_200]);
 }
 
@@ -262,7 +272,10 @@ fn the_advice_to_send_less_state_needs_nodes_that_can_receive() {
             conditions.cut_off = cut_off;
         })
     };
-    expect![[""]].assert_eq(&texts(&[false, true].map(overflow)));
+    expect![[r#"
+        8 connections were closed because too much data waited for the peer. Send less state, or send it less often.
+        8 connections were closed because too much data waited for the peer. Faults paused, blocked or cut off nodes, and such nodes receive nothing.
+    "#]].assert_eq(&texts(&[false, true].map(overflow)));
 }
 
 #[test]
@@ -299,7 +312,10 @@ fn the_advice_to_write_more_often_needs_a_missing_schedule() {
             conditions.refusal = refusal;
         })
     };
-    expect![[""]].assert_eq(&texts(&[Some(Refusal::ValueLength), None].map(none_made)));
+    expect![[r#"
+        60 writes were scheduled in the measured phase, but no node made one. Nodes refused them: the value is too long for this protocol, so lower workload.write_bytes.
+        60 writes were scheduled in the measured phase, but no node made one.
+    "#]].assert_eq(&texts(&[Some(Refusal::ValueLength), None].map(none_made)));
 }
 
 #[test]
@@ -314,7 +330,12 @@ fn the_advice_to_wait_longer_needs_events_that_can_still_arrive() {
     };
     let verdicts =
         [missing(3, 0, 0, false), missing(3, 0, 0, true), missing(3, 1, 0, true), missing(0, 0, 2, false)];
-    expect![[""]].assert_eq(&texts(&verdicts));
+    expect![[r#"
+        When the run ended, 3 writes had not reached all nodes. Missing events count with their waiting time, which is a lower bound (marked >). Make phases.cool_down longer, or check whether faults or packet loss prevent this.
+        When the run ended, 3 writes had not reached all nodes. Missing events count with their waiting time, which is a lower bound (marked >). Nodes may never get writes that they missed.
+        When the run ended, 3 writes had not reached all nodes, one failure was not known to all nodes. Missing events count with their waiting time, which is a lower bound (marked >). Nodes may never get writes that they missed. For the rest, make phases.cool_down longer, or check whether faults or packet loss prevent this.
+        When the run ended, 2 scheduled writes had not been made. The nodes that should make writes were down or stood still.
+    "#]].assert_eq(&texts(&verdicts));
 }
 
 #[test]
@@ -346,7 +367,11 @@ fn the_warning_explains_two_leaders() {
         Split { skewed: false, grew_apart: true },
         Split::default(),
     ];
-    expect![[""]].assert_eq(&texts(&causes.map(two_leaders)));
+    expect![[r#"
+        There was more than one leader for a total of 9.00 s. A fault made clocks run at different speeds, so a leader kept its lease longer than its voters did.
+        There was more than one leader for a total of 9.00 s. Nodes joined while others were cut off, so each side may have had a majority of the members that it knew.
+        There was more than one leader for a total of 9.00 s. No fault of this scenario explains this. Please report it with the scenario and its seed.
+    "#]].assert_eq(&texts(&causes.map(two_leaders)));
 }
 
 #[test]
@@ -411,7 +436,11 @@ fn one_slow_host_saturates_the_run_and_is_named() {
         verdicts.each_ref().map(outcome),
         ["saturated lag", "saturated busy-cores", "saturated throttled"]
     );
-    expect![[""]].assert_eq(&texts(&verdicts));
+    expect![[r#"
+        On b: Nodes woke up 100 ms late (p99), so the measured times and bytes depend on this machine. Run fewer nodes, or use a machine with more cores.
+        On b: The machine's cores were busy 95.0 % of the time, which leaves no reserve for bursts. Run fewer nodes (about 20 fit on this machine).
+        On b: The container used up its CPU limit of 0 cores in 50.0 % of all periods, and the kernel throttled it for 0 s. Raise the limit, or run fewer nodes.
+    "#]].assert_eq(&texts(&verdicts));
 }
 
 #[test]
@@ -427,7 +456,9 @@ fn the_worst_host_is_named_with_those_that_are_as_bad() {
         variant.fleet = Some(FleetResult { agents: agents.into(), ..FleetResult::default() });
         conditions.real_time = Some(RealTime { has_hosts: true, ..RealTime::default() });
     });
-    expect![[""]].assert_eq(&texts(&[verdict]));
+    expect![[r#"
+        On b: Nodes woke up 300 ms late (p99), so the measured times and bytes depend on this machine. Run fewer nodes, or use a machine with more cores. This also affects a and d.
+    "#]].assert_eq(&texts(&[verdict]));
 }
 
 #[test]
@@ -455,5 +486,9 @@ fn loss_of_the_real_network_is_named_by_host_and_makes_a_run_invalid() {
         assert_eq!(outcome(&verdict), expected);
         verdicts.push(verdict);
     }
-    expect![[""]].assert_eq(&texts(&verdicts));
+    expect![[r#"
+        The network lost 0.800 % of the UDP packets to b (4 of 500 test packets), and the scenario did not ask for this loss. Check the firewall and the links of this host.
+        The network lost 0.100 % of the UDP packets to b (9 of 9,000 test packets), and the scenario did not ask for this loss. Check the firewall and the links of this host.
+        The network lost 20.0 % of the UDP packets to b (100 of 500 test packets), and the scenario did not ask for this loss. Check the firewall and the links of this host.
+    "#]].assert_eq(&texts(&verdicts));
 }
