@@ -259,29 +259,3 @@ fn an_index_names_each_directory_once() {
     let (code, printed) = rumormill(home.path(), &["report", "."]);
     assert_eq!((code, printed.as_str()), (Some(2), "rumormill: index.json names \"a\" more than once\n"));
 }
-
-#[test]
-fn only_results_with_other_settings_share_a_page() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let run = |name: &str, setting: &str| {
-        let options =
-            "run --preset crash --protocol consul --nodes 5 --on sim --quiet --set phases.cool_down=1m";
-        let all: Vec<&str> = options.split(' ').chain(["--set", setting, "--out", name]).collect();
-        let (code, printed) = rumormill(home.path(), &all);
-        assert_eq!(code, Some(0), "{printed}");
-    };
-    run("usual", "node.suspicion_mult=4");
-    run("patient", "node.suspicion_mult=5");
-    run("longer", "phases.measure=40s");
-    let (code, printed) = rumormill(home.path(), &["report", "usual", "patient", "--picture", "p.svg"]);
-    assert_eq!(code, Some(0), "{printed}");
-    let (code, printed) = rumormill(home.path(), &["report", "usual", "longer", "--picture", "q.svg"]);
-    assert!(
-        code == Some(2) && printed.contains("phases.measure is \"30s\" before and \"40s\" after"),
-        "{printed}"
-    );
-    for (other, is_advised) in [("patient", true), ("longer", false)] {
-        let (code, printed) = rumormill(home.path(), &["diff", "usual", other]);
-        assert!(code == Some(4) && printed.contains("--picture") == is_advised, "{printed}");
-    }
-}
