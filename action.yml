@@ -1,4 +1,4 @@
-# Compares a gossip program before and after a pull request: docs/guide/PROGRAMS.md#gate-pull-requests
+# Compares two built versions of a gossip program: docs/guide/authors.md#guard-a-pull-request
 name: rumormill
 description: Fails if a change makes a gossip program send more bytes, detect failures later, or declare live nodes dead
 branding:
@@ -6,53 +6,57 @@ branding:
   color: blue
 
 inputs:
-  run:
-    description: Recipe or executable to measure, relative to the top directory of your repository
+  kind:
+    description: '"recipe" of a program, "library" for the command that starts one, or "executable" for a build of rumormill with your protocol'
+    required: true
+  old:
+    description: Recipe, command or executable of the old version. An earlier step must build it
+    required: true
+  new:
+    description: Recipe, command or executable of the new version
+    required: true
+  protocol:
+    description: Name of your protocol in both executables
     default: ""
-  build:
-    description: Command that builds your program, such as "cargo build --release"
-    default: ""
-  before:
-    description: Instead of run, the recipe or executable of the old version, which an earlier step has built
-    default: ""
-  after:
-    description: The recipe or executable of the new version, if before is set
+  scenario:
+    description: Name of a preset, or a scenario file that ends with .toml
+    default: "versions"
+  repetitions:
+    description: Number of runs of each version
+    default: "5"
+  options:
+    description: More options of "rumormill run", such as "--nodes 50 --on sim". White space separates them, and quotation marks have no effect
     default: ""
   require:
     description: Limits of single metrics, one on each line, such as "bandwidth <= +10%"
     default: ""
-  options:
-    description: More options of "rumormill gate", such as "--nodes 50 --budget 10m"
+  only:
+    description: Metrics that count besides those with a limit, such as "bandwidth,detection"
     default: ""
   comment:
     description: Whether to write the result as a comment on the pull request. The job needs "pull-requests" set to "write"
     default: "false"
 
+# Inputs reach a shell only as variables. An expression in a script would let an input run commands.
 runs:
   using: composite
   steps:
     - name: Identify this version of rumormill
       id: source
+      if: inputs.kind != 'executable'
       shell: bash
       run: |
-        # "rumormill gate" builds the old version there.
-        echo "old=$(dirname "$GITHUB_WORKSPACE")/.$(basename "$GITHUB_WORKSPACE").rumormill-gate" >>"$GITHUB_OUTPUT"
         cd "$GITHUB_ACTION_PATH"
         sum=$(find Cargo.lock Cargo.toml crates scenarios -type f -print0 | sort -z | xargs -0 sha256sum | sha256sum)
         echo "sum=${sum:0:16}" >>"$GITHUB_OUTPUT"
     - name: Find rumormill
+      if: inputs.kind != 'executable'
       uses: actions/cache@v4
       with:
         path: ~/.rumormill
         key: rumormill-${{ runner.os }}-${{ runner.arch }}-${{ steps.source.outputs.sum }}
-    - name: Find the old version
-      uses: actions/cache@v4
-      with:
-        path: ${{ steps.source.outputs.old }}
-        key: rumormill-old-${{ runner.os }}-${{ runner.arch }}-${{ github.job }}-${{ github.event.pull_request.base.sha || github.sha }}
-        # The build of an earlier commit still saves most of the time.
-        restore-keys: rumormill-old-${{ runner.os }}-${{ runner.arch }}-${{ github.job }}-
     - name: Install rumormill
+      if: inputs.kind != 'executable'
       shell: bash
       run: |
         if [[ ! -x ~/.rumormill/bin/rumormill ]]; then
@@ -63,57 +67,46 @@ runs:
             tar --extract --gzip --directory ~/.rumormill/bin rumormill ||
             cargo install --locked --root ~/.rumormill --path "$GITHUB_ACTION_PATH/crates/apps/rumormill"
         fi
-        # Programs run in network namespaces of their own.
+    - name: Allow network namespaces
+      if: inputs.kind == 'recipe'
+      shell: bash
+      run: |
         sudo sysctl -q -w kernel.apparmor_restrict_unprivileged_userns=0 || true
         sudo chmod a+rw /dev/net/tun
     - name: Compare both versions
       id: compare
       shell: bash
       env:
-        RUN: ${{ inputs.run }}
-        BUILD: ${{ inputs.build }}
-        BEFORE: ${{ inputs.before }}
-        AFTER: ${{ inputs.after }}
-        REQUIRE: ${{ inputs.require }}
+        KIND: ${{ inputs.kind }}
+        OLD: ${{ inputs.old }}
+        NEW: ${{ inputs.new }}
+        PROTOCOL: ${{ inputs.protocol }}
+        SCENARIO: ${{ inputs.scenario }}
+        REPETITIONS: ${{ inputs.repetitions }}
         OPTIONS: ${{ inputs.options }}
-        BASE: ${{ github.event.pull_request.base.sha }}
+        REQUIRE: ${{ inputs.require }}
+        ONLY: ${{ inputs.only }}
       run: |
         PATH=~/.rumormill/bin:$PATH
-        if [[ -z $BASE$BEFORE ]]; then
-          # Without a pull request, there is nothing to compare. This fills the cache.
-          rumormill gate "$RUN" --base "$GITHUB_SHA" --build "$BUILD" --prepare
-          echo "code=0" >>"$GITHUB_OUTPUT"
-          exit
-        fi
         # Each use of the action has its own directory, whose random ending also names the artifact.
-        home=$(mktemp -d "$RUNNER_TEMP/rumormill.XXXXXX")
-        out=$home/result
-        printf 'out=%s\nending=%s\n' "$out" "${home##*.}" >>"$GITHUB_OUTPUT"
-        read -rd '' -a more <<<"$OPTIONS" || true
-        while IFS= read -r limit; do
-          [[ -z $limit ]] || more+=(--require "$limit")
-        done <<<"$REQUIRE"
+        out=$(mktemp -d "$RUNNER_TEMP/rumormill.XXXXXX")
         code=0
-        if [[ -n $BEFORE ]]; then
-          rumormill gate "$BEFORE" "$AFTER" "${more[@]}" --out "$out" || code=$?
-        else
-          rumormill gate "$RUN" --base "$BASE" --build "$BUILD" "${more[@]}" --out "$out" || code=$?
-        fi
-        echo "code=$code" >>"$GITHUB_OUTPUT"
-        if [[ -f $out/comment.md ]]; then
+        "$GITHUB_ACTION_PATH/scripts/compare-versions.sh" "$out" || code=$?
+        if [[ -s $out/comment.md ]]; then
           cat "$out/comment.md" >>"$GITHUB_STEP_SUMMARY"
-          echo "found=true" >>"$GITHUB_OUTPUT"
+          printf 'out=%s\nending=%s\n' "$out" "${out##*.}" >>"$GITHUB_OUTPUT"
         fi
+        exit "$code"
     - name: Keep the results
       id: keep
-      if: steps.compare.outputs.found
+      if: ${{ !cancelled() && steps.compare.outputs.out }}
       uses: actions/upload-artifact@v4
       with:
         name: rumormill-${{ github.job }}-${{ steps.compare.outputs.ending }}
         path: ${{ steps.compare.outputs.out }}
     # A pull request from a fork may not comment. The summary of the run has the same text.
     - name: Comment
-      if: inputs.comment == 'true' && steps.compare.outputs.found && github.event.pull_request.head.repo.full_name == github.repository
+      if: ${{ !cancelled() && steps.compare.outputs.out && inputs.comment == 'true' && github.event.pull_request.head.repo.full_name == github.repository }}
       shell: bash
       env:
         GH_TOKEN: ${{ github.token }}
@@ -121,9 +114,9 @@ runs:
         KEPT: ${{ steps.keep.outputs.artifact-url }}
         COMMENT: ${{ steps.compare.outputs.out }}/comment.md
         # Finds the comment of an earlier run.
-        MARK: "<!-- rumormill ${{ github.job }} ${{ inputs.run }}${{ inputs.after }} -->"
+        MARK: "<!-- rumormill ${{ github.job }} ${{ inputs.new }} -->"
       run: |
-        printf '\n[Chart and all metrics](%s)\n%s\n' "$KEPT" "$MARK" >>"$COMMENT"
+        printf '\n[Results of both versions](%s)\n%s\n' "$KEPT" "$MARK" >>"$COMMENT"
         comments=repos/$GITHUB_REPOSITORY/issues
         earlier=$(gh api --paginate "$comments/$NUMBER/comments" --jq '.[] | select(.body | contains(env.MARK)) | .id' | tail -n 1)
         if [[ -n $earlier ]]; then
@@ -131,8 +124,3 @@ runs:
         else
           gh api --silent "$comments/$NUMBER/comments" --field "body=@$COMMENT"
         fi
-    - name: Verdict
-      shell: bash
-      env:
-        CODE: ${{ steps.compare.outputs.code }}
-      run: exit "$CODE"

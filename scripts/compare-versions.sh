@@ -1,0 +1,79 @@
+#!/usr/bin/env bash
+# Measures two built versions with `rumormill run`, and judges them with `rumormill diff`. action.yml runs this script.
+#
+#     KIND=library OLD="python3 old/gossip.py" NEW="python3 gossip.py" scripts/compare-versions.sh DIR
+#
+# The variables are the inputs of action.yml, in capital letters. RUMORMILL names the program that measures recipes and libraries
+# [rumormill]. DIR gets the results `old` and `new`, and the comparison `comment.md`. The exit code is that of `diff`, or that of a run
+# that left no result.
+set -euo pipefail
+
+main() {
+    (($# == 1)) || refuse "give one directory for the results"
+    [[ -n ${OLD:-} && -n ${NEW:-} ]] || refuse "set the inputs old and new"
+    out=$1
+    rumormill=${RUMORMILL:-rumormill}
+    case ${KIND:-} in
+    recipe | library) [[ -z ${PROTOCOL:-} ]] || refuse "a $KIND has no protocols to choose from: leave out the input protocol" ;;
+    executable)
+        # Otherwise both versions would measure a built-in protocol, and every change would pass.
+        [[ -n ${PROTOCOL:-} ]] || refuse "set the input protocol to the name of your protocol"
+        # Only this program knows the settings of the protocol.
+        rumormill=$(realpath -- "$NEW")
+        ;;
+    *) refuse "set the input kind to recipe, library or executable" ;;
+    esac
+    mkdir -p -- "$out"
+    measure old "$OLD"
+    measure new "$NEW"
+    judge
+}
+
+# measure NAME VERSION
+measure() {
+    local name=$1 version=$2 scenario=${SCENARIO:-versions} code=0 run options
+    [[ $KIND == library || -f $version ]] || refuse "the $name version does not exist: build $version in an earlier step"
+    case $KIND in
+    recipe)
+        copy_recipe "$version" >"$out/program.toml"
+        run=("$rumormill" run "--program=$out/program.toml")
+        ;;
+    library) run=("$rumormill" run "--library=$version") ;;
+    executable) run=("$(realpath -- "$version")" run "--protocol=$PROTOCOL") ;;
+    esac
+    if [[ $scenario == *.toml ]]; then
+        run+=("$scenario")
+    else
+        run+=("--preset=$scenario")
+    fi
+    # Splits at white space, and expands nothing.
+    read -rd '' -a options <<<"${OPTIONS:-}" || true
+    echo "== the $name version"
+    "${run[@]}" "${options[@]}" "--repetitions=${REPETITIONS:-5}" --quiet "--out=$out/$name" || code=$?
+    # With exit code 3, the result is not valid. diff then names the reason.
+    ((code == 0 || code == 3)) || exit "$code"
+}
+
+# Prints a recipe that works in any directory. diff compares only results of the same recipe path, so both versions run from one path.
+copy_recipe() {
+    local text here
+    text=$(<"$1")
+    here=$(realpath -- "$(dirname -- "$1")")
+    printf '%s\n' "${text//'{here}'/"$here"}"
+}
+
+judge() {
+    local diff=("$rumormill" diff "$out/old" "$out/new") limit
+    while IFS= read -r limit; do
+        [[ -z $limit ]] || diff+=("--require=$limit")
+    done <<<"${REQUIRE:-}"
+    [[ -z ${ONLY:-} ]] || diff+=("--only=$ONLY")
+    "${diff[@]}" --markdown | tee "$out/comment.md"
+}
+
+refuse() {
+    echo "error: $1" >&2
+    exit 2
+}
+
+main "$@"
