@@ -12,14 +12,20 @@ cause, this script writes a scenario file without it, and the trouble must be go
 
 Messages that were lost by chance cannot be changed in a scenario file. Their proofs are counted as not tested.
 
+Two laws hold for each story:
+
+- A node that is down receives no message.
+- A message that left before a write existed does not carry it, and is no cause of its trouble.
+
 A seed always gives the same scenario, until this file changes. RUMORMILL names the program [target/release/rumormill]. Exit code 1
-means that more than 2 % of the proofs are false.
+means that a story breaks a law, or that more than 2 % of the proofs are false.
 """
 
 import argparse
 import concurrent.futures
 import copy
 import csv
+import dataclasses
 import json
 import os
 import pathlib
@@ -36,6 +42,28 @@ PROTOCOLS = ["consul", "memberlist", "foca", "chitchat", "central", "all-to-all"
 FAULTS = ["partition", "partition", "partition", "pause", "block", "crash", "restart", "leave", "loss", "slow"]
 DEATHS = {"false-death", "death-by-fault", "death-by-partition"}
 ENDS_LIFE = {"crash", "restart", "leave"}
+# The scenarios have no means to test the proofs of these anomalies.
+NOT_TESTABLE = {"slowest-write", "restart-missing"}
+# A node that leaves still sends its goodbye, and receives answers.
+LEAVING_US = 5_000_000
+
+
+@dataclasses.dataclass
+class Checked:
+    """The check of one story, or the sum of several."""
+
+    stories: int = 0
+    proofs: int = 0
+    tested: int = 0
+    false: list = dataclasses.field(default_factory=list)
+    broken: list = dataclasses.field(default_factory=list)
+
+    def add(self, other):
+        self.stories += other.stories
+        self.proofs += other.proofs
+        self.tested += other.tested
+        self.false += other.false
+        self.broken += other.broken
 
 
 def scenario(seed):
@@ -166,20 +194,45 @@ def changed(settings, proof):
     return scenarios
 
 
+def is_down(settings, node, at):
+    """Whether a fault has stopped a node at this time."""
+    for fault in settings["fault"]:
+        stops = fault["at"] + (LEAVING_US if fault["kind"] == "leave" else 0)
+        if fault["kind"] in ENDS_LIFE and node in fault["nodes"] and stops < at < fault["at"] + fault.get("for", float("inf")):
+            return True
+    return False
+
+
+def broken_laws(settings, anomaly, steps):
+    """Yields a line for each step that cannot be true."""
+    for step in steps:
+        message = step.get("message")
+        if message and not message["is_lost"] and is_down(settings, message["to"], step["at_us"]):
+            yield f"the receiver is down: {step['text']}"
+        about_write = step.get("proof", {}).get("messages", []) + ([message] if message and " receives write " in step["text"] else [])
+        if "write" in anomaly and any(early["sent_us"] < anomaly["at_us"] for early in about_write):
+            yield f"the message is older than the write: {step['text']}"
+
+
 def check(seed, keep):
-    """Returns the number of proofs, of tested ones, and a line for each false one."""
+    """Checks the story of one scenario, if it has one."""
     settings = scenario(seed)
+    name = f"{seed} ({settings['protocol']}, {settings['nodes']} nodes)"
     with tempfile.TemporaryDirectory() as scratch:
         home = pathlib.Path(keep or scratch, str(seed))
         home.mkdir(parents=True, exist_ok=True)
         out = run(settings, home, "usual")
         anomalies = json.loads((out / "result.json").read_text())["variants"][0].get("anomalies", []) if out else []
-        if not anomalies or anomalies[0]["kind"] in ("slowest-write", "restart-missing"):
-            return None
+        if not anomalies:
+            return Checked()
         explained = subprocess.run([PROGRAM, "explain", out, "--json"], capture_output=True, text=True, check=False)
         if explained.returncode != 0:
-            return 0, 0, [f"{seed}: explain ends with exit code {explained.returncode}: {explained.stderr}"]
-        proofs = [step for step in json.loads(explained.stdout)["steps"] if "proof" in step]
+            return Checked(broken=[f"{name}: explain ends with exit code {explained.returncode}: {explained.stderr}"])
+        steps = json.loads(explained.stdout)["steps"]
+        broken = [f"{name}: {line}" for line in broken_laws(settings, anomalies[0], steps)]
+        if anomalies[0]["kind"] in NOT_TESTABLE:
+            return Checked(broken=broken)
+        proofs = [step for step in steps if "proof" in step]
         tested, false = 0, []
         for number, step in enumerate(proofs):
             others = changed(settings, step["proof"])
@@ -189,9 +242,8 @@ def check(seed, keep):
             # A message that passes the pause can still be lost by chance.
             allowed = len(results) // 2 if settings["loss"] and any(lost["is_lost"] for lost in step["proof"].get("messages", [])) else 0
             if sum(has_trouble(anomalies[0], step["proof"], other, result) for other, result in results) > allowed:
-                text = f"{step['text']} → {step['proof']['text']}"
-                false.append(f"{seed} ({settings['protocol']}, {settings['nodes']} nodes): {text}")
-        return len(proofs), tested, false
+                false.append(f"{name}: {step['text']} → {step['proof']['text']}")
+        return Checked(1, len(proofs), tested, false, broken)
 
 
 def main():
@@ -201,19 +253,21 @@ def main():
     arguments.add_argument("--jobs", type=int, default=os.cpu_count())
     arguments.add_argument("--keep", help="directory for the files of all runs")
     asked = arguments.parse_args()
-    stories, proofs, tested, false, seed = 0, 0, 0, [], asked.first
+    total = Checked()
+    seed = asked.first
     with concurrent.futures.ThreadPoolExecutor(asked.jobs) as pool:
         # Something goes wrong in more than one of 20 scenarios.
-        while stories < asked.count and seed < asked.first + 20 * asked.count:
+        while total.stories < asked.count and seed < asked.first + 20 * asked.count:
             seeds = range(seed, seed + asked.jobs)
             for found in pool.map(lambda number: check(number, asked.keep), seeds):
-                if found and stories < asked.count:
-                    stories += 1
-                    proofs, tested, false = proofs + found[0], tested + found[1], false + found[2]
+                if total.stories < asked.count:
+                    total.add(found)
             seed += asked.jobs
-    print("\n".join(false + [f"{stories} stories have {proofs} proofs. {tested} were tested, {len(false)} are false."]))
+    summary = f"{total.stories} stories have {total.proofs} proofs. {total.tested} were tested, {len(total.false)} are false."
+    print("\n".join([*total.false, *total.broken, f"{summary} {len(total.broken)} steps break a law."]))
     # Most stories have a proof that can be tested again.
-    return 1 if len(false) > FALSE_MAX * tested or 2 * tested < asked.count or stories < asked.count else 0
+    is_too_little = 2 * total.tested < asked.count or total.stories < asked.count
+    return 1 if total.broken or len(total.false) > FALSE_MAX * total.tested or is_too_little else 0
 
 
 if __name__ == "__main__":

@@ -14,6 +14,7 @@ mod story;
 mod trace;
 mod trials;
 mod trouble;
+mod uptime;
 mod writes;
 
 use std::{sync::Arc, time::Duration};

@@ -8,7 +8,7 @@ use rumormill_protocol::{Event, NodeId, Time};
 
 use crate::{
     story::{Steps, opinion},
-    trace::{NodeStart, RecordedRun, StartKind, event_subject, is_bad, is_gone},
+    trace::{NodeStart, RecordedRun, StartKind, departure_time, event_subject, is_bad, is_gone},
 };
 
 /// Maximum number of messages over which a story follows a death.
@@ -119,11 +119,17 @@ pub(crate) fn silence(steps: &mut Steps, seen: &RecordedRun) {
                 );
             }
             None => {
-                steps.add_message(sent, message, format!("{from}'s message to {to} is lost"));
+                let reason =
+                    if seen.is_up(to, sent) { String::new() } else { format!(", because {to} is down") };
+                steps.add_message(sent, message, format!("{from}'s message to {to} is lost{reason}"));
             }
         }
     }
-    steps.add(last.sent + Duration::from_secs(1), last.to, "From now on, no node sends anything".to_owned());
+    steps.add(
+        last.sent + Duration::from_secs(1),
+        last.from,
+        "From now on, no node sends anything".to_owned(),
+    );
 }
 
 /// The starts and stops of a node, and what others believed about it.
@@ -153,7 +159,7 @@ pub(crate) fn causes<'a>(seen: &'a RecordedRun, member: NodeId, last: &'a TimedE
     while causes.len() < 2 * HOPS_MAX {
         let before = match &current.delivery {
             Some(delivery) if delivery.from != member => {
-                seen.opinion(delivery.from, member, seen.departure_time(current))
+                seen.opinion(delivery.from, member, departure_time(current))
             }
             Some(_) => None,
             None => seen.opinion(current.node, member, Time(current.at.0.saturating_sub(1))),

@@ -9,7 +9,7 @@ use web_time::Instant;
 
 use crate::{
     members,
-    trace::{Put, RecordedRun, event_subject},
+    trace::{Put, RecordedRun, departure_time, event_subject},
     trials::Trials,
     trouble::Trouble,
 };
@@ -96,7 +96,8 @@ pub(crate) fn causes(
     let begin = first.filter(|first| *first < began).unwrap_or(seen.measured);
     let span = begin..death.map_or(seen.end, |death| death.at);
     let trials = Trials::new(with_writers(variant, seen), anomaly, trouble, until, interrupted);
-    let mut search = CauseSearch { seen, anomaly, span, trials };
+    let holders = anomaly.write.map(|number| seen.write_holders(number));
+    let mut search = CauseSearch { seen, anomaly, span, holders, trials };
     let others = search.unrelated_losses();
     let all = others.len();
     let hits = search.trials.find_similar_runs(others)?;
@@ -142,6 +143,8 @@ struct CauseSearch<'a> {
     anomaly: &'a Anomaly,
     /// From the first fault to the anomaly.
     span: Range<Time>,
+    /// If the anomaly is about a write: the time since which each node has it.
+    holders: Option<BTreeMap<NodeId, Time>>,
     trials: Trials<'a>,
 }
 
@@ -167,7 +170,8 @@ impl CauseSearch<'_> {
             .seen
             .transfers
             .iter()
-            .filter(|transfer| transfer.arrives.is_none() && self.span.contains(&transfer.sent));
+            .filter(|transfer| transfer.arrives.is_none() && self.span.contains(&transfer.sent))
+            .filter(|transfer| self.can_matter(transfer.from, transfer.to, transfer.sent));
         let (by_fault, by_chance): (Vec<Transfer>, Vec<Transfer>) =
             all.partition(|transfer| faults.iter().any(|fault| self.disturbs(fault, transfer)));
         let lost = if by_fault.is_empty() { by_chance } else { by_fault };
@@ -256,19 +260,19 @@ impl CauseSearch<'_> {
                 continue;
             };
             let is_known = news.iter().any(|known| (known.at, known.node) == (event.at, event.node));
-            if !is_known && (nodes.contains(&delivery.from) || nodes.contains(&event.node)) {
+            let is_near = nodes.contains(&delivery.from) || nodes.contains(&event.node);
+            if !is_known && is_near && self.can_matter(delivery.from, event.node, departure_time(event)) {
                 news.push(*event);
             }
         }
         news.truncate(NEWS_MAX);
-        let seen = self.seen;
         let mut found = Vec::new();
         // TCP sends a lost message again.
         for lasts in [Duration::ZERO, TCP] {
             let lose = |event: &TimedEvent| {
                 let from = event.delivery.map_or(event.node, |delivery| delivery.from);
                 // Delivery times are rounded, so match a window of 5 µs on each side of the departure.
-                let left = Time(seen.departure_time(event).0.saturating_sub(5_000));
+                let left = Time(departure_time(event).0.saturating_sub(5_000));
                 let sent = left..left + Duration::from_micros(10) + lasts;
                 vec![Change::Packets { from, to: event.node, sent, arrive: false }]
             };
@@ -344,6 +348,16 @@ impl CauseSearch<'_> {
         // Spread the chosen losses over time, because simultaneous losses would change the run in the same way.
         let step = others.len().div_ceil(SIMILAR_RUNS).max(1);
         others.into_iter().step_by(step).map(|transfer| packet(transfer, false)).collect()
+    }
+
+    /// Whether a message can be a cause. Its receiver must be up. If the anomaly is about a write, the message must be able to carry or
+    /// request it, so one of both nodes must have it. A change of another message can still help, because it shifts later random choices.
+    fn can_matter(&self, from: NodeId, to: NodeId, sent: Time) -> bool {
+        if !self.seen.is_up(to, sent) {
+            return false;
+        }
+        let Some(holders) = &self.holders else { return true };
+        [from, to].iter().any(|node| holders.get(node).is_some_and(|since| *since <= sent))
     }
 
     fn is_named(&self, node: NodeId) -> bool {

@@ -30,7 +30,7 @@ pub(crate) fn outage(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
         steps.add_opinion(seen, suspicion);
     }
     if let Some(refusal) = first(Event::Refuses(true)) {
-        steps.add_event(seen, refusal, "refuses all queries");
+        steps.add_event(refusal, "refuses all queries");
     }
     if let Some(death) = first(Event::DeclaredDead(primary)) {
         steps.add_opinion(seen, death);

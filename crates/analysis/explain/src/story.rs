@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::{
     DeathScope,
-    trace::{RecordedRun, event_subject, is_bad},
+    trace::{RecordedRun, departure_time, event_subject, is_bad},
 };
 
 /// Maximum number of steps. A longer story loses steps of its middle.
@@ -172,19 +172,19 @@ impl Steps {
     }
 
     /// Adds an event, with the message that caused it. `what` completes the sentence.
-    pub(crate) fn add_event(&mut self, seen: &RecordedRun, event: &TimedEvent, what: &str) -> &mut Step {
+    pub(crate) fn add_event(&mut self, event: &TimedEvent, what: &str) -> &mut Step {
         let node = event.node;
         let Some(delivery) = &event.delivery else {
             return self.add(event.at, node, format!("{node} {what}"));
         };
         let from = delivery.from;
-        let message = Transfer { from, to: node, sent: seen.departure_time(event), arrives: Some(event.at) };
+        let message = Transfer { from, to: node, sent: departure_time(event), arrives: Some(event.at) };
         self.add_message(event.at, &message, format!("{node} receives a message of {from}, and {what}"))
     }
 
     /// Adds a new opinion of a member.
     pub(crate) fn add_opinion(&mut self, seen: &RecordedRun, event: &TimedEvent) -> &mut Step {
-        self.add_event(seen, event, &opinion(seen, event))
+        self.add_event(event, &opinion(seen, event))
     }
 
     pub(crate) fn arrow(&self, message: &Transfer) -> Arrow {

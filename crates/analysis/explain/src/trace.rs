@@ -15,7 +15,7 @@ use rumormill_metrics::Anomaly;
 use rumormill_protocol::{Command, Dot, Event, NodeId, NodeSet, Time};
 use rumormill_scenario::{FaultKind, PlannedFault, Scenario};
 
-use crate::Subject;
+use crate::{Subject, uptime::Uptime};
 
 /// The packets of this number of nodes are recorded. In a cluster that is not larger, all opinions are recorded too.
 const SMALL_CLUSTER: usize = 8;
@@ -129,11 +129,18 @@ impl Trace {
         // A stable sort keeps the order of each node.
         recorded.events.sort_by_key(|event| event.at);
         recorded.transfers.sort_by_key(|transfer| (transfer.sent, transfer.to));
+        let uptime = Uptime::new(&recorded.starts);
+        // The simulator records an arrival when the packet leaves. It does not know then whether the receiver will be up.
+        for transfer in &mut recorded.transfers {
+            transfer.arrives = transfer.arrives.filter(|at| uptime.is_up(transfer.to, *at));
+        }
+        remove_early_deliveries(&mut recorded.events);
         RecordedRun {
             measured: recorded.measured.unwrap_or(recorded.now),
             end: recorded.now,
             events: recorded.events,
             starts: recorded.starts,
+            uptime,
             puts: recorded.puts,
             transfers: recorded.transfers,
             faults: scenario.plan.faults.clone(),
@@ -211,8 +218,9 @@ pub(crate) struct RecordedRun {
     /// In the order of time.
     pub(crate) events: Vec<TimedEvent>,
     pub(crate) starts: Vec<NodeStart>,
+    uptime: Uptime,
     pub(crate) puts: Vec<Put>,
-    /// All lost packets, and the other packets of some nodes, in the order of time.
+    /// All packets that the network lost, and the other packets of some nodes, in the order of time. None arrives at a node that is down.
     pub(crate) transfers: Vec<Transfer>,
     pub(crate) faults: Vec<PlannedFault>,
     pub(crate) head_start: Duration,
@@ -227,14 +235,6 @@ impl RecordedRun {
     /// The time of the run at which a fault begins or ends.
     pub(crate) fn time_of(&self, at: Duration) -> Time {
         Time((self.measured + at).0.saturating_sub(self.head_start.as_nanos() as u64))
-    }
-
-    /// When the message left that caused an event.
-    pub(crate) fn departure_time(&self, event: &TimedEvent) -> Time {
-        let Some(delivery) = &event.delivery else { return event.at };
-        let TransitTimes { distance_us, links_us, windows_us, losses_us } = delivery.times;
-        let took_us: u64 = [distance_us, links_us, windows_us, losses_us].map(u64::from).iter().sum();
-        Time(event.at.0.saturating_sub(1_000 * took_us))
     }
 
     /// All changes of opinions about a member.
@@ -258,10 +258,9 @@ impl RecordedRun {
         !holders.is_empty()
     }
 
-    /// Whether a node is up at this time. Nodes of the boot are up until they stop.
+    /// Whether a node is up at this time.
     pub(crate) fn is_up(&self, node: NodeId, at: Time) -> bool {
-        let last = self.starts.iter().rfind(|start| start.node == node && start.at <= at);
-        last.is_none_or(|start| matches!(start.kind, StartKind::Joins(_)))
+        self.uptime.is_up(node, at)
     }
 
     /// The times at which other nodes declared a member dead that was up, from the beginning of the measured phase.
@@ -326,6 +325,13 @@ impl RecordedRun {
         all.filter(|event| nodes.insert(event.node)).collect()
     }
 
+    /// The nodes that got the write with this number, with the time of its arrival. The writer is among them.
+    pub(crate) fn write_holders(&self, number: u64) -> BTreeMap<NodeId, Time> {
+        let Some((made, write)) = self.find_write(number) else { return BTreeMap::new() };
+        let receivers = self.arrivals(write).into_iter().map(|event| (event.node, event.at));
+        receivers.chain([(write.writer, made)]).collect()
+    }
+
     /// The times at which nodes lost a write again.
     pub(crate) fn losses(&self, write: Dot) -> impl Iterator<Item = &TimedEvent> {
         self.events.iter().filter(move |event| event.event == Event::Lost(write))
@@ -340,6 +346,33 @@ impl RecordedRun {
     ) -> impl Iterator<Item = &Transfer> {
         let begin = self.transfers.partition_point(|transfer| transfer.sent < since);
         self.transfers[begin..].iter().filter(move |transfer| transfer.from == from && transfer.to == to)
+    }
+}
+
+/// When the message left that caused an event.
+pub(crate) fn departure_time(event: &TimedEvent) -> Time {
+    let Some(delivery) = &event.delivery else { return event.at };
+    let TransitTimes { distance_us, links_us, windows_us, losses_us } = delivery.times;
+    let took_us: u64 = [distance_us, links_us, windows_us, losses_us].map(u64::from).iter().sum();
+    Time(event.at.0.saturating_sub(1_000 * took_us))
+}
+
+/// Removes the message from the arrival of a write if the message is older than the write. A node that applies writes in order can
+/// report a write when a delayed earlier one arrives.
+fn remove_early_deliveries(events: &mut [TimedEvent]) {
+    let mut made = BTreeMap::new();
+    for event in events {
+        match event.event {
+            Event::Wrote { dot, .. } => {
+                made.insert(dot, event.at);
+            }
+            Event::Applied(dot) | Event::Received(dot)
+                if made.get(&dot).is_some_and(|made| departure_time(event) < *made) =>
+            {
+                event.delivery = None;
+            }
+            _ => {}
+        }
     }
 }
 
@@ -393,5 +426,31 @@ impl Progress for Noted<'_> {
 
     fn interruption(&self) -> Interrupted {
         self.progress.interruption()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rumormill_metrics::Delivery;
+
+    use super::*;
+
+    #[test]
+    fn a_message_that_left_before_a_write_does_not_carry_it() {
+        let dot = Dot { writer: NodeId(0), counter: 1 };
+        let at_us = |us: u64| Time(1_000 * us);
+        let wrote = Event::Wrote { number: 1, dot };
+        let arrival = |node, distance_us| {
+            let times = TransitTimes { distance_us, ..TransitTimes::default() };
+            let delivery = Some(Delivery { from: dot.writer, times });
+            TimedEvent { at: at_us(50), node: NodeId(node), event: Event::Applied(dot), delivery }
+        };
+        let mut events = [
+            TimedEvent { at: at_us(20), node: dot.writer, event: wrote, delivery: None },
+            arrival(1, 30),
+            arrival(2, 31),
+        ];
+        remove_early_deliveries(&mut events);
+        assert_eq!(events.map(|event| event.delivery.is_some()), [false, true, false]);
     }
 }

@@ -9,7 +9,7 @@ use rumormill_protocol::{Dot, Event, NodeId, Time, units};
 use crate::{
     members,
     story::Steps,
-    trace::{RecordedRun, is_bad, is_gone},
+    trace::{RecordedRun, departure_time, is_bad, is_gone},
 };
 
 /// Nodes that dropped the write, and that the story names.
@@ -28,12 +28,12 @@ pub(crate) fn narrate_missing_write(steps: &mut Steps, seen: &RecordedRun, anoma
             steps.add(seen.end, writer, format!("no other node receives write {number}"));
         }
         [first, .., last] => {
-            narrate_arrival(steps, seen, first, number);
+            narrate_arrival(steps, first, number);
             let node = last.node;
             let nodes = arrivals.len();
             steps.add(last.at, node, format!("{node} receives write {number}, as the last of {nodes} nodes"));
         }
-        [only] => narrate_arrival(steps, seen, only, number),
+        [only] => narrate_arrival(steps, only, number),
     }
     if let Some(stop) = seen.starts.iter().find(|start| start.node == writer && start.at >= made) {
         members::narrate_start(steps, seen, stop);
@@ -53,7 +53,7 @@ pub(crate) fn narrate_lost_write(steps: &mut Steps, seen: &RecordedRun, anomaly:
     let first = NodeId(anomaly.first);
     steps.add(made, writer, format!("{writer} makes write {number}"));
     if let Some(arrival) = seen.arrivals(write).into_iter().find(|event| event.node == first) {
-        narrate_arrival(steps, seen, arrival, number);
+        narrate_arrival(steps, arrival, number);
     }
     let losses: Vec<_> = seen.losses(write).collect();
     let Some(loss) = losses.iter().find(|event| event.node == first) else { return };
@@ -62,10 +62,10 @@ pub(crate) fn narrate_lost_write(steps: &mut Steps, seen: &RecordedRun, anomaly:
             steps.add_opinion(seen, event);
         }
     }
-    steps.add_event(seen, loss, &format!("loses write {number}"));
+    steps.add_event(loss, &format!("loses write {number}"));
     if let Some(last) = losses.last().filter(|last| last.node != first) {
         let nodes = losses.iter().map(|event| event.node).collect::<BTreeSet<_>>().len();
-        steps.add_event(seen, last, &format!("loses it too, as the last of {nodes} nodes"));
+        steps.add_event(last, &format!("loses it too, as the last of {nodes} nodes"));
     }
     let has = |event: &&TimedEvent| {
         event.node == first
@@ -73,7 +73,7 @@ pub(crate) fn narrate_lost_write(steps: &mut Steps, seen: &RecordedRun, anomaly:
             && matches!(event.event, Event::Applied(dot) | Event::Received(dot) if dot == write)
     };
     match seen.events.iter().find(has) {
-        Some(event) => steps.add_event(seen, event, &format!("has write {number} again")),
+        Some(event) => steps.add_event(event, &format!("has write {number} again")),
         None => steps.add(seen.end, first, format!("{first} still lacks write {number}")),
     };
 }
@@ -111,7 +111,7 @@ fn narrate_contact(steps: &mut Steps, seen: &RecordedRun, made: Time, write: Dot
     }
     let mut ignored = seen.events.iter().filter(|event| event.event == Event::Ignored(write));
     if let Some(event) = ignored.find(|event| event.node == lacking) {
-        steps.add_event(seen, event, "ignores the write, because it is older than its own join");
+        steps.add_event(event, "ignores the write, because it is older than its own join");
         return;
     }
     let holders = seen.arrivals(write).into_iter().map(|event| (event.node, event.at));
@@ -186,14 +186,14 @@ pub(crate) fn slowest(steps: &mut Steps, seen: &RecordedRun, number: u64) {
     let mut next = arrivals.last();
     let mut nodes = BTreeSet::from([write.writer]);
     while let Some(arrival) = next.filter(|arrival| nodes.insert(arrival.node)) {
-        narrate_arrival(steps, seen, arrival, number);
+        narrate_arrival(steps, arrival, number);
         let from = arrival.delivery.map(|delivery| delivery.from);
         next = arrivals.iter().find(|arrival| Some(arrival.node) == from);
     }
 }
 
 /// Tells how a write came to a node, and how long it waited on its way.
-fn narrate_arrival(steps: &mut Steps, seen: &RecordedRun, arrival: &TimedEvent, number: u64) {
+fn narrate_arrival(steps: &mut Steps, arrival: &TimedEvent, number: u64) {
     let node = arrival.node;
     let Some(delivery) = arrival.delivery else {
         steps.add(arrival.at, node, format!("{node} has write {number}"));
@@ -206,6 +206,6 @@ fn narrate_arrival(steps: &mut Steps, seen: &RecordedRun, arrival: &TimedEvent, 
     let wait = longest.map_or(String::new(), |(us, what)| {
         format!(". It has waited {} for {what}", units::duration_us(us.into()))
     });
-    let message = Transfer { from, to: node, sent: seen.departure_time(arrival), arrives: Some(arrival.at) };
+    let message = Transfer { from, to: node, sent: departure_time(arrival), arrives: Some(arrival.at) };
     steps.add_message(arrival.at, &message, format!("{node} receives write {number} from {from}{wait}"));
 }

@@ -1,5 +1,7 @@
 //! `explain` names obvious causes, blames no harmless fault, and has only true lines.
 
+use serde_json::Value;
+
 use crate::support::{command, simulate, words};
 
 /// The story of a scenario, as one line.
@@ -7,6 +9,15 @@ fn story(scenario: &str, options: &str) -> String {
     let home = tempfile::tempdir().expect("a temporary directory");
     simulate(home.path(), scenario, options);
     words(&mut command(home.path(), "explain out --jobs 1"), 0)
+}
+
+/// The steps of the story of a scenario, as JSON.
+fn steps(scenario: &str, options: &str) -> Vec<Value> {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    simulate(home.path(), scenario, options);
+    let story = words(&mut command(home.path(), "explain out --jobs 1 --json"), 0);
+    let story: Value = serde_json::from_str(&story).expect("it is JSON");
+    story["steps"].as_array().expect("a list").clone()
 }
 
 /// foca loses some of many writes in nearly each run, with and without the skew.
@@ -114,4 +125,48 @@ fn a_cut_of_one_direction_is_not_told_as_a_full_cut() {
     let story = story(scenario, "");
     assert!(story.contains("n2 cannot send to the others, but still receives"), "{story}");
     assert!(!story.contains("cut off"), "{story}");
+}
+
+/// With 15 % loss, each change of an earlier message gives a write another way.
+#[test]
+fn a_message_that_is_older_than_a_write_is_not_its_cause() {
+    let scenario = r#"
+        protocol = "swarm"
+        cluster.nodes = 5
+        topology = "three-zones"
+        network.loss = 0.15
+        workload.writes_per_second = 1
+        phases = { measure = "40s", cool_down = "10s" }
+        fault = [{ at = "6s", kind = "restart", nodes = [2], for = "1s" }]
+    "#;
+    let steps = steps(scenario, "--seed 615329");
+    let is_write = |step: &&Value| step["text"].as_str().is_some_and(|text| text.contains("makes write"));
+    let made_us = steps.iter().find(is_write).expect("the story is about a write")["at_us"].as_i64();
+    let mut messages = Vec::new();
+    for step in &steps {
+        messages.extend(step.get("message"));
+        messages.extend(step["proof"]["messages"].as_array().into_iter().flatten());
+    }
+    assert!(!messages.is_empty(), "{steps:#?}");
+    assert!(messages.iter().all(|message| message["sent_us"].as_i64() >= made_us), "{steps:#?}");
+}
+
+/// The last message before the silence goes to the node that has crashed.
+#[test]
+fn a_node_that_is_down_receives_nothing() {
+    let scenario = r#"
+        protocol = "mimir"
+        cluster.nodes = 3
+        node.ring_heartbeat_period = "0s"
+        phases = { measure = "9m 25s", cool_down = "25m" }
+        fault = [
+            { at = "5s", kind = "partition", nodes = [1], for = "1m" },
+            { at = "365s", kind = "crash", nodes = [0] },
+        ]
+    "#;
+    let mut steps = steps(scenario, "--seed 506");
+    steps.retain(|step| step["at_us"].as_i64() > Some(365_000_000));
+    assert!(steps.iter().all(|step| step["node"] != 0), "{steps:#?}");
+    steps.retain(|step| step["message"]["to"] == 0);
+    assert!(!steps.is_empty() && steps.iter().all(|step| step["message"]["is_lost"] == true), "{steps:#?}");
 }
