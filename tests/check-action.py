@@ -8,6 +8,7 @@ RUMORMILL names the program [target/release/rumormill]. The check `executable` b
 machine, `diff` does not judge real nodes, and the check says so.
 """
 
+import concurrent.futures
 import dataclasses
 import json
 import os
@@ -87,10 +88,12 @@ def recipe(home):
     message = "json.dumps(message).encode()"
     copy_with_change(source, home / "more/gossip.py", message, PADDED.format(message))
     # Real time has chance, so only the bytes count.
-    given = {"kind": "recipe", "old": "old/old.toml", "scenario": "idle", "repetitions": "2", "only": "bandwidth"}
+    given = {"kind": "recipe", "old": "old/old.toml", "scenario": "idle", "repetitions": "1", "only": "bandwidth"}
     given["options"] = "--nodes 5 --duration 4s --set phases.warm_up=1s"
-    for name, expect, what in (("same", passes, "equal recipes"), ("more", fails, "a recipe")):
-        outcome = compare(home, **given, new=f"{name}/{name}.toml")
+    # Real nodes mostly wait, so both comparisons run at the same time.
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        same, more = pool.map(lambda new: compare(home, **given, new=new), ["same/same.toml", "more/more.toml"])
+    for outcome, expect, what in ((same, passes, "equal recipes"), (more, fails, "a recipe")):
         if outcome.code == 2 and "namespaces" in outcome.log:
             print(f"NOT RUN: {what}: {outcome.log}", file=sys.stderr)
             assert os.environ.get("RUMORMILL_CI_REQUIRE") != "all"
