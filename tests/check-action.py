@@ -70,9 +70,9 @@ def executable(home):
     shutil.copy(source, home / "old.rs")
     # 6 heartbeats in 5 s.
     copy_with_change(source, home / "more.rs", "Duration = Duration::from_secs(1)", "Duration = Duration::from_millis(833)")
-    compiler = rustc()
+    libraries = built_libraries()
     for name in ("old", "more"):
-        subprocess.run([*compiler, home / f"{name}.rs", "-o", home / name], cwd=ROOT, check=True)
+        build(home / f"{name}.rs", libraries)
     shutil.copy(home / "old", home / "same")
     given = {"kind": "executable", "old": "old", "protocol": "mine", "scenario": "idle", "options": "--on sim --nodes 10"}
     passes("equal executables", compare(home, **given, new="same"))
@@ -168,15 +168,27 @@ def copy_with_change(source, target, old, new):
     target.write_text(text.replace(old, new), encoding="utf-8")
 
 
-def rustc():
-    """The command that compiles a program like examples/own-protocol. A package of its own would build all libraries again."""
-    build = [os.environ.get("CARGO", "cargo"), "test", "--workspace", "--no-run", "--quiet", "--message-format=json"]
-    lines = subprocess.run(build, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout.splitlines()
+def built_libraries():
+    """The names and files of the libraries that `cargo test` builds."""
+    command = [os.environ.get("CARGO", "cargo"), "test", "--workspace", "--no-run", "--quiet", "--message-format=json"]
+    lines = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout.splitlines()
     built = [message for message in map(json.loads, lines) if message["reason"] == "compiler-artifact"]
-    files = [(message["target"]["name"], file) for message in built for file in message["filenames"] if file.endswith(".rlib")]
-    libraries = {name: file for name, file in files if name in ("rumormill", "serde")}
-    directory = pathlib.Path(libraries["serde"]).parent
-    return ["rustc", "--edition=2024", f"-Ldependency={directory}", *(f"--extern={name}={file}" for name, file in libraries.items())]
+    return [(message["target"]["name"], file) for message in built for file in message["filenames"] if file.endswith(".rlib")]
+
+
+def build(source, libraries):
+    """Compiles a program like examples/own-protocol beside its source. A package of its own would build all libraries again."""
+    rumormill = dict(libraries)["rumormill"]
+    errors = ""
+    # Macros have a second build of serde, and cargo does not say which one is which.
+    for serde in (file for name, file in libraries if name == "serde"):
+        paths = [f"-Ldependency={pathlib.Path(serde).parent}", f"--extern=rumormill={rumormill}", f"--extern=serde={serde}"]
+        command = ["rustc", "--edition=2024", *paths, source, "-o", source.with_suffix("")]
+        done = subprocess.run(command, cwd=ROOT, stderr=subprocess.PIPE, text=True, check=False)
+        if done.returncode == 0:
+            return
+        errors += done.stderr
+    raise AssertionError(f"{source} does not compile:\n{errors}")
 
 
 if __name__ == "__main__":
