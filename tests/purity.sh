@@ -8,7 +8,7 @@
 # configuration is tests/sans-io.clippy.toml. This script checks that each of these crates uses that file.
 set -euo pipefail
 
-PURE=(core/protocol core/scenario core/net core/metrics core/report protocols/node protocols/models backends/epidemic)
+PURE=(core/protocol core/scenario core/net core/metrics core/report protocols/node protocols/models backends/epidemic apps/config)
 BANNED=(tokio mio socket2 quinn quinn-udp async-std async-io smol hyper)
 
 main() {

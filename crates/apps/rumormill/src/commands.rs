@@ -173,13 +173,13 @@ pub(crate) struct CompletionsArgs {
 }
 
 impl CliCommand {
-    /// The command lines that start libraries as all nodes. A scenario file can have one too, which is shown before it starts.
+    /// The command lines that start libraries as all nodes. Only options name them, because a scenario can come from anybody.
     fn libraries(&self) -> Vec<String> {
         let library = match self {
             Self::Compare(args) => return args.variants.libraries.clone(),
             Self::Load(args) => return args.variants.libraries.clone(),
-            Self::Run(args) => args.library.clone().or_else(|| args.options.source.library()),
-            Self::Hunt(args) => args.library.clone().or_else(|| args.source.library()),
+            Self::Run(args) => args.library.clone(),
+            Self::Hunt(args) => args.library.clone(),
             Self::Explain(args) => args.library.clone(),
             Self::View(args) => args.library.clone(),
             Self::Check(args) => args.library.clone(),

@@ -153,6 +153,13 @@ impl RunOptions {
         protocols: &[String],
         registry: &Registry,
     ) -> Result<ScenarioBuilder, Error> {
+        let mut builder = self.base(protocols, registry)?;
+        self.scenario.apply(&mut builder)?;
+        Ok(builder)
+    }
+
+    /// The source with all options but the [`ScenarioOptions`].
+    pub(crate) fn base(&self, protocols: &[String], registry: &Registry) -> Result<ScenarioBuilder, Error> {
         self.refuse_misplaced_values()?;
         let mut builder = new_builder(registry);
         self.source.apply(&mut builder)?;
@@ -166,7 +173,6 @@ impl RunOptions {
         ] {
             set_if_given(&mut builder, option, key, value.as_deref())?;
         }
-        self.scenario.apply(&mut builder)?;
         Ok(builder)
     }
 

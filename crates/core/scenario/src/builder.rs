@@ -4,13 +4,11 @@ use std::{
 };
 
 use humantime::format_duration;
-use rumormill_protocol::{LIBRARY, MAX_VALUE_BYTES, NodeKind, Product};
+use rumormill_protocol::{LIBRARY, MAX_VALUE_BYTES, NodeKind};
 use toml::{Table, Value};
 
 use crate::{
-    DeclaredProtocol, Fault, Protocols, Scenario, ScenarioError, epidemic, fault,
-    import::UserConfig,
-    keys, lists, location,
+    DeclaredProtocol, Fault, Protocols, Scenario, ScenarioError, epidemic, fault, keys, lists, location,
     matrix::{self, Axis},
     preset,
     protocols::PRESET,
@@ -33,8 +31,6 @@ pub struct ScenarioBuilder {
     pub(crate) explicit: Table,
     /// The keys of the matrix.
     pub(crate) axes: Vec<Axis>,
-    /// The keys of the product that the user's files have.
-    pub(crate) user_config: UserConfig,
     /// Whether `workload.write_bytes` comes from a preset, and not from the user.
     has_usual_writes: bool,
     /// The directory of files that keys name, and the function that reads them.
@@ -63,7 +59,6 @@ impl ScenarioBuilder {
             compared_protocols: Vec::new(),
             explicit: Table::new(),
             axes: Vec::new(),
-            user_config: UserConfig::default(),
             has_usual_writes: false,
             files: None,
         }
@@ -200,9 +195,13 @@ impl ScenarioBuilder {
     fn merge(&mut self, mut layer: Table) -> Result<(), ScenarioError> {
         // `rumormill reproduce` reads these tables. They do not change the runs.
         layer.remove("paper");
-        // The commands that take a file read this table, so a kept result starts no program.
-        layer.remove(LIBRARY);
         layer.remove("question");
+        // `reproduce` also reads the list `[[library]]`. A scenario can come from anybody, so it never names a command.
+        if layer.remove(LIBRARY).is_some_and(|library| !library.is_array()) {
+            let problem = "is no key, because a scenario never starts a command".to_owned();
+            let fix = "remove it, and use --library COMMAND if you trust the command";
+            return Err(ScenarioError::conflict("library.command", problem, fix));
+        }
         let matrix = layer.remove("matrix");
         let mut topology = layer.get("topology").map(topology::keys).transpose()?;
         if let Some(matrix) = take_value(&mut layer, regions::KEY) {
@@ -269,7 +268,10 @@ impl ScenarioBuilder {
     }
 
     /// Sets the value at a dotted path.
-    pub(crate) fn set_value(&mut self, path: &str, value: Value) -> Result<(), ScenarioError> {
+    ///
+    /// # Errors
+    /// If the key is unknown, or the value is not allowed.
+    pub fn set_value(&mut self, path: &str, value: Value) -> Result<(), ScenarioError> {
         if let Some((list, number, name)) = keys::in_list(path) {
             return self.change_table(path, (list, number, name), value);
         }
@@ -375,27 +377,6 @@ impl ScenarioBuilder {
         Ok(())
     }
 
-    /// The product that the scenario names, such as Consul. `None` without a protocol.
-    ///
-    /// # Errors
-    /// If the scenario names protocols, but no product.
-    pub fn product(&self) -> Result<Option<&'static Product>, ScenarioError> {
-        let names = self.protocol_names();
-        for name in &names {
-            if let Some(product) = self.protocols.find(name)?.product {
-                return Ok(Some(product));
-            }
-        }
-        if names.is_empty() {
-            return Ok(None);
-        }
-        let with_file = self.protocols.products().filter(|product| !product.keys.is_empty());
-        let products: Vec<_> = with_file.map(|product| product.name.to_owned()).collect();
-        let problem = format!("is {}, which is no product with such a file", names[0]);
-        let fix = format!("use {}", keys::list(&products, "or"));
-        Err(ScenarioError::conflict("protocol", problem, &fix))
-    }
-
     /// The value of `node.preset`, if a layer sets it.
     pub fn preset(&self) -> Option<&str> {
         self.explicit.get("node")?.get(PRESET)?.as_str()
@@ -414,7 +395,7 @@ impl ScenarioBuilder {
     }
 
     /// The protocols that the layers name.
-    fn protocol_names(&self) -> Vec<String> {
+    pub fn protocol_names(&self) -> Vec<String> {
         let mut names = self.axes.iter().find_map(Axis::protocols).unwrap_or_default();
         names.extend(self.compared_protocols.iter().cloned());
         names.extend(self.explicit.get("protocol").and_then(Value::as_str).map(str::to_owned));
@@ -465,7 +446,6 @@ impl ScenarioBuilder {
             Self::refuse_real_downlinks(&scenario)?;
         }
         rules::check(&mut scenario)?;
-        scenario.node.user_config = self.user_config;
         Ok(scenario)
     }
 

@@ -8,7 +8,7 @@ use rumormill_protocol::{
 };
 use toml::{Table, Value};
 
-use crate::{ScenarioError, import::UserConfig, limits::WRITE_BYTES_MAX, values};
+use crate::{ScenarioError, limits::WRITE_BYTES_MAX, values};
 
 /// A name that differs from a known one in at most this many letters is a typing error.
 const TYPO_LETTERS_MAX: usize = 2;
@@ -214,14 +214,16 @@ impl Settings for ProgramSettings {
 }
 
 /// The allowed values of a key of `[node]`.
-pub(crate) enum Taken {
+pub enum Taken {
+    /// The range of a setting.
     Setting(&'static Setting),
+    /// The names of the presets.
     Preset(&'static [Preset]),
 }
 
 impl Taken {
     /// Checks a value. A text such as `"1kB"` becomes a number, because a library gets the values without their types.
-    pub(crate) fn accept(&self, value: &Value) -> Option<Value> {
+    pub fn accept(&self, value: &Value) -> Option<Value> {
         match self {
             Self::Setting(setting) => match values::read(&setting.range, value)? {
                 number @ (SettingValue::Whole(_) | SettingValue::Number(_)) if value.is_str() => {
@@ -235,7 +237,8 @@ impl Taken {
         }
     }
 
-    pub(crate) fn expected_text(&self) -> String {
+    /// The allowed values, as text after "must be".
+    pub fn expected_text(&self) -> String {
         match self {
             Self::Setting(setting) => values::expected_text(&setting.range),
             Self::Preset(presets) => {
@@ -283,7 +286,8 @@ impl DeclaredProtocol {
         Ok(changes)
     }
 
-    pub(crate) fn takes(&self, name: &str) -> Option<Taken> {
+    /// The allowed values of a key of `[node]`. `None` if the protocol lacks the key.
+    pub fn takes(&self, name: &str) -> Option<Taken> {
         if name == PRESET && !self.presets.is_empty() {
             return Some(Taken::Preset(self.presets));
         }
@@ -322,7 +326,6 @@ impl DeclaredProtocol {
             preset: preset.map(|preset| preset.name),
             values: names.zip(values).collect(),
             explicit,
-            user_config: UserConfig::default(),
             kind: self.kind,
             traits,
         })
@@ -339,8 +342,6 @@ pub struct ProtocolSettings {
     values: Vec<(&'static str, SettingValue)>,
     /// The values in `[node]` of the scenario, for all protocols, and those of the product.
     pub(crate) explicit: Table,
-    /// The keys of the product that the user's files have. They do not change the nodes.
-    pub(crate) user_config: UserConfig,
     /// The code that the nodes run.
     pub kind: NodeKind,
     /// Properties that the measurement needs.

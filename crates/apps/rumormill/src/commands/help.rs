@@ -26,7 +26,11 @@ fn list_choices(option: Arg, registry: &Registry) -> Arg {
         "faults" => rumormill_hunt::kinds().iter().map(|kind| kind.name()).collect(),
         "invariants" => Invariant::USUAL.map(|(name, _)| name).to_vec(),
         "chart" => Distribution::ALL.map(Distribution::name).to_vec(),
-        "config" => protocols.products().map(|product| product.name).collect(),
+        "config" => protocols
+            .products()
+            .filter(|product| !product.keys.is_empty())
+            .map(|product| product.name)
+            .collect(),
         _ => return option,
     };
     let label = if option.get_id() == "config" { "products" } else { "possible values" };

@@ -38,7 +38,7 @@ const LONG_BUDGET: Duration = Duration::from_secs(180);
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill hunt --protocol consul --nodes 50 --out hunt
-  rumormill hunt --config /etc/consul.d/consul.hcl --nodes 400
+  rumormill hunt --protocol consul --config /etc/consul.d/consul.hcl --nodes 400
   rumormill hunt --protocol gossipsub --nodes 100 --require 'convergence-99-max <= 4s' --faults partition,loss
   rumormill hunt incident.toml --budget 10m
 

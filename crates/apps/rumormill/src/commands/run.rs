@@ -1,9 +1,10 @@
 //! The command `run`: measures one scenario.
 
 use clap::Args;
+use rumormill_config::UserConfig;
 use rumormill_harness::{Error, Experiment, Registry};
 use rumormill_protocol::LIBRARY;
-use rumormill_scenario::{Matrix, Scenario, import};
+use rumormill_scenario::{Matrix, Scenario};
 use rumormill_sweep::Plan;
 
 use super::presets;
@@ -21,7 +22,7 @@ Examples:
   rumormill run --preset idle --nodes 500
   rumormill run --preset crash --print > crash.toml
   rumormill run crash.toml --set network.loss=0.01
-  rumormill run --preset crash --on sim --config /etc/consul.d/consul.hcl
+  rumormill run --preset crash --on sim --protocol consul --config /etc/consul.d/consul.hcl
 
 Without a scenario, the nodes make 10 writes per second, and 3 of them crash. --list shows the presets. --help lists all options.";
 
@@ -31,7 +32,7 @@ Examples:
   rumormill run --preset idle --nodes 500
   rumormill run --preset crash --print > crash.toml
   rumormill run crash.toml --set node.protocol_period=500ms --set node.probe_timeout=200ms
-  rumormill run --preset crash --on sim --config /etc/consul.d/consul.hcl
+  rumormill run --preset crash --on sim --protocol consul --config /etc/consul.d/consul.hcl
   rumormill run --preset join --nodes 300
   rumormill run --preset epidemic --nodes 1000000 --set spread=push-pull --set repetitions=10
   rumormill run --preset writes --set network.latency=20ms --set network.loss=0.01
@@ -78,7 +79,7 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
     if args.list {
         return output::print(&presets::list()).map(|()| DONE);
     }
-    let matrix = args.prepare_matrix(registry)?;
+    let (matrix, user_config) = args.prepare_matrix(registry)?;
     if args.options.preview.print {
         return output::print(&matrix.to_toml()).map(|()| DONE);
     }
@@ -87,7 +88,7 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
         return output::print(&commands).map(|()| DONE);
     }
     let plan = Plan::new(&matrix, registry, |scenario| args.experiment(scenario, registry))?;
-    let changes = import::changes(first, registry.protocols())?;
+    let changes = user_config.changes(first, registry.protocols())?;
     let code = sweep::measure_and_print(plan, &args.options, registry)?;
     // Each cell of a matrix has its own settings.
     if !args.options.output.json && matrix.cells.len() == 1 {
@@ -97,8 +98,8 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
 }
 
 impl RunArgs {
-    /// Fills in the defaults of the command, and reads the scenario.
-    fn prepare_matrix(&mut self, registry: &Registry) -> Result<Matrix, Error> {
+    /// Fills in the defaults of the command, and reads the scenario and the files of `--config`.
+    fn prepare_matrix(&mut self, registry: &Registry) -> Result<(Matrix, UserConfig), Error> {
         if self.options.use_default_scenario() {
             self.options.scenario.set_defaults(&DEFAULT_SETTINGS);
         }
@@ -111,7 +112,9 @@ impl RunArgs {
             self.options.backend.on.get_or_insert_with(|| BackendChoice::Sim.name().to_owned());
         }
         self.fleet.imply_backend(&mut self.options.backend);
-        self.options.matrix(self.protocol.as_slice(), registry)
+        let mut builder = self.options.base(self.protocol.as_slice(), registry)?;
+        let user_config = self.options.scenario.apply(&mut builder)?;
+        Ok((builder.into_matrix()?, user_config))
     }
 
     fn experiment(&self, scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
@@ -148,7 +151,7 @@ mod tests {
     fn experiment(options: &str) -> Result<Experiment, Error> {
         let registry = crate::standard_registry();
         let CliCommand::Run(mut args) = parse(options) else { panic!("another command") };
-        let matrix = args.prepare_matrix(&registry)?;
+        let (matrix, _) = args.prepare_matrix(&registry)?;
         args.experiment(matrix.cells[0].scenario.clone(), &registry)
     }
 

@@ -6,11 +6,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use rumormill_config::{ConfigFile, UserConfig};
 use rumormill_harness::Error;
-use rumormill_scenario::{
-    ScenarioBuilder,
-    import::{self, ConfigFile, ImportError},
-};
+use rumormill_scenario::ScenarioBuilder;
 use rumormill_sweep::files::read_text;
 
 use crate::terminal::output;
@@ -19,7 +17,7 @@ use crate::terminal::output;
 const ENTRIES_MAX: usize = 1_000;
 
 /// Applies the gossip settings of the files, and lists them on standard error.
-pub(super) fn apply(builder: &mut ScenarioBuilder, paths: &[PathBuf]) -> Result<(), Error> {
+pub(super) fn apply(builder: &mut ScenarioBuilder, paths: &[PathBuf]) -> Result<UserConfig, Error> {
     let mut files = Vec::new();
     let mut warnings = Vec::new();
     for path in paths {
@@ -29,12 +27,10 @@ pub(super) fn apply(builder: &mut ScenarioBuilder, paths: &[PathBuf]) -> Result<
             files.push(read_file(path, builder)?);
         }
     }
-    let imported = import::apply(builder, &files).map_err(|error| match error {
-        ImportError::AtLine { .. } => Error::BadInput(format!("--config {error}")),
-        _ => bad_path(&paths[0], error),
-    })?;
-    output::print_notes(&format!("{imported}{}", warnings.concat()));
-    Ok(())
+    let (report, user_config) = rumormill_config::apply(builder, &files)
+        .map_err(|error| Error::BadInput(format!("--config {error}")))?;
+    output::print_notes(&format!("{report}{}", warnings.concat()));
+    Ok(user_config)
 }
 
 fn bad_path(path: &Path, problem: impl Display) -> Error {

@@ -7,8 +7,9 @@ use std::{
 
 use clap::Args;
 use humantime::format_duration;
+use rumormill_config::UserConfig;
 use rumormill_harness::{Error, Registry};
-use rumormill_protocol::{LIBRARY, parse_bytes_per_second};
+use rumormill_protocol::parse_bytes_per_second;
 use rumormill_scenario::{ScenarioBuilder, presets};
 use rumormill_sweep::files::{read_text, result::SCENARIO};
 
@@ -31,18 +32,6 @@ impl Source {
     /// Whether the user named a file or a preset.
     pub(crate) const fn is_given(&self) -> bool {
         self.file.is_some() || self.preset.is_some()
-    }
-
-    /// Shows and returns the command in the table `[library]` of the file. Other problems of the file are reported later.
-    pub(crate) fn library(&self) -> Option<String> {
-        let file = self.file.as_deref()?;
-        let table: toml::Table = read_text(file).ok()?.parse().ok()?;
-        let command = table.get(LIBRARY)?.get("command")?.as_str()?;
-        output::print_error(&format!(
-            "{} names this command, which runs all nodes: {command}",
-            file.display()
-        ));
-        Some(command.to_owned())
     }
 
     /// Applies the file or the preset, if there is one.
@@ -73,7 +62,7 @@ pub(crate) struct ScenarioOptions {
     /// Seed of the random numbers (seed)
     #[arg(long, value_name = "S", allow_negative_numbers = true)]
     pub(crate) seed: Option<String>,
-    /// Gossip settings of a product: its configuration file or directory, Helm values, a manifest or a Compose file; may be repeated. --set replaces them
+    /// Gossip settings of the product in --protocol: its own file or directory, Helm values, or a plain file of flags or variables; may be repeated
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Vec<PathBuf>,
     /// Sets any key of the scenario, such as network.loss=1%; may be repeated. rumormill keys lists them
@@ -82,8 +71,8 @@ pub(crate) struct ScenarioOptions {
 }
 
 impl ScenarioOptions {
-    /// Applies first the named options, then the configuration files, then `--set` in the given order.
-    pub(crate) fn apply(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
+    /// Applies first the named options, then the configuration files, then `--set` in the given order. Returns the keys that the files have.
+    pub(crate) fn apply(&self, builder: &mut ScenarioBuilder) -> Result<UserConfig, Error> {
         if let Some(rate) = self.rate.as_deref().filter(|rate| parse_bytes_per_second(rate).is_ok()) {
             return Err(Error::BadInput(format!(
                 "--rate {rate}: give writes per second, or limit the bandwidth with --set network.rate={rate}"
@@ -92,12 +81,18 @@ impl ScenarioOptions {
         for NamedOption { option, key, value } in self.named_options() {
             set_if_given(builder, option, key, value.as_deref())?;
         }
+        let mut user_config = UserConfig::default();
         if !self.config.is_empty() {
-            // Consul has different settings for each preset.
-            for setting in self.set.iter().filter(|setting| setting.trim_start().starts_with("node.preset")) {
-                set(builder, &format!("--set {setting}"), setting)?;
+            // The product and its preset decide which keys of the files count.
+            for setting in &self.set {
+                if setting
+                    .split_once('=')
+                    .is_some_and(|(key, _)| ["protocol", "node.preset"].contains(&key.trim()))
+                {
+                    set(builder, &format!("--set {setting}"), setting)?;
+                }
             }
-            config::apply(builder, &self.config)?;
+            user_config = config::apply(builder, &self.config)?;
         }
         for setting in &self.set {
             set(builder, &format!("--set {setting}"), setting)?;
@@ -105,7 +100,7 @@ impl ScenarioOptions {
         for warning in builder.warnings() {
             output::print_notes(&format!("Warning: {warning}\n"));
         }
-        Ok(())
+        Ok(user_config)
     }
 
     /// Adds settings that `--set` can replace.

@@ -68,7 +68,7 @@ fn hunt_replaces_nothing() {
 #[test]
 fn invalid_configuration_files() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let run = ["run", "--preset", "idle", "--on", "sim", "--config", "agent.hcl"];
+    let run = ["run", "--preset", "idle", "--on", "sim", "--protocol", "consul", "--config", "agent.hcl"];
     assert!(refusal(home.path(), &run).contains("--config agent.hcl: cannot read the file"));
     for (text, problem) in [
         (
@@ -82,6 +82,37 @@ fn invalid_configuration_files() {
         let sentence = refusal(home.path(), &run);
         assert!(sentence.starts_with(&format!("rumormill: --config agent.hcl: {problem}")), "{sentence}");
     }
+}
+
+#[test]
+fn a_configuration_file_needs_a_product() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    fs::write(home.path().join("agent.hcl"), "gossip_lan { gossip_nodes = 5 }").expect("writable");
+    for command in [&["run"][..], &["hunt"], &["view"], &["run", "--protocol", "memberlist"]] {
+        let sentence = refusal(home.path(), &[command, &["--config", "agent.hcl"]].concat());
+        assert!(sentence.contains("--protocol with one of consul, "), "{sentence}");
+    }
+}
+
+/// `refusal` fails if the command has created its file.
+#[test]
+fn no_scenario_starts_a_command() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let command = "library.command = \"touch RAN\"";
+    for (text, part) in [
+        (format!("protocol = \"library\"\n{command}"), "--library"),
+        (command.to_owned(), "--library"),
+        ("protocol = \"library\"\n[[library]]\ncommand = \"touch RAN\"".to_owned(), "--library"),
+        ("[matrix]\n\"library.command\" = [\"touch RAN\"]".to_owned(), "library"),
+        (format!("[[group]]\nnodes = 2\n{command}"), "library"),
+    ] {
+        fs::write(home.path().join("foreign.toml"), format!("on = \"sim\"\n{text}")).expect("writable");
+        for name in ["run", "hunt", "compare", "load"] {
+            let sentence = refusal(home.path(), &[name, "foreign.toml"]);
+            assert!(sentence.contains(part), "{name} {text}: {sentence}");
+        }
+    }
+    refused(&["run", "--on", "sim", "--set", "library.command=touch RAN"], &["--library"]);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use toml::{Table, Value};
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
 
 /// The crates that `release` may lower, besides those in `crates/analysis`.
-const UNMEASURED_CRATES: [&str; 3] = ["report", "scenario", "sweep"];
+const UNMEASURED_CRATES: [&str; 4] = ["config", "report", "scenario", "sweep"];
 
 /// Direct dependencies of the measured crates that only read settings, create certificates or directories, or serve the user.
 const UNMEASURED_LIBRARIES: [&str; 9] = [

@@ -146,17 +146,3 @@ fn each_scenario_file_runs_in_its_backends() {
         });
     });
 }
-
-#[test]
-fn a_command_in_a_scenario_is_shown_before_it_starts() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let text = "protocol = \"library\"\non = \"sim\"\nlibrary.command = \"python3 gossip.py\"\n";
-    fs::write(home.path().join("gossip.toml"), text).expect("writable");
-    let mut command = Command::new(BINARY);
-    let output = command.current_dir(home.path()).args(["run", "gossip.toml", "--print"]).output();
-    let printed = String::from_utf8(output.expect("the binary runs").stderr).expect("text");
-    assert_eq!(
-        printed,
-        "rumormill: gossip.toml names this command, which runs all nodes: python3 gossip.py\n"
-    );
-}

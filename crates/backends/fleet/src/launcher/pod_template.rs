@@ -1,9 +1,6 @@
 //! The file of `--pod-template`.
 
-use std::str::FromStr;
-
 use anyhow::{Context, bail, ensure};
-use rumormill_scenario::import::yaml_as_json;
 use serde_json::{Map, Value, json};
 
 use super::kubernetes::CONTAINER;
@@ -17,11 +14,10 @@ pub struct PodTemplate {
     namespace: Option<String>,
 }
 
-impl FromStr for PodTemplate {
-    type Err = anyhow::Error;
+impl TryFrom<Value> for PodTemplate {
+    type Error = anyhow::Error;
 
-    fn from_str(text: &str) -> anyhow::Result<Self> {
-        let pod = yaml_as_json(text).context("it is no pod in YAML or JSON")?;
+    fn try_from(pod: Value) -> anyhow::Result<Self> {
         let Value::Object(mut patch) = pod else { bail!("it is no pod in YAML or JSON") };
         patch.remove("apiVersion");
         ensure!(patch.remove("kind").is_none_or(|kind| kind == "Pod"), "its kind must be Pod");
@@ -91,18 +87,18 @@ mod tests {
 
     #[test]
     fn files_that_are_no_pod_are_refused() {
-        for (text, part) in [
-            ("tolerations: []", "below spec"),
-            ("kind: Deployment", "must be Pod"),
-            ("spec: 3", "must have keys"),
-            ("spec: {containers: agent}", "no list"),
-            ("- a", "no pod"),
+        for (pod, part) in [
+            (json!({"tolerations": []}), "below spec"),
+            (json!({"kind": "Deployment"}), "must be Pod"),
+            (json!({"spec": 3}), "must have keys"),
+            (json!({"spec": {"containers": "agent"}}), "no list"),
+            (json!(["a"]), "no pod"),
         ] {
             assert!(
-                text.parse::<PodTemplate>().is_err_and(|error| error.to_string().contains(part)),
-                "{text}"
+                PodTemplate::try_from(pod).is_err_and(|error| error.to_string().contains(part)),
+                "{part}"
             );
         }
-        assert!(r#"{"spec": {"nodeSelector": {"pool": "a"}}}"#.parse::<PodTemplate>().is_ok());
+        assert!(PodTemplate::try_from(json!({"spec": {"nodeSelector": {"pool": "a"}}})).is_ok());
     }
 }

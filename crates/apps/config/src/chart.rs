@@ -1,0 +1,31 @@
+//! The places in Helm values that belong to a product. All other places describe other services, or are only text.
+
+use rumormill_protocol::Product;
+
+use crate::readers::Reader;
+
+/// The keys with the flags of a container.
+pub(crate) const FLAG_KEYS: [&str; 5] = ["args", "extraArgs", "additionalArgs", "extraFlags", "extraOpts"];
+
+/// The keys with the variables of a container.
+pub(crate) const VARIABLE_KEYS: [&str; 4] = ["env", "extraEnv", "extraEnvVars", "extraEnvironmentVars"];
+
+/// The tables with values for all components.
+const SHARED_TABLES: [&str; 2] = ["global", "defaults"];
+
+/// The names of a product's charts. `{}` stands for the name of the product.
+const CHART_NAMES: [&str; 5] = ["{}", "{}-distributed", "{}-simple-scalable", "{}-cluster", "grafana-{}"];
+
+/// Whether the table with this dotted path describes the product. The path can begin with other tables, because charts contain each other.
+pub(crate) fn is_of_product(path: &str, product: &Product) -> bool {
+    let is_chart = |table: &str| CHART_NAMES.iter().any(|name| name.replace("{}", product.name) == table);
+    let mut in_chart =
+        path.rsplit('.').filter(|table| !table.is_empty()).take_while(|table| !is_chart(table));
+    in_chart.all(|table| SHARED_TABLES.contains(&table) || component(table, product).is_some())
+        && !path.to_ascii_lowercase().contains("annotations")
+}
+
+/// The component of the product that has this name, such as `ingester`.
+pub(crate) fn component(table: &str, product: &Product) -> Option<&'static str> {
+    Reader::of(product).components.split_whitespace().find(|component| *component == table)
+}
