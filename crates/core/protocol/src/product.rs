@@ -9,8 +9,6 @@ pub struct Product {
     pub name: &'static str,
     /// Name in texts.
     pub title: &'static str,
-    /// The users' word for a node, such as `agent`.
-    pub node: &'static str,
     /// A sentence about the nodes that gossip, if not all nodes of the product do.
     pub note: &'static str,
     /// The parts of the product that the model lacks, and that can change an answer. Each result names them in one line, so they are few
@@ -95,7 +93,6 @@ impl Product {
     pub const FIXED: Self = Self {
         name: "",
         title: "",
-        node: "node",
         note: "",
         leaves_out: "",
         values: &[],
@@ -114,16 +111,6 @@ impl Product {
     pub fn key(&self, setting: &str, preset: Option<&str>) -> Option<&ProductKey> {
         let preset = self.preset(preset);
         self.keys.iter().find(|key| key.setting == setting && key.applies(preset))
-    }
-
-    /// Whether users can give a setting any value.
-    pub fn takes(&self, setting: &str) -> bool {
-        self.key(setting, None).is_some_and(|key| !matches!(key.notation, Notation::Selects(..)))
-    }
-
-    /// Whether users can choose a preset, but not its single settings.
-    pub fn has_only_presets(&self) -> bool {
-        self.key("preset", None).is_some() && !self.takes("probe_interval")
     }
 
     /// The preset with this name if the product has it, and otherwise the default of the product. `None` if it has no presets.

@@ -405,16 +405,6 @@ impl ProtocolSettings {
         &self.values
     }
 
-    /// The settings that differ from those of `before`, each with its old and new value.
-    pub fn changed_from(&self, before: &Self) -> Vec<(&'static str, [SettingValue; 2])> {
-        let mut changed = Vec::new();
-        for (name, new) in &self.values {
-            let old = before.values.iter().find(|(other, _)| other == name);
-            changed.extend(old.filter(|(_, old)| old != new).map(|(_, old)| (*name, [*old, *new])));
-        }
-        changed
-    }
-
     /// The value of a setting.
     pub(crate) fn value(&self, name: &str) -> Option<Value> {
         self.values.iter().find(|(own, _)| *own == name).map(|(_, value)| values::to_toml_value(*value))
