@@ -135,18 +135,19 @@ mod tests {
 
     #[test]
     fn a_template_replaces_the_defaults_and_options_replace_the_template() {
-        let template = "
-apiVersion: v1
-kind: Pod
-metadata: {name: ignored, namespace: lab, labels: {team: net, app.kubernetes.io/instance: other}}
-spec:
-  tolerations:
-    - {key: dedicated, operator: Exists}
-  securityContext: {runAsUser: null}
-  containers:
-    - {name: sidecar, image: other}
-    - {name: agent, image: ours, command: [sleep], resources: {limits: {cpu: '4', memory: 8Gi}}}
-";
+        let template = json!({
+            "apiVersion": "v1",
+            "kind": "Pod",
+            "metadata": { "name": "ignored", "namespace": "lab", "labels": { "team": "net", "app.kubernetes.io/instance": "other" } },
+            "spec": {
+                "tolerations": [{ "key": "dedicated", "operator": "Exists" }],
+                "securityContext": { "runAsUser": null },
+                "containers": [
+                    { "name": "sidecar", "image": "other" },
+                    { "name": "agent", "image": "ours", "command": ["sleep"], "resources": { "limits": { "cpu": "4", "memory": "8Gi" } } },
+                ],
+            },
+        });
         let pods = Pods {
             name: "r".into(),
             agents: 1,
@@ -154,7 +155,7 @@ spec:
             image: None,
             cpu: Some("500m".into()),
             memory: None,
-            template: template.parse().expect("a valid template"),
+            template: template.try_into().expect("a valid template"),
             start_seconds: 60,
         };
         assert_eq!(pods.namespace_option().as_deref(), Some("--namespace=lab"));
