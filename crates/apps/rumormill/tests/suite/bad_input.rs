@@ -94,6 +94,17 @@ fn a_configuration_file_needs_a_product() {
     }
 }
 
+#[test]
+fn a_pod_template_is_read_as_yaml() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let run = ["run", "--engine", "kubernetes", "--agents", "2", "--pod-template", "pod.yaml"];
+    for (text, part) in [("kind: Deployment", "must be Pod"), ("spec: [", "no pod in YAML or JSON: line")] {
+        fs::write(home.path().join("pod.yaml"), text).expect("writable");
+        let sentence = refusal(home.path(), &run);
+        assert!(sentence.contains(part), "{sentence}");
+    }
+}
+
 /// `refusal` fails if the command has created its file.
 #[test]
 fn no_scenario_starts_a_command() {
