@@ -1,5 +1,7 @@
 //! The assignments of all files that concern the gossip of one product.
 
+use std::collections::BTreeSet;
+
 use rumormill_protocol::Product;
 
 use crate::{
@@ -77,6 +79,11 @@ impl Candidate {
         }
     }
 
+    /// The line, the name without its tables, and the value.
+    fn key_in_line(&self) -> (Location, Option<&str>, Option<&str>) {
+        (self.location, self.name.rsplit('.').next(), self.text())
+    }
+
     pub(crate) fn is_simulated(&self) -> bool {
         self.status == Status::Simulated
     }
@@ -139,6 +146,9 @@ impl Findings {
             }
         }
         let Collector { read: mut candidates, mut unread, .. } = collector;
+        // The keys of an anchor of YAML count in the place of its alias, which has the same lines.
+        let read: BTreeSet<_> = candidates.iter().map(Candidate::key_in_line).collect();
+        unread.retain(|candidate| !read.contains(&candidate.key_in_line()));
         candidates.sort_by_key(|candidate| candidate.rank);
         let warning = (reader.combine)(product, &mut candidates);
         candidates.append(&mut unread);

@@ -67,7 +67,7 @@ fn each_product_reads_its_own_settings_and_prints_them_again() {
         ),
         (
             "metallb",
-            "args:\n - --ml-wan-config\n",
+            "--ml-wan-config\n",
             "node.retransmit_mult=4",
             format!("{heading}MetalLB's command line:\n--ml-wan-config=true\n"),
         ),

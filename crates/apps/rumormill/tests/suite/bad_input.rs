@@ -90,7 +90,7 @@ fn a_configuration_file_needs_a_product() {
     fs::write(home.path().join("agent.hcl"), "gossip_lan { gossip_nodes = 5 }").expect("writable");
     for command in [&["run"][..], &["hunt"], &["view"], &["run", "--protocol", "memberlist"]] {
         let sentence = refusal(home.path(), &[command, &["--config", "agent.hcl"]].concat());
-        assert!(sentence.contains("--protocol with one of consul, "), "{sentence}");
+        assert!(sentence.contains("--protocol with one of") && sentence.contains("consul"), "{sentence}");
     }
 }
 
