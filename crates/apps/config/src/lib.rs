@@ -1,4 +1,4 @@
-//! The readers of `--config`. They take the gossip settings of a product, such as Consul, Loki or Redis, from three kinds of files: the
+//! The readers of `--config`. They take the gossip settings of a product, such as Consul, Loki or Redis. They read the
 //! product's own file, Helm values, and a plain file of flags or variables.
 //!
 //! Start at [`apply`]. `content` parses a file or refuses it, and `scan` lists its assignments. `candidate` keeps those about gossip, and
