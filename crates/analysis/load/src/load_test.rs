@@ -137,7 +137,8 @@ impl LoadTest {
     }
 }
 
-/// Boots the cluster of a variant until its search has ended. One boot is enough, unless the cluster does not recover or has faults.
+/// Boots the cluster of a variant until its search has ended. One boot is enough, unless the cluster does not recover, has faults or
+/// accumulates writes.
 fn step_through(
     variant: &Variant,
     stepper: &Arc<Mutex<Stepper>>,

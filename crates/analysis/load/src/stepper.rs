@@ -213,7 +213,7 @@ impl Steps for Stepper {
             None => {}
             Some(trial) => {
                 let has_recovered = self.record(trial, finished, progress);
-                if !has_recovered || changes_cluster(&scenario) {
+                if !has_recovered || changes_cluster(&scenario) || scenario.node.traits.accumulates_writes {
                     return None;
                 }
             }

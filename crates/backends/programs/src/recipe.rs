@@ -68,7 +68,7 @@ pub struct Recipe {
     pub leave: Option<Leave>,
     /// The time until all periodic traffic of a node has begun. Runs measure after it.
     pub steady_after: Option<SteadyAfter>,
-    /// Whether the failure detector has fixed timeouts. Otherwise a crash soon after the boot gives a warning,
+    /// Whether the failure detector has fixed timeouts. Otherwise a fault soon after the boot gives a warning,
     /// because a detector such as phi accrual becomes faster while the cluster runs.
     pub fixed_detector: Option<bool>,
     /// Settings that differ from the program's defaults, each with its reason. The result lists them.

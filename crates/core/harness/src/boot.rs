@@ -3,8 +3,8 @@ use std::{sync::Arc, time::Duration};
 use rand_distr::Poisson;
 use rumormill_metrics::{BootResult as BootReport, Histogram, INITIAL_WRITE, bytes_by_cause, is_member};
 use rumormill_protocol::{
-    Command, Contact, Dot, Entry, IpVersion, NodeId, ProtocolTraits, Purpose, RngExt, Tag, Time, WarmBoot,
-    generator, stream,
+    ClusterPast, Command, Contact, Dot, Entry, IpVersion, NodeId, ProtocolTraits, Purpose, RngExt, Tag, Time,
+    WarmBoot, generator, stream,
 };
 
 use crate::{
@@ -102,7 +102,11 @@ pub fn warm_boot(scenario: &Scenario, contacts: &[Contact]) -> WarmBoot {
             all.push(entry);
         }
     }
-    WarmBoot::new(seeds.to_vec(), all)
+    let mut boot = WarmBoot::new(seeds.to_vec(), all);
+    if scenario.cluster.boot == Boot::Warm {
+        boot.past = Some(ClusterPast { packet_loss: scenario.network.loss });
+    }
+    boot
 }
 
 /// The number of a node's writes before a warm boot that later ones have replaced. They show only in its version.

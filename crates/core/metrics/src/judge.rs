@@ -67,7 +67,7 @@ pub struct Conditions {
     pub may_lose_writes: bool,
     /// Set if the probe timeout is shorter than the round trip, and this disturbed the failure detection.
     pub probe_timeout_too_short: Option<ProbeTimeoutTooShort>,
-    /// Set if a node crashed while the failure detector may still have been learning.
+    /// Set if a fault came while the failure detector may still have been learning.
     pub learning: Option<Learning>,
     /// Number of usual seed nodes, if a fault stopped all of them together and others replaced them.
     pub replaced_seeds: Option<u64>,
@@ -103,10 +103,10 @@ pub struct ProbeTimeoutTooShort {
     pub needs_handshake: bool,
 }
 
-/// A crash in a young cluster, whose failure detector adapts to the heartbeats that it has seen.
+/// A fault in a young cluster, whose failure detector adapts to the heartbeats that it has seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Learning {
-    /// The age of the cluster at the first crash.
+    /// The age of the cluster at the first fault.
     pub age_us: u64,
     /// The age from which on detection times are steady.
     pub needed_us: u64,

@@ -60,7 +60,7 @@ pub enum Problem {
     LibraryNotRepeatable,
     /// Live nodes miss the probe timeout. `needs_handshake` limits this to probes that first have to open a connection.
     ShortProbeTimeout { round_trip_us: u64, timeout_us: u64, needs_handshake: bool },
-    /// A node crashed while the failure detector was still learning. `is_assumed` means that nobody knows whether this program's detector learns.
+    /// A fault came while the failure detector was still learning. `is_assumed` means that nobody knows whether this program's detector learns.
     YoungDetector { age_us: u64, needed_us: u64, is_assumed: bool },
     /// A fault stopped all `seeds` seed nodes together, and others replaced them.
     ReplacedSeeds { seeds: u64 },

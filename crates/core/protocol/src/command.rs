@@ -86,8 +86,17 @@ pub struct WarmBoot {
     pub roster: Vec<Contact>,
     /// The initial state of every node, sorted by dot.
     pub entries: Vec<Entry>,
+    /// The time before the start, if the cluster counts as running. `None` for the seed nodes of a new cluster.
+    pub past: Option<ClusterPast>,
     /// The start of each writer's entries, by the writer's number. The last value is the end of all entries.
     starts: Vec<usize>,
+}
+
+/// The conditions under which a cluster has run for a long time before a warm boot.
+#[derive(Clone, Copy, Debug)]
+pub struct ClusterPast {
+    /// Share of the packets that the network has lost.
+    pub packet_loss: f64,
 }
 
 impl WarmBoot {
@@ -103,7 +112,7 @@ impl WarmBoot {
         for writer in 0..writers {
             starts[writer + 1] += starts[writer];
         }
-        Self { roster, entries, starts }
+        Self { roster, entries, past: None, starts }
     }
 
     /// The entries of one writer.

@@ -39,8 +39,8 @@ pub use any_node::{AnyMessage, AnyNode, AnyProtocol, BoxedMessage, MakeNode, mak
 pub use any_spec::{AnySpec, NodeSetup, spec};
 pub use cause::Cause;
 pub use command::{
-    Command, Contact, Entry, Key, MAX_KEY_BYTES, MAX_PROPOSAL_BYTES, MAX_VALUE_BYTES, SHARED_KEY_PREFIX, Tag,
-    Value, WarmBoot, is_shared,
+    ClusterPast, Command, Contact, Entry, Key, MAX_KEY_BYTES, MAX_PROPOSAL_BYTES, MAX_VALUE_BYTES,
+    SHARED_KEY_PREFIX, Tag, Value, WarmBoot, is_shared,
 };
 pub use configs::Configs;
 pub use delay_queue::DelayQueue;

@@ -14,6 +14,10 @@ pub struct Product {
     /// The parts of the product that the model lacks, and that can change an answer. Each result names them in one line, so they are few
     /// words that continue [`omissions`](Self::omissions).
     pub leaves_out: &'static str,
+    /// The versions and roles for which the simulated bytes hold. These few words also continue [`omissions`](Self::omissions).
+    pub bytes_hold_for: &'static str,
+    /// The protocol that a load test can measure instead, if users of the product cannot gossip values at a rate of their choice.
+    pub nearest_library: Option<&'static str>,
     /// The settings whose defaults differ from those of the protocol.
     pub values: &'static [(&'static str, SettingValue)],
     /// The presets that the product has, its default first.
@@ -95,6 +99,8 @@ impl Product {
         title: "",
         note: "",
         leaves_out: "",
+        bytes_hold_for: "",
+        nearest_library: None,
         values: &[],
         presets: &[],
         format: FileFormat::Yaml,
@@ -102,9 +108,12 @@ impl Product {
         required: &[],
     };
 
-    /// The sentence that says what the model of this product leaves out.
+    /// The line that says what the model of this product leaves out, and for which versions and roles its bytes hold.
     pub fn omissions(&self) -> String {
-        format!("The model of {} leaves out {}.", self.title, self.leaves_out)
+        format!(
+            "The model of {} leaves out {}. Its bytes hold for {}.",
+            self.title, self.leaves_out, self.bytes_hold_for
+        )
     }
 
     /// The product's name for a setting. `None` if the setting is fixed.

@@ -300,7 +300,8 @@ pub struct ProtocolTraits {
     pub election_lease: Option<Duration>,
     /// Whether all writes take the same path through the cluster. Their times are then not independent.
     pub shares_paths: bool,
-    /// How long a cluster has to run until its failure detector stops becoming faster. Zero for a detector with fixed timeouts.
+    /// How long a new cluster has to run until its failure detector has learned the usual intervals. Zero for a detector with fixed
+    /// timeouts. After a warm boot, the detector must know them from the start ([`WarmBoot::past`](crate::WarmBoot::past)).
     pub learning: Duration,
     /// Whether `learning` is only assumed, because the recipe of a program does not state `fixed_detector`.
     pub learning_is_assumed: bool,
@@ -326,6 +327,8 @@ pub struct ProtocolTraits {
     pub sends_single_writes: bool,
     /// Whether writes are events, which nodes do not store as state. A new cluster then has no writes.
     pub writes_are_events: bool,
+    /// Whether nodes regularly exchange so many earlier writes that these delay later ones. Each step of a load test then needs a new boot.
+    pub accumulates_writes: bool,
     /// Whether the writers of a warm boot have the versions of a cluster that has written for an hour. Equal versions would compress
     /// too well.
     pub boots_with_history: bool,

@@ -36,6 +36,12 @@ impl Arrivals {
         Self { last: Some(now), count: 1, sum_seconds: interval.as_secs_f64() }
     }
 
+    /// Begins with a heartbeat, and with a window that is full of intervals of this length.
+    pub(crate) const fn full(now: Time, interval: Duration, sampling: Sampling) -> Self {
+        let count = sampling.window_size;
+        Self { last: Some(now), count, sum_seconds: interval.as_secs_f64() * count as f64 }
+    }
+
     pub(crate) fn record(&mut self, now: Time, sampling: Sampling) {
         let interval = self.last.replace(now).map(|last| now - last);
         let Some(interval) = interval.filter(|interval| *interval <= sampling.max_interval) else { return };

@@ -45,6 +45,7 @@ const BYTES_PER_MEMBER: f64 = 100.0;
 ///
 /// A node learns the mean interval between a member's heartbeats. It declares the member dead after 2.3 × `phi_convict_threshold` such
 /// intervals. Each node decides this alone, and there are no suspicions. A new or dead member is up when it has answered an echo.
+/// After a warm boot, a node has the 1,000 intervals of each member that a long time without faults would give.
 ///
 /// # Writes
 /// A write sets an application state of its node, such as the version of its schema. A restart replaces all states of a node.
@@ -219,8 +220,12 @@ impl Cassandra {
 
     fn begin_warm(&mut self, now: Time, warm: &WarmBoot) {
         self.begin(now, self.config.seeds.clone());
+        let mut member = self.live_member(now, 0);
+        if warm.past.is_some() {
+            member.arrivals = self.past_arrivals(now, warm.roster.len());
+        }
         for contact in &warm.roster {
-            self.members[contact.id.index()] = self.live_member(now, 0);
+            self.members[contact.id.index()] = member;
             self.links.add_open(contact.id);
         }
         self.alive = warm.roster.len();

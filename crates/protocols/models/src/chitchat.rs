@@ -5,12 +5,15 @@ use rand::{
     seq::{IndexedRandom, SliceRandom},
 };
 use rumormill_protocol::{
-    Channel, ClusterShape, Command, Counter, Entry, Event, Footprint, IpVersion, Key, LinkConfig, LinkEvent,
-    NodeId, Output, Protocol, ProtocolSpec, Random, Refusal, Start, Status, Time, Transport, Unsupported,
-    Value, View, WarmBoot, Wire, generator,
+    Channel, ClusterPast, ClusterShape, Command, Counter, Entry, Event, Footprint, IpVersion, Key,
+    LinkConfig, LinkEvent, NodeId, Output, Protocol, ProtocolSpec, Random, Refusal, Start, Status, Time,
+    Transport, Unsupported, Value, View, WarmBoot, Wire, generator,
 };
 
-use crate::{outbox::Outbox, writes::Writes, writes::written_before};
+use crate::{
+    arrivals::Arrivals, letters::to_letters, outbox::Outbox, past_gossip::PastGossip, writes::Writes,
+    writes::written_before,
+};
 
 mod config;
 mod delta;
@@ -38,7 +41,8 @@ use packet::{Content, PACKET_BYTES_MAX};
 /// (scuttlebutt reconciliation). From time to time, a node also contacts a dead member and a seed node.
 ///
 /// A node learns the mean interval between a member's heartbeats, and declares the member dead after 8 times this interval (phi
-/// accrual). There are no suspicions. A leaving node just stops, so other nodes declare it dead.
+/// accrual). There are no suspicions. A leaving node just stops, so other nodes declare it dead. After a warm boot, a node has
+/// the intervals of each member that a long time without faults would give.
 ///
 /// # Wire format
 /// Messages have the same length as those of the library, with the protocol version 0. Digests are not compressed. A message is a
@@ -75,7 +79,8 @@ const DELTA_BYTES_MIN: usize = 100;
 /// The longest write. It must fit into a datagram, with its key and its writer.
 const WRITE_BYTES_MAX: usize = 65_000;
 
-const LETTERS: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+/// The data in a fragment of a long datagram (RFC 791).
+const FRAGMENT_BYTES: usize = 1_480;
 
 /// Memory of a simulated node: a fixed part, and a part for each member of the cluster.
 const BYTES_PER_NODE: f64 = 0.0;
@@ -178,7 +183,7 @@ impl Protocol for Chitchat {
             Command::Join { seeds } if self.next_gossip.is_none() => {
                 let others = seeds.iter().map(|seed| seed.id).filter(|&id| id != self.start.me);
                 self.seeds = others.collect();
-                self.members.add(Member::live(self.identity(), 0, now, &self.config));
+                self.members.add(Member::live(self.identity(), 0, Arrivals::default()));
                 self.begin(now);
             }
             Command::Leave => self.next_gossip = None,
@@ -228,13 +233,32 @@ impl Chitchat {
     }
 
     fn begin_warm(&mut self, now: Time, warm: &Arc<WarmBoot>) {
+        let arrivals = Arrivals::begin(now, self.config.gossip_interval);
         for contact in &warm.roster {
             let id = ChitchatId { node: contact.id, generation: 0 };
-            self.members.add(Member::live(id, warm.version(contact.id), now, &self.config));
+            self.members.add(Member::live(id, warm.version(contact.id), arrivals));
+        }
+        if let Some(past) = warm.past {
+            self.members.set_arrivals(self.past_arrivals(now, warm.roster.len(), past));
         }
         self.writes.entry(0).or_default().load(warm);
         self.alive = warm.roster.len();
         self.begin(now);
+    }
+
+    /// The window of each member in a cluster of `nodes` that has run for a long time.
+    fn past_arrivals(&self, now: Time, nodes: usize, past: ClusterPast) -> Arrivals {
+        // One lost fragment loses the digest.
+        let fragments = self.digest(now).bytes.div_ceil(FRAGMENT_BYTES);
+        let gossip = PastGossip {
+            nodes,
+            period: self.config.gossip_interval,
+            fanout: FANOUT as f64,
+            messages_increase_heartbeat: true,
+            delivered_share: (0..fragments).map(|_| 1.0 - past.packet_loss).product(),
+        };
+        let sampling = self.config.sampling();
+        Arrivals::full(now, gossip.mean_interval(sampling.max_interval, self.start.seed), sampling)
     }
 
     /// Nodes that start together gossip at different times.
@@ -352,7 +376,7 @@ impl Chitchat {
             self.out.emit(Event::Refused { number, refusal });
             return;
         }
-        let text = value.iter().map(|&byte| LETTERS[usize::from(byte) % LETTERS.len()]).collect();
+        let text = to_letters(value);
         let me = self.identity();
         let writes = self.writes.entry(me.generation).or_default();
         let Some(entry) = writes.write(me.node, me.generation, key, text) else {

@@ -21,8 +21,10 @@ mod foca;
 mod gossipsub;
 #[cfg(feature = "iroh")]
 mod iroh;
+mod letters;
 mod memberlist;
 mod outbox;
+mod past_gossip;
 mod roster;
 mod timing;
 mod valkey;

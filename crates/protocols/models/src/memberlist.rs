@@ -47,7 +47,7 @@ pub use renaming::Renaming;
 pub use zones::ZoneRoles;
 
 use address::Address;
-use config::{Packets, RejoinWhen, Services};
+use config::{Broadcast, Packets, RejoinWhen, Services};
 use identity::Encoding;
 use leave::Leaving;
 use member::Member;
@@ -82,8 +82,9 @@ use user_message::UserMessages;
 /// `name` is the pattern of the names. [`Tags`] selects the tags of a Serf or of a Consul agent.
 ///
 /// # Writes
-/// With Serf, a write is a user event of up to 512 bytes. Otherwise it is a user message, which must fit into a packet. A node that misses
-/// a write may get it with the next push/pull, in any order ([`Event::Received`]). There are no deletes.
+/// With Serf, a write is a user event of up to 512 bytes. Otherwise it is a user message, which must fit into a packet. Alertmanager sends a
+/// long one to each member over TCP instead. A node that misses a write may get it with the next push/pull, in any order
+/// ([`Event::Received`]). There are no deletes.
 ///
 /// # Differences
 /// Messages are processed when they arrive. The queues between the goroutines of an agent are not simulated.
@@ -269,6 +270,7 @@ impl Protocol for Memberlist {
                 }
                 MemberlistMessage::Event(event) => self.handle_event(event, true),
                 MemberlistMessage::User(content) => self.handle_user_message(content, true),
+                MemberlistMessage::DirectUser(content) => self.handle_user_message(content, false),
                 MemberlistMessage::Heartbeat(entry) => self.merge_entry(entry),
                 MemberlistMessage::PushPull(state) => self.handle_push_pull(now, from, &state),
             }
@@ -452,7 +454,11 @@ impl Memberlist {
             }
             return;
         }
-        let channel = if carrier == PacketTransport::Stream { Channel::Stream } else { Channel::Datagram };
+        let channel = match (carrier, &messages[..]) {
+            (PacketTransport::Stream, [MemberlistMessage::DirectUser(_)]) => Channel::Connection,
+            (PacketTransport::Stream, _) => Channel::Stream,
+            (PacketTransport::Datagram | PacketTransport::CheckedDatagram, _) => Channel::Datagram,
+        };
         self.out.send(to.id(), channel, cause, MemberlistPacket::new(messages, form));
     }
 

@@ -258,7 +258,7 @@ impl Protocol for Valkey {
                     self.change_primary(shard, primary, epoch);
                 }
             }
-            BusBody::Publish(dot, _) => self.out.emit(Event::Received(dot)),
+            BusBody::Publish(dot, _) | BusBody::LightPublish(dot, _) => self.out.emit(Event::Received(dot)),
         }
         self.finish(now);
     }
@@ -324,7 +324,12 @@ impl Protocol for Valkey {
                 self.written += 1;
                 let dot = Dot { writer: self.start.me, counter: self.written };
                 self.out.emit(Event::Wrote { number, dot });
-                self.broadcast(&BusBody::Publish(dot, (key.len() + value.len()) as u32));
+                let bytes = (key.len() + value.len()) as u32;
+                self.broadcast(&if self.config.settings.light_header {
+                    BusBody::LightPublish(dot, bytes)
+                } else {
+                    BusBody::Publish(dot, bytes)
+                });
             }
             Command::Delete { number, .. } if self.next_cron.is_some() => {
                 self.out.emit(Event::Refused { number, refusal: Refusal::Unsupported });
@@ -434,8 +439,11 @@ impl Valkey {
         let current = if body == BusBody::AskVote { self.election.epoch } else { self.epoch };
         let sender =
             Sender { generation: self.start.generation, epoch: current, config_epoch: epoch, primary };
+        // No answer acknowledges a write, so the receiver sends a packet for that.
+        let is_write = matches!(body, BusBody::Publish(..) | BusBody::LightPublish(..));
+        let channel = if is_write { Channel::Connection } else { Channel::Stream };
         let message = BusMessage { sender, body };
-        self.out.send(to, Channel::Stream, message.cause(), message);
+        self.out.send(to, channel, message.cause(), message);
     }
 
     /// Sends a message to all members.

@@ -5,7 +5,8 @@ use std::ffi::OsString;
 use clap::{Arg, Args};
 use rumormill_harness::{Error, Experiment, Progress, Registry, Variant};
 use rumormill_load::{
-    LoadLimits, LoadOutcome, LoadResult, LoadTest, SustainedLimit, add_defaults, files::LoadDirectory,
+    LoadLimits, LoadOutcome, LoadResult, LoadTest, SustainedLimit, add_defaults, check_product,
+    files::LoadDirectory,
 };
 use rumormill_metrics::{LimitResult, Strategy};
 use rumormill_protocol::{ParseNumberError, parse_number};
@@ -99,6 +100,11 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
         return Err(Error::BadInput(problem.to_owned()));
     }
     refuse_epidemic(&matrix.cells[0].scenario, "load")?;
+    let compared =
+        args.variants.protocols.iter().filter_map(|name| registry.protocols().find(name).ok()?.product);
+    for product in compared.chain(matrix.cells[0].scenario.node.product) {
+        check_product(product)?;
+    }
     let notes = add_defaults(&mut builder, args.variants.variants.contains(&Strategy::Full))?;
     if args.options.preview.print {
         return output::print(&builder.into_matrix()?.to_toml()).map(|()| DONE);

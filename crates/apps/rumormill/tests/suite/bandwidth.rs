@@ -86,17 +86,30 @@ fn a_run_has_the_name_of_its_product_and_shows_three_histograms() {
     }
 }
 
+/// A text without the line breaks that fit it to the terminal.
+fn unwrapped(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 #[test]
 fn a_result_for_a_product_says_in_one_line_what_it_leaves_out() {
     let registry = rumormill::standard_registry();
     for product in registry.protocols().products() {
         let sentence = product.omissions();
-        assert!(!product.leaves_out.is_empty() && sentence.len() <= 100, "{sentence}");
+        assert!(!product.leaves_out.is_empty() && sentence.len() <= 180, "{sentence}");
+        assert!(product.bytes_hold_for.contains(char::is_numeric), "no version: {sentence}");
+    }
+    for (protocol, words) in
+        [("cassandra", "version 5.0"), ("tempo", "version 2 with an ingester in each pod")]
+    {
+        let home = tempfile::tempdir().expect("a temporary directory");
+        let (text, ..) = run(home.path(), &format!("--preset idle --protocol {protocol}"));
+        assert!(unwrapped(&text).contains(words), "{text}");
     }
     let home = tempfile::tempdir().expect("a temporary directory");
     let (text, variant, _) = run(home.path(), "--preset idle --protocol consul");
     let sentence = variant["leaves_out"].as_str().expect("a sentence");
-    assert!(sentence.contains("Raft") && text.lines().any(|line| line == sentence), "{text}");
+    assert!(sentence.contains("Raft") && unwrapped(&text).contains(sentence), "{text}");
     let page = fs::read_to_string(home.path().join("out/report.html")).expect("the report exists");
     assert!(page.contains(sentence));
     let repeated = [
@@ -114,7 +127,7 @@ fn a_result_for_a_product_says_in_one_line_what_it_leaves_out() {
     ];
     let output =
         Command::new(BINARY).current_dir(home.path()).args(repeated).output().expect("the binary runs");
-    assert_eq!(String::from_utf8_lossy(&output.stdout).matches(sentence).count(), 1);
+    assert_eq!(unwrapped(&String::from_utf8_lossy(&output.stdout)).matches(sentence).count(), 1);
     let (text, variant, _) = run(home.path(), "--preset idle --protocol memberlist");
     assert!(variant["leaves_out"].is_null() && !text.contains("leaves out"), "{text}");
 }

@@ -139,14 +139,22 @@ fn the_headline_and_the_warning_agree_about_handshakes() {
     assert!(on_one_line.contains(&format!("{share} of these bytes set up connections")), "{text}");
 }
 
-/// Phi accrual learns the interval between heartbeats, and is slower in a new cluster.
+/// Phi accrual learns the interval between heartbeats, so a new cluster judges differently than an old one.
 #[test]
-fn a_crash_while_the_failure_detector_learns_gives_a_warning() {
+fn a_fault_while_the_failure_detector_learns_gives_a_warning() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    for (warm_up, warns) in [("1s", true), ("3m", false)] {
-        let options = "--preset crash --nodes 20 --protocol chitchat --set phases.warm_up=";
-        let (text, _) = run(home.path(), &format!("{options}{warm_up}"));
-        assert_eq!(text.contains("learns from heartbeats"), warns, "{text}");
+    let pause = r#"--set fault=[{at="20s",kind="pause",nodes=1,for="5s"}]"#;
+    for (protocol, boot, options, warns) in [
+        ("chitchat", "join", "", true),
+        ("cassandra", "join", pause, true),
+        ("chitchat", "join", "--set phases.warm_up=3m", false),
+        ("chitchat", "warm", "", false),
+    ] {
+        let options =
+            format!("--preset crash --nodes 20 --protocol {protocol} --set cluster.boot={boot} {options}");
+        let (text, variant) = run(home.path(), options.trim_end());
+        let warnings = variant["verdict"]["warnings"].as_array().expect("a list");
+        assert_eq!(warnings.iter().any(|warning| warning["code"] == "young-detector"), warns, "{text}");
     }
 }
 

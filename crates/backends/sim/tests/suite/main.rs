@@ -21,4 +21,6 @@ mod streams;
 mod support;
 mod throughput;
 mod utilization;
+mod warm_up;
+mod write_bytes;
 mod zones;

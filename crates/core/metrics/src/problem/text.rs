@@ -92,8 +92,8 @@ impl fmt::Display for Problem {
                  probes. Raise node.probe_timeout, or use node.preset=wan.",
                 if *needs_handshake { " that first needs a handshake" } else { "" }, duration_us(*round_trip_us), duration_us(*timeout_us)),
             Self::YoungDetector { age_us, needed_us, is_assumed } => write!(out,
-                "The first node crashed {} after the warm-up began. A failure detector that learns from heartbeats is then slower than in \
-                 a cluster that has run for a while. Set phases.warm_up to {}.{}",
+                "The first fault came {} after the warm-up began. A failure detector that learns from heartbeats then judges differently \
+                 than in a cluster that has run for a while. Set phases.warm_up to {}.{}",
                 duration_us(*age_us), duration_us(*needed_us),
                 if *is_assumed { " If the detector has fixed timeouts, set fixed_detector = true in the recipe instead." } else { "" }),
             Self::ReplacedSeeds { seeds } => write!(out,

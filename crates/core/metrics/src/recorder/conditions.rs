@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rumormill_net::TrafficCounters;
 use rumormill_protocol::{Cause, IpVersion, NodeId, connections_kept};
-use rumormill_scenario::{PlannedFault, Scenario};
+use rumormill_scenario::{Boot, PlannedFault, Scenario};
 
 use super::{Ending, Recorder};
 use crate::{
@@ -88,12 +88,18 @@ impl Recorder<'_> {
         ended.filter(|&(id, _)| self.is_up(id)).count() as u64
     }
 
-    /// Whether the first crash came while the failure detector may still have been learning. The age of the
-    /// cluster counts from the warm-up, because nodes join during the boot.
+    /// Whether the first fault came while the failure detector may still have been learning. The age of the cluster counts from the
+    /// warm-up, because nodes join during the boot. After a warm boot, the detector has nothing to learn.
     fn learning(&self, ending: &Ending) -> Option<Learning> {
-        let traits = &self.scenario.node.traits;
+        let Scenario { cluster, faults, node, phases, .. } = self.scenario;
+        if cluster.boot == Boot::Warm {
+            return None;
+        }
+        let traits = &node.traits;
         let (_, warm_up) = ending.timeline.iter().find(|(phase, _)| *phase == Phase::WarmUp)?;
-        let age = self.collectors.detection.first_crash()? - *warm_up;
+        let crash_age = self.collectors.detection.first_crash().map(|at| at - *warm_up);
+        let fault_ages = faults.iter().map(|fault| phases.warm_up - phases.head_start + fault.at);
+        let age = fault_ages.chain(crash_age).min()?;
         (age < traits.learning).then(|| Learning {
             age_us: micros(age),
             needed_us: micros(traits.learning),

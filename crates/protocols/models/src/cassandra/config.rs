@@ -23,8 +23,8 @@ settings! {
     }
 }
 
-/// After this many rounds of gossip, the assumed first interval changes the mean by less than a tenth.
-const LEARNING_ROUNDS: u32 = 10;
+/// After this many rounds of gossip, the mean interval of a new member differs by less than a tenth from that of a full window.
+const LEARNING_ROUNDS: u32 = 120;
 
 /// A Java property with a number of milliseconds.
 const fn property(setting: &'static str, option: &'static str) -> ProductKey {
@@ -36,6 +36,8 @@ impl Settings for CassandraSettings {
         name: "cassandra",
         title: "Cassandra",
         leaves_out: "queries, hints, streaming, and the pauses that they cause",
+        bytes_hold_for: "version 5.0 without TLS",
+        nearest_library: Some("chitchat"),
         keys: &[
             ProductKey::same("phi_convict_threshold", "phi_convict_threshold"),
             ProductKey::same("num_tokens", "num_tokens"),

@@ -5,19 +5,41 @@ use std::f64::consts::LOG10_E;
 use rumormill_protocol::{Event, NodeId, Time};
 
 use super::{
-    Cassandra,
+    Cassandra, GOSSIP_INTERVAL, ROUND_TIME_MAX,
     member::Liveness,
     message::{REQUEST_TIMEOUT, Verb},
 };
-use crate::arrivals::{Arrivals, Prior, Sampling};
+use crate::{
+    arrivals::{Arrivals, Prior, Sampling},
+    past_gossip::PastGossip,
+};
 
 /// Number of intervals between heartbeats that count for the mean (`SAMPLE_SIZE`).
 const WINDOW_SIZE: usize = 1_000;
 
 impl Cassandra {
+    const fn sampling(&self) -> Sampling {
+        Sampling { window_size: WINDOW_SIZE, max_interval: self.config.settings.fd_max_interval }
+    }
+
+    /// The window of each member in a cluster of `nodes` that has run for a long time.
+    pub(super) fn past_arrivals(&self, now: Time, nodes: usize) -> Arrivals {
+        // A node adds a seed node with this probability, unless it has drawn one.
+        let seed_share = (self.seeds.len() as f64 / (nodes.max(2) - 1) as f64).min(1.0);
+        let gossip = PastGossip {
+            nodes,
+            period: GOSSIP_INTERVAL + ROUND_TIME_MAX / 2,
+            fanout: 1.0 + (1.0 - seed_share) * seed_share,
+            messages_increase_heartbeat: false,
+            // TCP repeats lost packets.
+            delivered_share: 1.0,
+        };
+        let sampling = self.sampling();
+        Arrivals::full(now, gossip.mean_interval(sampling.max_interval, self.start.seed), sampling)
+    }
+
     pub(super) fn record_heartbeat(&mut self, now: Time, node: NodeId) {
-        let sampling =
-            Sampling { window_size: WINDOW_SIZE, max_interval: self.config.settings.fd_max_interval };
+        let sampling = self.sampling();
         self.members[node.index()].arrivals.record(now, sampling);
     }
 

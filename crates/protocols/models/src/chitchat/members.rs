@@ -43,14 +43,8 @@ impl Member {
     }
 
     /// A member of a cluster that is already running.
-    pub(super) fn live(id: ChitchatId, version: u64, now: Time, config: &ChitchatConfig) -> Self {
-        Self {
-            id,
-            heartbeat: 1,
-            version,
-            heartbeats: Arrivals::begin(now, config.gossip_interval),
-            state: State::Live,
-        }
+    pub(super) const fn live(id: ChitchatId, version: u64, heartbeats: Arrivals) -> Self {
+        Self { id, heartbeat: 1, version, heartbeats, state: State::Live }
     }
 
     pub(super) fn is_live(&self) -> bool {
@@ -120,6 +114,13 @@ impl Members {
 
     pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = &Member> {
         self.all.iter()
+    }
+
+    /// Gives all members the same window.
+    pub(super) fn set_arrivals(&mut self, arrivals: Arrivals) {
+        for member in &mut self.all {
+            member.heartbeats = arrivals;
+        }
     }
 
     pub(super) fn get_mut(&mut self, id: ChitchatId) -> Option<&mut Member> {

@@ -105,6 +105,7 @@ impl Settings for FocaSettings {
         name: "corrosion",
         title: "Corrosion",
         leaves_out: "the sync that repairs missed changes, and SQLite",
+        bytes_hold_for: "commit 0d0dd7a6, with one message for each change",
         values: &[("preset", SettingValue::Name("corrosion"))],
         presets: &["corrosion"],
         ..Product::FIXED

@@ -3,7 +3,7 @@ use std::time::Duration;
 use rumormill_protocol::{Cause, Time};
 
 use super::{
-    Memberlist, MemberlistSettings, Packets,
+    Broadcast, Memberlist, MemberlistSettings, Packets,
     address::Address,
     member::State,
     message::MemberlistMessage,
@@ -47,6 +47,10 @@ impl Memberlist {
             room = self.news.take(room, PART_BYTES, transmissions(mult, self.table.listed()), messages);
         }
         if !self.user_messages.queue.is_empty() {
+            let mult = match self.config.broadcast {
+                Broadcast::Gossip => mult,
+                Broadcast::Alertmanager => self.config.gossip_nodes,
+            };
             let times = transmissions(mult, self.table.up_count());
             room = self.user_messages.queue.take(room, PART_BYTES, times, messages);
         }

@@ -248,7 +248,10 @@ impl Wire for MemberlistPacket {
         let packet = Self::new(messages, Form { encoding, is_sealed, carrier, ..Form::PLAIN });
         // Only TCP messages can contain tables, or be compressed although that makes them longer.
         let is_on_stream = is_compressed && !packet.may_compress()
-            || matches!(&*packet.messages, [MemberlistMessage::PushPull(_)]);
+            || matches!(
+                &*packet.messages,
+                [MemberlistMessage::PushPull(_) | MemberlistMessage::DirectUser(_)]
+            );
         let carrier = if is_on_stream { PacketTransport::Stream } else { carrier };
         Ok(Self { form: Form { carrier, ..packet.form }, ..packet })
     }

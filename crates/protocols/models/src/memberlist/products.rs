@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rumormill_protocol::{FileFormat, Notation, Product, ProductKey, SettingValue};
 
-use super::config::{CONSUL_WAN, MemberChoice, Packets, RejoinWhen, Services, Tags};
+use super::config::{Broadcast, CONSUL_WAN, MemberChoice, Packets, RejoinWhen, Services, Tags};
 
 /// The setting of products whose agents run Serf.
 const SERF: (&str, SettingValue) = ("serf", SettingValue::Flag(true));
@@ -144,6 +144,7 @@ pub(super) const PRODUCTS: &[Product] = &[
         name: "consul",
         title: "Consul",
         leaves_out: "Raft, health checks, and the removal of failed agents after 72 h",
+        bytes_hold_for: "client agents of version 1.17",
         values: &[
             SERF,
             ("tags", SettingValue::Name(Tags::Consul.name())),
@@ -174,6 +175,7 @@ pub(super) const PRODUCTS: &[Product] = &[
         name: "serf",
         title: "Serf",
         leaves_out: "queries, and the removal of failed agents after 24 h",
+        bytes_hold_for: "agents of versions 0.9 and 0.10 without tags",
         values: &[SERF],
         presets: &["lan", "wan", "local"],
         format: FileFormat::Json,
@@ -190,6 +192,8 @@ pub(super) const PRODUCTS: &[Product] = &[
         name: "nomad",
         title: "Nomad",
         leaves_out: "Raft, and the heartbeats by which servers find dead clients",
+        bytes_hold_for: "servers of version 1.11",
+        nearest_library: Some("serf"),
         note: "Only the servers of Nomad gossip, so set `cluster.nodes` to their number.",
         values: &[
             SERF,
@@ -212,6 +216,8 @@ pub(super) const PRODUCTS: &[Product] = &[
         name: "swarm",
         title: "Docker Swarm",
         leaves_out: "Raft, heartbeats to managers, and the bytes of service tables",
+        bytes_hold_for: "nodes without overlay networks, as of August 2026",
+        nearest_library: Some("memberlist"),
         note: "Docker Swarm has no gossip settings.",
         values: &[
             ("member_choice", SettingValue::Name(MemberChoice::Exhaustive.name())),
@@ -228,6 +234,8 @@ pub(super) const PRODUCTS: &[Product] = &[
         name: "loki",
         title: "Loki",
         leaves_out: DSKIT_LEAVES_OUT,
+        bytes_hold_for: "an ingester in each pod, as of August 2026",
+        nearest_library: Some("memberlist"),
         values: &dskit("loki-{}-????????", 5),
         presets: &["lan"],
         keys: &LOKI_KEYS,
@@ -237,6 +245,8 @@ pub(super) const PRODUCTS: &[Product] = &[
         name: "mimir",
         title: "Mimir",
         leaves_out: DSKIT_LEAVES_OUT,
+        bytes_hold_for: "an ingester in each pod, as of April 2026",
+        nearest_library: Some("memberlist"),
         values: &dskit("mimir-{}-????????", 15),
         presets: &["lan"],
         keys: &MIMIR_KEYS,
@@ -246,6 +256,8 @@ pub(super) const PRODUCTS: &[Product] = &[
         name: "tempo",
         title: "Tempo",
         leaves_out: DSKIT_LEAVES_OUT,
+        bytes_hold_for: "version 2 with an ingester in each pod",
+        nearest_library: Some("memberlist"),
         values: &TEMPO,
         presets: &["lan"],
         keys: &TEMPO_KEYS,
@@ -255,6 +267,8 @@ pub(super) const PRODUCTS: &[Product] = &[
         name: "weaviate",
         title: "Weaviate",
         leaves_out: "Raft, which has its own timeouts, and the metadata of members",
+        bytes_hold_for: "the memberlist of its nodes, as of August 2026",
+        nearest_library: Some("memberlist"),
         values: &[
             ("name", SettingValue::Name("weaviate-{}")),
             seconds("dead_node_reclaim_time", 60),
@@ -280,6 +294,8 @@ pub(super) const PRODUCTS: &[Product] = &[
         name: "metallb",
         title: "MetalLB",
         leaves_out: "the status of nodes in Kubernetes, and the time to move an address",
+        bytes_hold_for: "speakers of version 0.16",
+        nearest_library: Some("memberlist"),
         note: "Only the speakers of MetalLB gossip, one on each Kubernetes node.",
         values: &[("encrypt", SettingValue::Flag(true)), seconds("reconnect_interval", 60)],
         presets: &["lan", "wan"],
@@ -312,11 +328,13 @@ pub(super) const PRODUCTS: &[Product] = &[
     Product {
         name: "alertmanager",
         title: "Alertmanager",
-        leaves_out: "the traffic of silences and of the notification log",
+        leaves_out: "alerts, and the queue in which long entries wait for slow peers",
+        bytes_hold_for: "version 0.25 without TLS, with a silence as a write",
         values: &[
             // A ULID: 10 letters of the time, of which the first ones stay the same for years, and 16 random ones.
             ("name", SettingValue::Name("01K???????????????????????")),
             RANDOM_NAME,
+            ("broadcast", SettingValue::Name(Broadcast::Alertmanager.name())),
             seconds("push_pull_interval", 60),
             seconds("reconnect_interval", 10),
             seconds("rejoin_interval", 15),

@@ -7,20 +7,28 @@ use std::{
 };
 
 use rumormill_protocol::{
-    DecodeError, Dot, Event, NodeId, Reader, Sink, Value, length, put_bytes, put_varint,
+    Cause, DecodeError, Dot, Event, NodeId, Reader, Sink, Value, length, put_bytes, put_varint,
 };
 
 use super::{
-    Memberlist, MemberlistSettings, Packets,
+    Broadcast, Memberlist, MemberlistSettings, Packets,
     gossip::message_bytes_max,
     message::{MemberlistMessage, read_write_name, write_name},
+    packet::PacketTransport,
     queue::Queue,
 };
-use crate::{roster::MAX_MEMBERS, writer_version::WriterVersion};
+use crate::{letters::to_letters, roster::MAX_MEMBERS, writer_version::WriterVersion};
 
 /// Maximum number of writes in a push/pull, and of their bytes. Nodes leave out the oldest ones.
 const RECENT_MAX: usize = 4_096;
 const RECENT_BYTES_MAX: usize = 16 << 20;
+
+/// The longest message that Alertmanager gossips, which is half of a packet (`OversizedMessage`).
+const GOSSIPED_BYTES_MAX: usize = 700;
+
+/// The bytes that all entries of silences share: the numbers of the fields, and most digits of the four times. LZW compresses them if a
+/// message has several entries.
+const SHARED_BYTES: u8 = 60;
 
 /// The fields of Alertmanager's protobuf message `Part`, both with a length: the key and the data.
 const KEY: u8 = (1 << 3) | 2;
@@ -65,6 +73,13 @@ fn read_field<'a>(reader: &mut Reader<'a>, field: u8) -> Result<&'a [u8], Decode
         own if own == field => reader.bytes(reader.remaining()),
         other => Err(DecodeError::Tag(other)),
     }
+}
+
+/// Makes a value as compressible as the entry of a silence with this length. The part that is not shared is random text.
+fn to_silence(value: &[u8]) -> Value {
+    let own = value.iter().copied().skip(SHARED_BYTES.into());
+    let entry: Vec<u8> = (0..SHARED_BYTES).chain(own).take(value.len()).collect();
+    to_letters(&entry)
 }
 
 /// Writes the state of a program: its writes.
@@ -127,9 +142,16 @@ impl UserMessages {
 }
 
 impl Memberlist {
-    /// Sends a write as a user message. Returns false if it does not fit into a packet.
+    /// Sends a write as a user message. Returns false if gossip has to carry it, and it does not fit into a packet.
     pub(super) fn send_user_message(&mut self, dot: Dot, key: &str, value: Value) -> bool {
+        let is_alertmanager = self.config.broadcast == Broadcast::Alertmanager;
+        let value = if is_alertmanager { to_silence(&value) } else { value };
         let content = Arc::new(UserMessage::new(dot, key, value));
+        if is_alertmanager && length(|out| content.put(out)) > GOSSIPED_BYTES_MAX {
+            self.user_messages.insert(&content);
+            self.send_to_each_member(&content);
+            return true;
+        }
         let message = MemberlistMessage::User(Arc::clone(&content));
         let bytes = message.length(self.encoding());
         let fits = bytes <= message_bytes_max(&self.config);
@@ -140,7 +162,16 @@ impl Memberlist {
         fits
     }
 
-    /// Handles a write from gossip or from a push/pull. Nodes pass on only those from gossip, as Alertmanager does if its state has more
+    fn send_to_each_member(&mut self, content: &Arc<UserMessage>) {
+        let is_peer = |id: &NodeId| *id != self.me && self.member(*id).state().is_up();
+        let peers: Vec<NodeId> = self.table.listed_members().filter(is_peer).collect();
+        for peer in peers {
+            let message = MemberlistMessage::DirectUser(Arc::clone(content));
+            self.send(self.table.address(peer), PacketTransport::Stream, Cause::Delta, vec![message]);
+        }
+    }
+
+    /// Handles a write from gossip or from TCP. Nodes pass on only those from gossip, as Alertmanager does if its state has more
     /// than 700 bytes.
     pub(super) fn handle_user_message(&mut self, content: Arc<UserMessage>, is_gossip: bool) {
         let dot = content.dot;

@@ -29,6 +29,9 @@ settings! {
         /// after the other. Otherwise they wait for 0.5 to 1 s and compete for the same votes, as in Redis 7.2. A loser waits for four times
         /// `node_timeout`.
         ranks_failovers: bool = true, Range::Flag;
+        /// Whether a `PUBLISH` has a header of 16 bytes, as in Valkey 8 and later. Otherwise it has the 2,256 bytes of all other messages, as in
+        /// Redis 7.2.
+        light_header: bool = true, Range::Flag, Cluster;
     }
 }
 
@@ -57,6 +60,7 @@ impl Settings for ValkeySettings {
             name: "valkey",
             title: "Valkey",
             leaves_out: LEAVES_OUT,
+            bytes_hold_for: "the cluster bus of versions 9.0 and 9.1",
             format: FileFormat::Lines,
             keys: KEYS,
             ..Product::FIXED
@@ -65,7 +69,11 @@ impl Settings for ValkeySettings {
             name: "redis",
             title: "Redis Cluster",
             leaves_out: LEAVES_OUT,
-            values: &[("ranks_failovers", SettingValue::Flag(false))],
+            bytes_hold_for: "the cluster bus of version 7.2",
+            values: &[
+                ("ranks_failovers", SettingValue::Flag(false)),
+                ("light_header", SettingValue::Flag(false)),
+            ],
             format: FileFormat::Lines,
             keys: KEYS,
             ..Product::FIXED

@@ -9,8 +9,10 @@ const SHARD_ID_BYTES: usize = 48;
 /// Length of a node's name, and of the data of an `UPDATE` message.
 const NAME_BYTES: usize = 40;
 const UPDATE_BYTES: usize = 8 + NAME_BYTES + 2_048;
-/// Length of a `PUBLISH` message with a light header, besides the channel and the text.
-const PUBLISH_BYTES: usize = 16 + 8;
+/// Length of Valkey's light header, `clusterMsgLight` without its data.
+const LIGHT_HEADER_BYTES: usize = 16;
+/// Length of the data of a `PUBLISH` message, besides the channel and the text.
+const PUBLISH_BYTES: usize = 8;
 
 /// A message on the cluster bus.
 ///
@@ -52,6 +54,8 @@ pub(super) enum BusBody {
     Update(NodeId, u32),
     /// A text that clients sent with `PUBLISH`. Has the length of the channel and the text.
     Publish(Dot, u32),
+    /// The same with Valkey's light header.
+    LightPublish(Dot, u32),
 }
 
 /// An entry of the gossip section.
@@ -84,7 +88,7 @@ impl BusMessage {
             BusBody::Notice(_) | BusBody::Fail(_) | BusBody::Update(..) => Cause::News,
             BusBody::Meet(_) => Cause::Meet,
             BusBody::AskVote | BusBody::Vote => Cause::Election,
-            BusBody::Publish(..) => Cause::Delta,
+            BusBody::Publish(..) | BusBody::LightPublish(..) => Cause::Delta,
         }
     }
 
@@ -99,6 +103,7 @@ impl BusMessage {
             BusBody::Vote => 6,
             BusBody::Update(..) => 7,
             BusBody::Notice(_) => 8,
+            BusBody::LightPublish(..) => 9,
         }
     }
 }
@@ -130,7 +135,7 @@ impl Wire for BusMessage {
                     put_varint(out, number.into());
                 }
             }
-            BusBody::Publish(dot, bytes) => {
+            BusBody::Publish(dot, bytes) | BusBody::LightPublish(dot, bytes) => {
                 for number in [dot.writer.0.into(), dot.counter, (*bytes).into()] {
                     put_varint(out, number);
                 }
@@ -149,7 +154,8 @@ impl Wire for BusMessage {
             BusBody::Fail(_) => HEADER_BYTES + NAME_BYTES,
             BusBody::AskVote | BusBody::Vote => HEADER_BYTES,
             BusBody::Update(..) => HEADER_BYTES + UPDATE_BYTES,
-            BusBody::Publish(_, bytes) => PUBLISH_BYTES + *bytes as usize,
+            BusBody::Publish(_, bytes) => HEADER_BYTES + PUBLISH_BYTES + *bytes as usize,
+            BusBody::LightPublish(_, bytes) => LIGHT_HEADER_BYTES + PUBLISH_BYTES + *bytes as usize,
         };
         Sizes { payload, compressed: payload }
     }
@@ -168,18 +174,20 @@ impl Wire for BusMessage {
             1 => BusBody::Pong(gossip(&mut reader)?),
             2 => BusBody::Meet(gossip(&mut reader)?),
             3 => BusBody::Fail(NodeId(reader.varint_u32()?)),
-            4 => {
-                let dot = Dot { writer: NodeId(reader.varint_u32()?), counter: reader.varint()? };
-                BusBody::Publish(dot, reader.varint_u32()?)
-            }
+            4 => BusBody::Publish(dot(&mut reader)?, reader.varint_u32()?),
             5 => BusBody::AskVote,
             6 => BusBody::Vote,
             7 => BusBody::Update(NodeId(reader.varint_u32()?), reader.varint_u32()?),
             8 => BusBody::Notice(gossip(&mut reader)?),
+            9 => BusBody::LightPublish(dot(&mut reader)?, reader.varint_u32()?),
             other => return Err(DecodeError::Tag(other)),
         };
         Ok(Self { sender, body })
     }
+}
+
+fn dot(reader: &mut Reader<'_>) -> Result<Dot, DecodeError> {
+    Ok(Dot { writer: NodeId(reader.varint_u32()?), counter: reader.varint()? })
 }
 
 fn gossip(reader: &mut Reader<'_>) -> Result<Box<[GossipEntry]>, DecodeError> {
