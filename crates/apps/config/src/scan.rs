@@ -65,7 +65,7 @@ pub(crate) fn scan(content: Content, product: &Product) -> Result<Vec<Assignment
     let mut scanner = Scanner { product, reader: Reader::of(product), found: Vec::new() };
     match content {
         Content::Keys(format @ (FileFormat::Yaml | FileFormat::Json), entries) => {
-            scanner.values("", &entries, format)?
+            scanner.values("", &entries, format)?;
         }
         Content::Keys(format, entries) => scanner.found = keys("", &entries, format),
         Content::Plain(assignments) => scanner.unpack(assignments)?,
@@ -214,7 +214,7 @@ fn flags(value: &Tree) -> Option<Vec<Assignment>> {
                     .filter(|(flag, _)| flag.starts_with('-') && !flag.contains('='))
                 {
                     Some((flag, value)) => {
-                        words.extend([Text::new(item.line, flag), Text::new(item.line, value)])
+                        words.extend([Text::new(item.line, flag), Text::new(item.line, value)]);
                     }
                     None => words.push(item.clone()),
                 }

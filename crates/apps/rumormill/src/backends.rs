@@ -12,6 +12,7 @@ use std::sync::Arc;
 use rumormill_fleet::Processes;
 use rumormill_harness::{Backend, Error, Experiment, Registry, Variant};
 use rumormill_local::{Capacity, Local};
+use rumormill_protocol::NodeKind;
 use rumormill_scenario::{BackendKind, Crypto, Fidelity, Scenario};
 use rumormill_sim::Sim;
 
@@ -42,10 +43,26 @@ impl Backends<'_> {
     /// Creates the variant of a scenario on the backend that the scenario names.
     pub(crate) fn variant(self, scenario: &Scenario, registry: &Registry) -> Result<Variant, Error> {
         if scenario.run.on == BackendKind::Programs {
+            self.refuse_foreign_recipe(scenario)?;
             return programs::variant(scenario);
         }
         let factory = registry.named("protocol", &scenario.protocol)?;
         Ok(Variant::new(scenario.clone(), factory, self.backend(scenario)?))
+    }
+
+    /// A recipe has shell commands, and a scenario can come from a stranger. So only the command line can choose a file as the recipe.
+    fn refuse_foreign_recipe(self, scenario: &Scenario) -> Result<(), Error> {
+        let recipe = &scenario.protocol;
+        let is_built_in = programs::built_in().any(|program| programs::protocol(program) == *recipe);
+        if scenario.node.kind != NodeKind::Program
+            || is_built_in
+            || self.options.recipe.as_ref() == Some(recipe)
+        {
+            return Ok(());
+        }
+        Err(Error::BadInput(format!(
+            "protocol is the recipe {recipe}, but a scenario cannot start commands: read this file, and give it to run --program or to --programs"
+        )))
     }
 
     /// The backend that a scenario names, for nodes of this program.

@@ -33,6 +33,9 @@ pub(crate) struct BackendOptions {
     /// Backend of the nodes: local (real nodes on this machine), sim (virtual time) or fleet (many hosts) [default: local, or fleet with --hosts or --engine]
     #[arg(long, alias = "backend", value_name = "BACKEND")]
     pub(crate) on: Option<String>,
+    /// The recipe of `run --program`, as a scenario names it.
+    #[arg(skip)]
+    pub(crate) recipe: Option<String>,
     /// With --on local, number of processes among which the nodes are divided [default: 1]
     #[arg(long, hide_short_help = true, value_name = "P", value_parser = count_up_to(PROCESSES_MAX))]
     pub(crate) processes: Option<usize>,

@@ -105,6 +105,7 @@ impl RunArgs {
         }
         if let Some(program) = &self.program {
             self.protocol = Some(programs::protocol(program));
+            self.options.backend.recipe.clone_from(&self.protocol);
             programs::set_options(&mut self.options);
         }
         if self.library.is_some() {

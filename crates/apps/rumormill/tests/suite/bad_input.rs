@@ -127,6 +127,21 @@ fn no_scenario_starts_a_command() {
 }
 
 #[test]
+fn a_scenario_cannot_choose_a_file_as_its_recipe() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    fs::write(home.path().join("recipe.toml"), "version = 'touch RAN'\nstart = 'touch RAN'\nready = 'up'")
+        .expect("writable");
+    for text in ["protocol = 'recipe.toml'", "matrix.protocol = ['./recipe.toml']"] {
+        fs::write(home.path().join("foreign.toml"), format!("on = 'programs'\n{text}")).expect("writable");
+        for name in ["run", "compare", "load", "hunt", "check"] {
+            refusal(home.path(), &[name, "foreign.toml"]);
+            assert!(!home.path().join("RAN").exists(), "{name} {text}");
+        }
+        assert!(refusal(home.path(), &["run", "foreign.toml"]).contains("--program"), "{text}");
+    }
+}
+
+#[test]
 fn invalid_numbers() {
     refused(&["compare", "--nodes", "-3"], &["--nodes -3", "cluster.nodes", "a whole number from 2"]);
     refused(&["compare", "--nodes", "0"], &["--nodes 0", "a whole number from 2"]);
