@@ -56,7 +56,8 @@ pub(crate) fn flags(words: &[Text]) -> Option<Vec<Assignment>> {
         let (flag, following) = group.split_first().filter(|(flag, _)| is_flag(&flag.content))?;
         let following: Vec<_> = following.iter().map(|word| word.content.as_str()).collect();
         let (name, value) = match flag.content.split_once('=') {
-            Some(_) if !following.is_empty() => return None,
+            // An option of Java can have a command as its value, such as `-XX:OnError=kill -9 %p`.
+            Some((name, _)) if !following.is_empty() && !name.starts_with("-XX:") => return None,
             Some((name, value)) => (name, RawValue::Text(value.to_owned())),
             None if following.is_empty() => (flag.content.as_str(), RawValue::NextWord(None)),
             None => (flag.content.as_str(), RawValue::NextWord(Some(following.join(" ")))),
@@ -136,6 +137,8 @@ impl<'a> Cursor<'a> {
     fn words(&mut self) -> Option<Vec<Text>> {
         let mut words = Vec::new();
         let mut word: Option<Text> = None;
+        // An option of Java can have an operator in its value. A command can follow it too, so this word must be the last one.
+        let mut has_operator = false;
         while let Some(next) = self.next().filter(|next| *next != '\n') {
             let line = self.line;
             let is_value = word.as_ref().is_some_and(|word| word.content.contains('='));
@@ -149,9 +152,11 @@ impl<'a> Cursor<'a> {
                     continue;
                 }
                 _ if OPERATORS.contains(next) && !is_value => return None,
+                _ if has_operator && word.is_none() => return None,
                 '"' | '\'' => self.quoted(next)?,
                 _ => next.to_string(),
             };
+            has_operator |= OPERATORS.contains(next);
             word.get_or_insert_with(|| Text::new(line, "")).content += &part;
         }
         words.extend(word);
@@ -192,10 +197,26 @@ mod tests {
     }
 
     #[test]
+    fn options_of_java_can_have_operators_and_spaces() {
+        let text =
+            "-XX:CompileCommand=inline,a.B::c(La/D;I)La/E; # f\n-XX:OnOutOfMemoryError=kill -9 %p\n-Dg=1";
+        assert_eq!(parse(text).map(|assignments| assignments.len()), Ok(3));
+    }
+
+    #[test]
     fn a_command_is_refused_with_its_line() {
-        for line in
-            ["echo -a=1", "-a=1; echo -b", "-a && b -c", "A=1 b -c", "A=\"1\" b", "A=1 B=2", "A='1", "[Unit]"]
-        {
+        for line in [
+            "echo -a=1",
+            "-a=1; echo -b",
+            "-a=1;echo -b",
+            "-a=1&&echo -b=2",
+            "-a && b -c",
+            "A=1 b -c",
+            "A=\"1\" b",
+            "A=1 B=2",
+            "A='1",
+            "[Unit]",
+        ] {
             assert_eq!(parse(&format!("A=1\n{line}\n")).err(), Some(2), "{line}");
         }
     }
