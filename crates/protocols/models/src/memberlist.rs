@@ -47,7 +47,7 @@ pub use renaming::Renaming;
 pub use zones::ZoneRoles;
 
 use address::Address;
-use config::{Broadcast, Packets, RejoinWhen, Services};
+use config::{Packets, RejoinWhen, Services};
 use identity::Encoding;
 use leave::Leaving;
 use member::Member;

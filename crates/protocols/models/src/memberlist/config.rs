@@ -75,8 +75,6 @@ settings! {
         compress: bool = true, Range::Flag, Cluster;
         /// How nodes send pings, acks and gossip.
         packets: Packets = Packets::Udp, Packets::RANGE, Cluster;
-        /// How nodes spread writes without Serf.
-        broadcast: Broadcast = Broadcast::Gossip, Broadcast::RANGE, Cluster;
         /// The effect of a false death on the services of the member. Operators of Docker Swarm find services by names in DNS.
         services: Services = Services::None, Services::RANGE, Cluster;
         /// Tags of each member. They are part of announcements and push/pulls.
@@ -125,16 +123,8 @@ choices! {
         /// TCP, with a new connection for each packet, and up to 10 MiB in it. A second ping over TCP is left out. Source: Grafana's dskit, as
         /// in Loki, Mimir and Tempo.
         Tcp = "tcp",
-    }
-}
-
-choices! {
-    /// How nodes spread writes without Serf.
-    pub enum Broadcast {
-        /// They gossip each write, so it must fit into a packet.
-        Gossip = "gossip",
-        /// Writes are text. The writer sends one above 700 bytes to each live member over TCP. Nodes gossip shorter ones, with `gossip_nodes`
-        /// instead of `retransmit_mult`. Source: Alertmanager, `cluster/channel.go`.
+        /// UDP, but the writer sends a write above 700 bytes to each live member over TCP. Writes are text, and nodes gossip shorter ones with
+        /// `gossip_nodes` instead of `retransmit_mult`. Source: Alertmanager, `cluster/channel.go`.
         Alertmanager = "alertmanager",
     }
 }
@@ -278,7 +268,7 @@ impl Settings for MemberlistSettings {
     fn traits(&self) -> ProtocolTraits {
         let (write_bytes_max, write_limit) = match self.packets {
             _ if self.serf => (serf::WRITE_BYTES_MAX, " in a user event of 512 bytes"),
-            _ if self.broadcast == Broadcast::Alertmanager => (MAX_VALUE_BYTES, ""),
+            Packets::Alertmanager => (MAX_VALUE_BYTES, ""),
             Packets::Udp => (user_message::write_bytes_max(self), " in a UDP packet of 1400 bytes"),
             Packets::Tcp => (user_message::write_bytes_max(self), " in a packet of 10 MiB"),
         };
@@ -294,7 +284,7 @@ impl Settings for MemberlistSettings {
             gossip_interval: self.gossip_interval,
             writes_are_events: true,
             // With gossip alone, the rate of writes stays too low for that.
-            accumulates_writes: !self.serf && self.broadcast == Broadcast::Alertmanager,
+            accumulates_writes: !self.serf && self.packets == Packets::Alertmanager,
             write_bytes_max: Some(write_bytes_max),
             write_limit,
             follows_moves: true,

@@ -3,7 +3,7 @@ use std::time::Duration;
 use rumormill_protocol::{Cause, Time};
 
 use super::{
-    Broadcast, Memberlist, MemberlistSettings, Packets,
+    Memberlist, MemberlistSettings, Packets,
     address::Address,
     member::State,
     message::MemberlistMessage,
@@ -21,7 +21,7 @@ const PART_BYTES: usize = 2;
 /// The bytes of a packet that messages can use.
 const fn payload_capacity(config: &MemberlistSettings) -> usize {
     let packet = match config.packets {
-        Packets::Udp => DATAGRAM_BYTES,
+        Packets::Udp | Packets::Alertmanager => DATAGRAM_BYTES,
         Packets::Tcp => CONNECTION_BYTES,
     };
     packet - HEADER_BYTES - if config.encrypt { SEAL_BYTES } else { 0 }
@@ -47,9 +47,9 @@ impl Memberlist {
             room = self.news.take(room, PART_BYTES, transmissions(mult, self.table.listed()), messages);
         }
         if !self.user_messages.queue.is_empty() {
-            let mult = match self.config.broadcast {
-                Broadcast::Gossip => mult,
-                Broadcast::Alertmanager => self.config.gossip_nodes,
+            let mult = match self.config.packets {
+                Packets::Udp | Packets::Tcp => mult,
+                Packets::Alertmanager => self.config.gossip_nodes,
             };
             let times = transmissions(mult, self.table.up_count());
             room = self.user_messages.queue.take(room, PART_BYTES, times, messages);

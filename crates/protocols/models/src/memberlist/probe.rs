@@ -196,7 +196,7 @@ impl Memberlist {
             let request = MemberlistMessage::IndirectPing { sequence, target: address, from };
             self.send_with_news(self.table.address(helper), Cause::Indirect, request);
         }
-        if !is_over && self.config.packets == Packets::Udp {
+        if !is_over && self.config.packets != Packets::Tcp {
             let ping = MemberlistMessage::Ping { sequence, to: target, from };
             self.send(address, PacketTransport::Stream, Cause::Indirect, vec![ping]);
         }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rumormill_protocol::{FileFormat, Notation, Product, ProductKey, SettingValue};
 
-use super::config::{Broadcast, CONSUL_WAN, MemberChoice, Packets, RejoinWhen, Services, Tags};
+use super::config::{CONSUL_WAN, MemberChoice, Packets, RejoinWhen, Services, Tags};
 
 /// The setting of products whose agents run Serf.
 const SERF: (&str, SettingValue) = ("serf", SettingValue::Flag(true));
@@ -334,7 +334,7 @@ pub(super) const PRODUCTS: &[Product] = &[
             // A ULID: 10 letters of the time, of which the first ones stay the same for years, and 16 random ones.
             ("name", SettingValue::Name("01K???????????????????????")),
             RANDOM_NAME,
-            ("broadcast", SettingValue::Name(Broadcast::Alertmanager.name())),
+            ("packets", SettingValue::Name(Packets::Alertmanager.name())),
             seconds("push_pull_interval", 60),
             seconds("reconnect_interval", 10),
             seconds("rejoin_interval", 15),

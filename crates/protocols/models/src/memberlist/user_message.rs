@@ -11,7 +11,7 @@ use rumormill_protocol::{
 };
 
 use super::{
-    Broadcast, Memberlist, MemberlistSettings, Packets,
+    Memberlist, MemberlistSettings, Packets,
     gossip::message_bytes_max,
     message::{MemberlistMessage, read_write_name, write_name},
     packet::PacketTransport,
@@ -144,7 +144,7 @@ impl UserMessages {
 impl Memberlist {
     /// Sends a write as a user message. Returns false if gossip has to carry it, and it does not fit into a packet.
     pub(super) fn send_user_message(&mut self, dot: Dot, key: &str, value: Value) -> bool {
-        let is_alertmanager = self.config.broadcast == Broadcast::Alertmanager;
+        let is_alertmanager = self.config.packets == Packets::Alertmanager;
         let value = if is_alertmanager { to_silence(&value) } else { value };
         let content = Arc::new(UserMessage::new(dot, key, value));
         if is_alertmanager && length(|out| content.put(out)) > GOSSIPED_BYTES_MAX {
