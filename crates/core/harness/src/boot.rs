@@ -104,7 +104,7 @@ pub fn warm_boot(scenario: &Scenario, contacts: &[Contact]) -> WarmBoot {
     }
     let mut boot = WarmBoot::new(seeds.to_vec(), all);
     if scenario.cluster.boot == Boot::Warm {
-        boot.past = Some(ClusterPast { packet_loss: scenario.network.loss });
+        boot.past = Some(ClusterPast { packet_loss: scenario.network.loss, run_seed: scenario.run.seed });
     }
     boot
 }

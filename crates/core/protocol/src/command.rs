@@ -2,7 +2,7 @@ use std::{net::SocketAddr, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Dot, NodeId};
+use crate::{Dot, NodeId, Purpose, Random, generator, stream};
 
 /// A key of the replicated state, at most [`MAX_KEY_BYTES`] long.
 pub type Key = Arc<str>;
@@ -97,6 +97,15 @@ pub struct WarmBoot {
 pub struct ClusterPast {
     /// Share of the packets that the network has lost.
     pub packet_loss: f64,
+    /// The seed of the run.
+    pub run_seed: u64,
+}
+
+impl ClusterPast {
+    /// The random numbers with which a node of the boot starts. They are those of its [`Start::seed`](crate::Start::seed).
+    pub fn generator(&self, node: NodeId) -> Random {
+        generator(stream(self.run_seed, Purpose::Protocol, Some(node)))
+    }
 }
 
 impl WarmBoot {

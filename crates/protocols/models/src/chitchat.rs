@@ -5,7 +5,7 @@ use rand::{
     seq::{IndexedRandom, SliceRandom},
 };
 use rumormill_protocol::{
-    Channel, ClusterPast, ClusterShape, Command, Counter, Entry, Event, Footprint, IpVersion, Key,
+    Channel, ClusterPast, ClusterShape, Command, Contact, Counter, Entry, Event, Footprint, IpVersion, Key,
     LinkConfig, LinkEvent, NodeId, Output, Protocol, ProtocolSpec, Random, Refusal, Start, Status, Time,
     Transport, Unsupported, Value, View, WarmBoot, Wire, generator,
 };
@@ -214,6 +214,11 @@ impl Protocol for Chitchat {
     }
 }
 
+/// The time of a node's rounds, as a share of their interval. It is the first random number of the node.
+fn phase(random: &mut Random) -> f64 {
+    random.random()
+}
+
 impl Chitchat {
     /// The largest cluster whose digest leaves room for writes in a datagram.
     pub fn nodes_max(ipv6: bool) -> usize {
@@ -239,31 +244,45 @@ impl Chitchat {
             self.members.add(Member::live(id, warm.version(contact.id), arrivals));
         }
         if let Some(past) = warm.past {
-            self.members.set_arrivals(self.past_arrivals(now, warm.roster.len(), past));
+            self.fill_windows(now, &warm.roster, past);
         }
         self.writes.entry(0).or_default().load(warm);
         self.alive = warm.roster.len();
         self.begin(now);
     }
 
-    /// The window of each member in a cluster of `nodes` that has run for a long time.
-    fn past_arrivals(&self, now: Time, nodes: usize, past: ClusterPast) -> Arrivals {
+    /// Gives each member the window that it has in a cluster that has run for a long time. Rounds keep their order for ever, so each pair
+    /// of nodes has its own mean interval.
+    fn fill_windows(&mut self, now: Time, roster: &[Contact], past: ClusterPast) {
         // One lost fragment loses the digest.
         let fragments = self.digest(now).bytes.div_ceil(FRAGMENT_BYTES);
         let gossip = PastGossip {
-            nodes,
+            nodes: roster.len(),
             period: self.config.gossip_interval,
             fanout: FANOUT as f64,
             messages_increase_heartbeat: true,
             delivered_share: (0..fragments).map(|_| 1.0 - past.packet_loss).product(),
         };
         let sampling = self.config.sampling();
-        Arrivals::full(now, gossip.mean_interval(sampling.max_interval, self.start.seed), sampling)
+        let intervals = gossip.intervals(sampling.max_interval, self.start.seed);
+        let own_phase = phase(&mut past.generator(self.start.me));
+        let mut others = Vec::new();
+        for contact in roster.iter().filter(|contact| contact.id != self.start.me) {
+            let lead = (own_phase - phase(&mut past.generator(contact.id))).rem_euclid(1.0);
+            others.push((lead, contact.id));
+        }
+        others.sort_by(|(left, _), (right, _)| left.total_cmp(right));
+        for (index, &(_, node)) in others.iter().enumerate() {
+            let mean = intervals.mean_at((index as f64 + 0.5) / others.len() as f64);
+            if let Some(member) = self.members.get_mut(ChitchatId { node, generation: 0 }) {
+                member.heartbeats = Arrivals::full(now, mean, sampling);
+            }
+        }
     }
 
     /// Nodes that start together gossip at different times.
     fn begin(&mut self, now: Time) {
-        self.next_gossip = Some(now + self.config.gossip_interval.mul_f64(self.random.random()));
+        self.next_gossip = Some(now + self.config.gossip_interval.mul_f64(phase(&mut self.random)));
     }
 
     /// Increases this node's heartbeat. Each round and each message do so.

@@ -9,6 +9,8 @@ use rumormill_protocol::{generator, mix};
 const NODES_MAX: usize = 64;
 /// Number of rounds of all nodes together. The error of the mean is then about 2 %, as in the window of a real node.
 const NODE_ROUNDS: usize = 10_000;
+/// With more observers than this, neighbours share their intervals. One observer alone would have too few.
+const PLACES_MAX: usize = 12;
 /// The first heartbeat reaches all nodes in this many rounds. Their intervals do not count.
 const SKIPPED_ROUNDS: usize = 8;
 
@@ -29,29 +31,46 @@ pub(crate) struct PastGossip {
     pub(crate) delivered_share: f64,
 }
 
-/// The heartbeats of node 0, as all nodes know them.
-struct Heartbeats {
-    /// The highest heartbeat at each node, and its arrival in periods.
-    latest: Vec<(u64, f64)>,
-    /// The intervals that count, in periods.
-    interval_max: f64,
+/// The intervals between the heartbeats of one member, at each other node.
+pub(crate) struct PastIntervals {
+    period: Duration,
+    /// By observer, in the order in which their rounds follow that of the member.
+    observers: Vec<Intervals>,
+}
+
+/// The intervals that count for the mean, in periods.
+#[derive(Clone, Copy, Default)]
+struct Intervals {
     sum: f64,
     count: f64,
 }
 
+/// The heartbeats of node 0, as all nodes know them.
+struct Heartbeats {
+    /// The highest heartbeat at each node, and its arrival in periods.
+    latest: Vec<(u64, f64)>,
+    /// The longest interval that counts, in periods.
+    interval_max: f64,
+    /// By node.
+    intervals: Vec<Intervals>,
+}
+
 impl PastGossip {
-    /// The mean of the intervals up to `max_interval`. It is `period` if there is no such interval.
-    pub(crate) fn mean_interval(&self, max_interval: Duration, seed: u64) -> Duration {
+    /// The intervals up to `max_interval`.
+    pub(crate) fn intervals(&self, max_interval: Duration, seed: u64) -> PastIntervals {
         let nodes = self.nodes.clamp(2, NODES_MAX);
         // The node's own random numbers stay the same as without a past.
         let mut random = generator(mix(seed));
         let interval_max = max_interval.div_duration_f64(self.period);
-        let mut heartbeats = Heartbeats { latest: vec![(0, 0.0); nodes], interval_max, sum: 0.0, count: 0.0 };
+        let mut heartbeats = Heartbeats {
+            latest: vec![(0, 0.0); nodes],
+            interval_max,
+            intervals: vec![Intervals::default(); nodes],
+        };
         let mut distances: Vec<usize> = (1..nodes).collect();
         for turn in 0..NODE_ROUNDS {
             if turn == SKIPPED_ROUNDS * nodes {
-                heartbeats.sum = 0.0;
-                heartbeats.count = 0.0;
+                heartbeats.intervals.fill(Intervals::default());
             }
             let now = turn as f64 / nodes as f64;
             let node = turn % nodes;
@@ -70,10 +89,7 @@ impl PastGossip {
                 }
             }
         }
-        if heartbeats.sum == 0.0 {
-            return self.period;
-        }
-        self.period.mul_f64(heartbeats.sum / heartbeats.count)
+        PastIntervals { period: self.period, observers: heartbeats.intervals.split_off(1) }
     }
 
     fn deliver(&self, heartbeats: &mut Heartbeats, now: f64, receiver: usize, heartbeat: u64) {
@@ -81,6 +97,29 @@ impl PastGossip {
             heartbeats.increase(receiver);
         }
         heartbeats.record(now, receiver, heartbeat);
+    }
+}
+
+impl PastIntervals {
+    /// The mean of all observers.
+    pub(crate) fn mean(&self) -> Duration {
+        self.mean_of(&self.observers)
+    }
+
+    /// The mean of an observer whose round always has the same place among all others. `place` ranges from 0, directly after the round of the
+    /// member, to 1. An observer late in this order receives more heartbeats through other nodes, so its intervals are shorter.
+    pub(crate) fn mean_at(&self, place: f64) -> Duration {
+        let observers = self.observers.len();
+        let pooled = observers.div_ceil(PLACES_MAX);
+        let first = ((place * observers as f64) as usize).saturating_sub(pooled / 2).min(observers - pooled);
+        self.mean_of(&self.observers[first..first + pooled])
+    }
+
+    /// It is one period if no interval counts.
+    fn mean_of(&self, observers: &[Intervals]) -> Duration {
+        let sum: f64 = observers.iter().map(|intervals| intervals.sum).sum();
+        let count: f64 = observers.iter().map(|intervals| intervals.count).sum();
+        if sum == 0.0 { self.period } else { self.period.mul_f64(sum / count) }
     }
 }
 
@@ -99,8 +138,8 @@ impl Heartbeats {
         }
         self.latest[receiver] = (heartbeat, now);
         if now - arrived_at <= self.interval_max {
-            self.sum += now - arrived_at;
-            self.count += 1.0;
+            self.intervals[receiver].sum += now - arrived_at;
+            self.intervals[receiver].count += 1.0;
         }
     }
 }
@@ -122,7 +161,7 @@ mod tests {
                 delivered_share,
             };
             let arrives = 1.0 - (1.0 - delivered_share) * (1.0 - delivered_share * delivered_share);
-            let mean = gossip.mean_interval(Duration::MAX, 1).as_secs_f64();
+            let mean = gossip.intervals(Duration::MAX, 1).mean().as_secs_f64();
             assert!((mean * arrives - 1.0).abs() < 0.03, "{delivered_share}: {mean}");
         }
     }

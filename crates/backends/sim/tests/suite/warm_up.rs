@@ -99,6 +99,20 @@ fn a_warm_boot_gives_phi_the_intervals_that_joined_nodes_measure() {
     }
 }
 
+/// With the same seed, the rounds of chitchat have the same order after each warm-up. Observers late in this order have shorter intervals.
+/// With one mean interval for all, the last observer would be 8 to 13 % too early.
+#[test]
+fn the_last_chitchat_node_needs_as_long_after_a_warm_boot_as_after_ten_minutes() {
+    for nodes in ["cluster.nodes=4", "cluster.nodes=10"] {
+        let crash = r#"fault=[{at = "1s", kind = "crash", nodes = 1}]"#;
+        let sum_us = |warm_up| -> u64 {
+            (1..=40).map(|seed| measure("chitchat", seed, &[nodes, crash, warm_up]).all_dead_us.max).sum()
+        };
+        let share = sum_us("phases.warm_up=5s") as f64 / sum_us("phases.warm_up=10m") as f64;
+        assert!((0.95..1.05).contains(&share), "{nodes}: {share}");
+    }
+}
+
 /// Cassandra waits for 18.4 intervals, which are 21 s. So gossip has 6 s to bring a heartbeat to all, and seldom needs longer. A window with
 /// few intervals has a random mean, so one of the 29 observers would nearly always be too early.
 #[test]

@@ -35,7 +35,8 @@ impl Cassandra {
             delivered_share: 1.0,
         };
         let sampling = self.sampling();
-        Arrivals::full(now, gossip.mean_interval(sampling.max_interval, self.start.seed), sampling)
+        // The rounds of two nodes drift apart, so all pairs have the same mean.
+        Arrivals::full(now, gossip.intervals(sampling.max_interval, self.start.seed).mean(), sampling)
     }
 
     pub(super) fn record_heartbeat(&mut self, now: Time, node: NodeId) {

@@ -22,7 +22,7 @@ pub(super) struct Member {
     pub(super) heartbeat: u64,
     /// The version up to which its writes are known.
     pub(super) version: u64,
-    heartbeats: Arrivals,
+    pub(super) heartbeats: Arrivals,
     state: State,
 }
 
@@ -114,13 +114,6 @@ impl Members {
 
     pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = &Member> {
         self.all.iter()
-    }
-
-    /// Gives all members the same window.
-    pub(super) fn set_arrivals(&mut self, arrivals: Arrivals) {
-        for member in &mut self.all {
-            member.heartbeats = arrivals;
-        }
     }
 
     pub(super) fn get_mut(&mut self, id: ChitchatId) -> Option<&mut Member> {
