@@ -64,7 +64,7 @@ copy_recipe() {
 
 judge() {
     local diff=("$rumormill" diff "$out/old" "$out/new") limit
-    while IFS= read -r limit; do
+    while read -r limit; do
         [[ -z $limit ]] || diff+=("--require=$limit")
     done <<<"${REQUIRE:-}"
     [[ -z ${ONLY:-} ]] || diff+=("--only=$ONLY")

@@ -146,6 +146,6 @@ fn protocol(result: &VariantResult) -> Diagnosis {
     } else {
         format!("its p99 is {}", units::duration_us(result.convergence.t100_us.including_missing().p99))
     };
-    let reason = format!("the protocol is the limit: {symptom}, although no link or CPU is full");
+    let reason = format!("the protocol is the limit: {symptom}, although no link or CPU is full on average");
     Diagnosis { bottleneck: Bottleneck::Protocol, reason }
 }

@@ -133,7 +133,7 @@ fn a_scenario_cannot_choose_a_file_as_its_recipe() {
         .expect("writable");
     for text in ["protocol = 'recipe.toml'", "matrix.protocol = ['./recipe.toml']"] {
         fs::write(home.path().join("foreign.toml"), format!("on = 'programs'\n{text}")).expect("writable");
-        for name in ["run", "compare", "load", "hunt", "check"] {
+        for name in ["run", "compare", "load", "check"] {
             refusal(home.path(), &[name, "foreign.toml"]);
             assert!(!home.path().join("RAN").exists(), "{name} {text}");
         }

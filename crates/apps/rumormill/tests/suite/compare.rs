@@ -26,7 +26,7 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
 
     assert_eq!(
         (&result["schema_version"], &result["backend"], &result["seed"]),
-        (&1.into(), &"local".into(), &1.into())
+        (&2.into(), &"local".into(), &1.into())
     );
     let variants = result["variants"].as_array().expect("a list");
     let names: Vec<_> = variants.iter().map(|variant| variant["name"].as_str().expect("a name")).collect();
