@@ -50,7 +50,7 @@ impl Backends<'_> {
         Ok(Variant::new(scenario.clone(), factory, self.backend(scenario)?))
     }
 
-    /// A recipe has shell commands, and a scenario can come from a stranger. So only the command line can choose a file as the recipe.
+    /// A recipe has shell commands, and users run scenarios of other people. So only the command line can choose a file as the recipe.
     fn refuse_foreign_recipe(self, scenario: &Scenario) -> Result<(), Error> {
         let recipe = &scenario.protocol;
         let is_built_in = programs::built_in().any(|program| programs::protocol(program) == *recipe);
