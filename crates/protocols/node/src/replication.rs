@@ -35,7 +35,7 @@ use crate::{
     config::StateTransfer,
     node::{Context, LinkSet, NodePart},
     pool::Pool,
-    util::PeerMap,
+    util::{PeerMap, mix2},
     wire::{Body, Hello},
 };
 
@@ -206,7 +206,8 @@ impl Replication {
         let Some(peer) = cx.random_peer(NodePart::Replication) else { return };
         match cx.config.state {
             StateTransfer::Full { .. } => {
-                for page in self.store.state().pages() {
+                let estimate_seed = mix2(cx.now.nanos(), u64::from(peer.0));
+                for page in self.store.state().pages(estimate_seed) {
                     cx.send(peer, Channel::Stream, Cause::FullState, Body::FullState(page));
                 }
             }

@@ -1,6 +1,7 @@
 //! The replicated state: for each writer, a log of the writes that no later write has replaced.
 
 mod boot;
+mod page_estimate;
 mod siblings;
 mod snapshot;
 mod state_page;
@@ -12,7 +13,10 @@ use std::sync::Arc;
 
 use rumormill_protocol::{Dot, Entry, Key, NodeId, Tag, Value, is_shared};
 
-pub(crate) use self::{boot::BootState, siblings::MAX_CONTEXT, snapshot::Snapshot, writer_log::WriterLog};
+pub(crate) use self::{
+    boot::BootState, page_estimate::PageEstimate, siblings::MAX_CONTEXT, snapshot::Snapshot,
+    writer_log::WriterLog,
+};
 use self::{
     siblings::{ApplyResult, SharedKeys, StateAfter},
     writer_log::LogBuilder,
@@ -356,7 +360,7 @@ mod tests {
                 if then != 1 {
                     continue;
                 }
-                for part in source.state().pages() {
+                for part in source.state().pages(0) {
                     let new: Vec<Dot> = part.changed_logs().flat_map(|(log, run)| merged.merge(log, run)).collect();
                     let mut expected = Vec::new();
                     for entry in part.entries() {

@@ -5,6 +5,8 @@
 
 mod entropy;
 #[cfg(test)]
+mod estimate_tests;
+#[cfg(test)]
 mod page_tests;
 mod quorum;
 mod read;

@@ -3,7 +3,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use rumormill_protocol::{Entry, NodeId, WarmBoot, is_shared};
+use rumormill_protocol::{WarmBoot, is_shared};
 
 use super::{state_page::BootPage, version_list::BootVersions};
 use crate::{
@@ -23,12 +23,10 @@ pub(crate) struct BootState {
     pub(crate) state_hash: u64,
     /// Whether any key is shared.
     pub(crate) shares: bool,
-    /// The division of the state into messages. Computed on demand, like the next two.
+    /// The division of the state into messages. Computed on demand, like the digest.
     pages: OnceLock<Vec<BootPage>>,
     /// The versions of all writers.
     digest: OnceLock<BootVersions>,
-    /// The compressed lengths of all logs, by writer.
-    compressed_log_sizes: OnceLock<Vec<OnceLock<usize>>>,
 }
 
 impl BootState {
@@ -48,7 +46,6 @@ impl BootState {
             shares: warm.entries.iter().any(|entry| is_shared(&entry.key)),
             pages: OnceLock::new(),
             digest: OnceLock::new(),
-            compressed_log_sizes: OnceLock::new(),
         }
     }
 
@@ -68,12 +65,6 @@ impl BootState {
 
     pub(crate) fn digest(&self) -> &BootVersions {
         self.digest.get_or_init(|| BootVersions::from_warm_boot(&self.warm))
-    }
-
-    /// The compressed length of a writer's log in the warm boot.
-    pub(crate) fn compressed_log_bytes(&self, writer: NodeId, find: impl FnOnce(&[Entry]) -> usize) -> usize {
-        let all = self.compressed_log_sizes.get_or_init(|| vec![OnceLock::new(); self.writer_numbers()]);
-        all.get(writer.index()).map_or(0, |squeezed| *squeezed.get_or_init(|| find(self.warm.log(writer))))
     }
 }
 

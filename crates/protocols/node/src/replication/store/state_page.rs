@@ -12,19 +12,16 @@ use rumormill_protocol::{Dot, Entry, NodeId, WarmBoot};
 
 use super::{
     BootState, Snapshot, WriterLog,
-    writer_log::{mentioned_bytes, run_bytes, run_bytes_max},
+    page_estimate::{PageEstimate, PageRange},
+    writer_log::{fingerprint, mentioned_bytes, run_bytes, run_bytes_max},
 };
 use crate::{
-    util::limits::CHUNK_BYTES,
+    util::{limits::CHUNK_BYTES, mix2},
     wire::{FULL_NAME_BYTES, Names, name_bytes},
 };
 
 /// The greatest length of a page before it is divided again. It is far below the longest message.
 const PAGE_BYTES_MAX: usize = 2 * CHUNK_BYTES;
-
-/// zstd saves about 3 % of a page of random values. A changed page has less regular keys, and keeps about this part of the savings. The
-/// value is fitted to pages that zstd has compressed.
-const KEPT_SAVINGS_PERCENT: usize = 85;
 
 /// A part of the whole state.
 ///
@@ -41,44 +38,68 @@ enum Source {
         from: Dot,
         /// The write after the last one.
         to: Dot,
+        estimate: Option<Arc<PageEstimate>>,
     },
     Read(Vec<Entry>),
 }
 
 impl Snapshot {
     /// The whole state in pages. The cost depends on the number of pages and changed logs, not on the number of writes.
-    pub(crate) fn pages(&self) -> Vec<StatePage> {
-        let alone = [BootPage::without_boot()];
-        let boot = self.boot().map_or(&alone[..], |boot| boot.pages());
-        let mut pages = Vec::with_capacity(boot.len());
-        for page in boot {
-            let changed = self.changed_logs(page.first, page.end).iter();
-            let (grown, shrunk) = changed.fold((0, 0), |(grown, shrunk), (writer, log)| {
-                (grown + log.bytes_max(), shrunk + run_bytes_max(self.boot_log(*writer)))
-            });
-            let bytes = page.bytes_max + grown - shrunk;
-            let from = start_of(page.first);
-            let to = start_of(page.end);
-            match bytes {
-                0 => {}
-                1..=PAGE_BYTES_MAX => pages.push(StatePage(Source::Shared { state: self.clone(), from, to })),
-                _ => self.divide(from, to, &mut pages),
-            }
-        }
-        pages
+    ///
+    /// `estimate_seed` chooses the [`PageEstimate`], and should differ between transfers. It does not change the bytes of a page.
+    pub(crate) fn pages(&self, estimate_seed: u64) -> Vec<StatePage> {
+        let ranges = self.page_ranges();
+        let estimate = PageEstimate::draw(self, &ranges, estimate_seed).map(Arc::new);
+        let pages = ranges.iter().map(|range| {
+            let estimate = if range.needs_estimate() { estimate.clone() } else { None };
+            StatePage::new(self, range, estimate)
+        });
+        pages.collect()
     }
 
-    fn divide(&self, mut from: Dot, to: Dot, pages: &mut Vec<StatePage>) {
+    fn page_ranges(&self) -> Vec<PageRange> {
+        let alone = [BootPage::without_boot()];
+        let boot = self.boot().map_or(&alone[..], |boot| boot.pages());
+        let mut ranges = Vec::with_capacity(boot.len());
+        for page in boot {
+            let changed = self.changed_logs(page.first, page.end);
+            let (grown, shrunk) = changed.iter().fold((0, 0), |(grown, shrunk), (writer, log)| {
+                (grown + log.bytes_max(), shrunk + run_bytes_max(self.boot_log(*writer)))
+            });
+            let bytes_max = page.bytes_max + grown - shrunk;
+            let from = start_of(page.first);
+            let to = start_of(page.end);
+            match bytes_max {
+                0 => {}
+                1..=PAGE_BYTES_MAX => ranges.push(PageRange {
+                    from,
+                    to,
+                    bytes_max,
+                    changed_logs: changed.len(),
+                    changed_bytes: Some(grown + shrunk),
+                }),
+                _ => self.divide(from, to, &mut ranges),
+            }
+        }
+        ranges
+    }
+
+    fn divide(&self, mut from: Dot, to: Dot, ranges: &mut Vec<PageRange>) {
         let mut bytes = 0;
         for entry in self.logs(from.writer, to.writer).flat_map(|(_, log)| log) {
             if bytes >= CHUNK_BYTES {
-                pages.push(StatePage(Source::Shared { state: self.clone(), from, to: entry.dot }));
+                ranges.push(self.divided_range(from, entry.dot, bytes));
                 from = entry.dot;
                 bytes = 0;
             }
             bytes += run_bytes_max(std::slice::from_ref(entry));
         }
-        pages.push(StatePage(Source::Shared { state: self.clone(), from, to }));
+        ranges.push(self.divided_range(from, to, bytes));
+    }
+
+    fn divided_range(&self, from: Dot, to: Dot, bytes_max: usize) -> PageRange {
+        let changed_logs = self.changed_logs(from.writer, end_of(to)).len();
+        PageRange { from, to, bytes_max, changed_logs, changed_bytes: None }
     }
 
     fn boot_log(&self, writer: NodeId) -> &[Entry] {
@@ -87,6 +108,10 @@ impl Snapshot {
 }
 
 impl StatePage {
+    pub(super) fn new(state: &Snapshot, range: &PageRange, estimate: Option<Arc<PageEstimate>>) -> Self {
+        Self(Source::Shared { state: state.clone(), from: range.from, to: range.to, estimate })
+    }
+
     /// All writes, ascending by writer and counter. A page from the network has the order that its sender chose.
     pub fn entries(&self) -> impl Iterator<Item = &Entry> {
         self.runs().flatten()
@@ -95,7 +120,7 @@ impl StatePage {
     /// All writes, in one run for each writer.
     pub(crate) fn runs(&self) -> Box<dyn Iterator<Item = &[Entry]> + '_> {
         match &self.0 {
-            Source::Shared { state, from, to } => {
+            Source::Shared { state, from, to, .. } => {
                 let logs = state.logs(from.writer, end_of(*to));
                 Box::new(logs.map(|(_, log)| clipped(log, *from, *to)).filter(|run| !run.is_empty()))
             }
@@ -113,7 +138,7 @@ impl StatePage {
     /// The logs that changed since the warm boot, each with its entries in this message.
     pub(crate) fn changed_logs(&self) -> impl Iterator<Item = (&Arc<WriterLog>, &[Entry])> {
         let changed = match &self.0 {
-            Source::Shared { state, from, to } => {
+            Source::Shared { state, from, to, .. } => {
                 Some((state.changed_logs(from.writer, end_of(*to)), *from, *to))
             }
             Source::Read(_) => None,
@@ -142,19 +167,11 @@ impl StatePage {
 
     /// The same page of the warm boot, if it was not divided again.
     fn boot_page(&self) -> Option<&BootPage> {
-        let Source::Shared { state, from, to } = &self.0 else { return None };
+        let Source::Shared { state, from, to, .. } = &self.0 else { return None };
         let pages = state.boot()?.pages();
         let index = pages.binary_search_by_key(&from.writer, |page| page.first).ok()?;
         let page = &pages[index];
         ((start_of(page.first), start_of(page.end)) == (*from, *to)).then_some(page)
-    }
-
-    /// The same range of another state.
-    fn with_state(&self, state: Snapshot) -> Self {
-        match &self.0 {
-            Source::Shared { from, to, .. } => Self(Source::Shared { state, from: *from, to: *to }),
-            Source::Read(_) => self.clone(),
-        }
     }
 
     /// The changed logs, and what each was in the warm boot.
@@ -164,39 +181,33 @@ impl StatePage {
             .map(move |(log, _)| (boot.map_or(&[][..], |boot| boot.warm.log(log.writer())), log))
     }
 
-    /// The approximate compressed length of the message. It starts with the length of the same page of the warm boot. Each changed log adds
-    /// its compressed length, minus that of the log that it replaced. After changes to a quarter of a page, the errors of this sum are too
-    /// large. A page of random values then saves a fixed part of what it saved in the warm boot.
-    /// Returns `None` for other values, and with full names.
-    pub(crate) fn compressed_bytes(
-        &self,
-        names: Names,
-        squeeze_page: impl FnOnce(Self) -> usize,
-        squeeze_log: impl Fn(&[Entry]) -> usize,
-    ) -> Option<usize> {
-        let boot = self.boot()?;
-        let unchanged = self.boot_page()?;
-        if !unchanged.has_short_names(names) {
-            return None;
+    /// The estimate for the compressed length. Returns `None` if the page needs none.
+    pub(crate) fn estimate(&self) -> Option<&PageEstimate> {
+        match &self.0 {
+            Source::Shared { estimate, .. } => estimate.as_deref(),
+            Source::Read(_) => None,
         }
-        let mut bytes = 0;
-        let mut squeezed = 0;
-        let mut change = 0;
-        for (old, log) in self.replaced_logs() {
-            bytes += log.bytes();
-            squeezed += log.compressed_bytes(&squeeze_log);
-            change += newcomer_bytes(old, names, log.writer()) as isize
-                - boot.compressed_log_bytes(log.writer(), &squeeze_log) as isize;
-        }
-        let boot_bytes = *unchanged
-            .compressed_bytes
-            .get_or_init(|| squeeze_page(self.with_state(Snapshot::from_boot(Arc::clone(boot)))));
-        if bytes <= unchanged.bytes / 4 {
-            return (boot_bytes + squeezed).checked_add_signed(change);
-        }
-        let is_random = hardly_compresses(unchanged.bytes, boot_bytes) && hardly_compresses(bytes, squeezed);
-        let saved = unchanged.bytes.saturating_sub(boot_bytes) * KEPT_SAVINGS_PERCENT / 100;
-        is_random.then(|| self.bytes(names).saturating_sub(saved))
+    }
+
+    /// The same range of the warm boot.
+    pub(crate) fn at_boot(&self) -> Self {
+        let Source::Shared { state, from, to, .. } = &self.0 else { return self.clone() };
+        let state = state.boot().cloned().map(Snapshot::from_boot).unwrap_or_default();
+        Self(Source::Shared { state, from: *from, to: *to, estimate: None })
+    }
+
+    /// A hash that determines all writes of the page. The cost depends on the number of changed logs. Returns `None` for a page from the
+    /// network.
+    pub(crate) fn fingerprint(&self) -> Option<u64> {
+        let Source::Shared { state, from, to, .. } = &self.0 else { return None };
+        let boot = state.boot().map_or(0, |boot| {
+            let pages = boot.pages();
+            pages[pages.partition_point(|page| page.first <= from.writer) - 1].fingerprint(&boot.warm)
+        });
+        let changed = state.changed_logs(from.writer, end_of(*to)).iter();
+        let changed = changed.map(|(_, log)| log.fingerprint()).fold(0, u64::wrapping_add);
+        let parts = [u64::from(from.writer.0), from.counter, u64::from(to.writer.0), to.counter, changed];
+        Some(parts.into_iter().fold(boot, mix2))
     }
 
     fn boot(&self) -> Option<&Arc<BootState>> {
@@ -205,11 +216,6 @@ impl StatePage {
             Source::Read(_) => None,
         }
     }
-}
-
-/// Whether compression saves less than a twentieth.
-const fn hardly_compresses(bytes: usize, squeezed: usize) -> bool {
-    squeezed >= bytes - bytes / 20
 }
 
 /// A page of a warm boot, with its lengths on the wire.
@@ -228,8 +234,7 @@ pub(crate) struct BootPage {
     roster: u32,
     /// Whether the page names a member outside the roster.
     has_outsiders: bool,
-    /// The compressed length of the message with short names.
-    compressed_bytes: OnceLock<usize>,
+    fingerprint: OnceLock<u64>,
 }
 
 impl BootPage {
@@ -267,8 +272,12 @@ impl BootPage {
             short_names: 0,
             roster: 0,
             has_outsiders: false,
-            compressed_bytes: OnceLock::new(),
+            fingerprint: OnceLock::new(),
         }
+    }
+
+    fn fingerprint(&self, warm: &WarmBoot) -> u64 {
+        *self.fingerprint.get_or_init(|| fingerprint(warm.logs(self.first, self.end)))
     }
 
     /// The length of all names, if it is known.

@@ -17,6 +17,12 @@ use crate::{
 /// Random states whose mean compressed length estimates that of similar states.
 const DRAWS: u64 = 8;
 
+/// A digest with at most this number of writers is compressed so fast that it needs no estimate.
+const EXACT_WRITERS_MAX: usize = 1_024;
+
+/// A digest gets no estimate if more than one in this number of writers has changed. Reading the changes then takes about as long as zstd.
+const EXACT_FROM_ONE_IN: usize = 4;
+
 /// Versions by writer, ascending. A list from the network has the order that its sender chose.
 #[derive(Clone)]
 pub struct VersionList(Source);
@@ -62,20 +68,31 @@ impl VersionList {
         Some(start.bytes + grown - shrunk)
     }
 
-    /// The approximate compressed length of the message. It depends only on the numbers of writers and writes since the warm boot. Both are
-    /// rounded to one part in 64, so the cache soon has the length. A new length is the mean over some random states with these numbers.
-    /// Returns `None` if a writer has restarted.
+    /// The approximate compressed length of the message. It is the mean over some random states with the same [`Activity`].
+    /// Returns `None` if the list is short, much changed or very regular, or if a writer has restarted.
     pub(crate) fn compressed_bytes(&self, names: Names, squeeze: impl Fn(Self) -> usize) -> Option<usize> {
         let (start, changes) = self.changes(names)?;
+        if start.versions.len() <= EXACT_WRITERS_MAX
+            || changes.len() > start.versions.len() / EXACT_FROM_ONE_IN
+        {
+            return None;
+        }
         if changes.iter().any(|change| change.now >> COUNTER_BITS > change.before >> COUNTER_BITS) {
             return None;
         }
         let more: u64 = changes.iter().map(|change| change.now - change.before).sum();
-        let writers = rounded(changes.len() as u64);
-        let writes = rounded(more);
+        let activity = Activity {
+            writers: rounded(changes.len() as u64),
+            writes: rounded(more),
+            has_idle_writers: changes.iter().any(|change| change.before == start.lowest_version),
+        };
+        // The warm boot then does not show which nodes write, and they may follow a pattern that random writers lack.
+        if activity.has_idle_writers && changes.len() > start.unequal_neighbours {
+            return None;
+        }
         let mut known = start.compressed_bytes.lock().unwrap_or_else(PoisonError::into_inner);
-        Some(*known.entry((writers, writes)).or_insert_with(|| {
-            let similar = (0..DRAWS).map(|draw| start.with_changes(writers, writes, draw));
+        Some(*known.entry(activity).or_insert_with(|| {
+            let similar = (0..DRAWS).map(|draw| start.with_changes(activity, draw));
             similar.map(|versions| squeeze(versions.into())).sum::<usize>() / DRAWS as usize
         }))
     }
@@ -98,6 +115,15 @@ impl VersionList {
         }
         Some((start, changes))
     }
+}
+
+/// The writes since the warm boot. The numbers are rounded to one part in 64, so many states have the same activity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Activity {
+    writers: u64,
+    writes: u64,
+    /// Whether any of the writers had the lowest version in the warm boot. If only some nodes write, all others have this version.
+    has_idle_writers: bool,
 }
 
 struct VersionChange {
@@ -129,14 +155,16 @@ impl fmt::Debug for VersionList {
 #[derive(Debug)]
 pub(crate) struct BootVersions {
     versions: Vec<(NodeId, u64)>,
+    lowest_version: u64,
+    /// The number of writers whose version differs from that of the previous writer.
+    unequal_neighbours: usize,
     roster: u32,
     /// Whether all writers belong to the roster.
     in_roster: bool,
     /// The length of the list on the wire, if each writer is named by its number in the roster.
     bytes: usize,
-    /// A cache of the compressed lengths of lists, by the numbers of writers and writes. Both numbers are rounded, so the cache has at
-    /// most some thousand entries.
-    compressed_bytes: Mutex<BTreeMap<(u64, u64), usize>>,
+    /// A cache of the compressed lengths of lists. It has at most some thousand entries.
+    compressed_bytes: Mutex<BTreeMap<Activity, usize>>,
 }
 
 impl BootVersions {
@@ -151,7 +179,17 @@ impl BootVersions {
             bytes += varint_len(u64::from(writer.0 - next)) + varint_len(*version);
             next = writer.0 + 1;
         }
-        Self { in_roster: next <= roster, versions, roster, bytes, compressed_bytes: Mutex::default() }
+        let lowest_version = versions.iter().map(|(_, version)| *version).min().unwrap_or(0);
+        let unequal_neighbours = versions.windows(2).filter(|pair| pair[0].1 != pair[1].1).count();
+        Self {
+            unequal_neighbours,
+            in_roster: next <= roster,
+            versions,
+            lowest_version,
+            roster,
+            bytes,
+            compressed_bytes: Mutex::default(),
+        }
     }
 
     /// Ascending by writer.
@@ -159,9 +197,11 @@ impl BootVersions {
         &self.versions
     }
 
-    /// The versions after `writes` further writes of `writers` random writers.
-    fn with_changes(&self, writers: u64, writes: u64, draw: u64) -> Vec<(NodeId, u64)> {
+    /// The versions after the writes of random writers.
+    fn with_changes(&self, activity: Activity, draw: u64) -> Vec<(NodeId, u64)> {
+        let Activity { writers, writes, has_idle_writers } = activity;
         let mut drawn: Vec<usize> = (0..self.versions.len()).collect();
+        drawn.retain(|at| has_idle_writers || self.versions[*at].1 > self.lowest_version);
         drawn.sort_unstable_by_key(|at| mix2(draw, *at as u64));
         drawn.truncate(writers as usize);
         let mut versions = self.versions.clone();

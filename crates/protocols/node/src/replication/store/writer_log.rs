@@ -1,5 +1,6 @@
 use std::{
     collections::BTreeMap,
+    hash::{DefaultHasher, Hash, Hasher},
     ops::Deref,
     sync::{Arc, Mutex, OnceLock, PoisonError, Weak},
 };
@@ -16,7 +17,7 @@ pub(crate) struct WriterLog {
     bytes: usize,
     /// The number of members in the contexts of its writes.
     mentions: usize,
-    compressed_bytes: OnceLock<usize>,
+    fingerprint: OnceLock<u64>,
     /// This log after one more write, if a node of this process holds that. The next node with the same write then copies nothing.
     next: Mutex<Weak<Self>>,
 }
@@ -29,7 +30,7 @@ impl WriterLog {
             bytes,
             mentions,
             entries: entries.into(),
-            compressed_bytes: OnceLock::new(),
+            fingerprint: OnceLock::new(),
             next: Mutex::default(),
         }
     }
@@ -70,9 +71,9 @@ impl WriterLog {
         self.entries.last().map_or(0, |entry| entry.dot.counter)
     }
 
-    /// The compressed length.
-    pub(crate) fn compressed_bytes(&self, find: impl FnOnce(&[Entry]) -> usize) -> usize {
-        *self.compressed_bytes.get_or_init(|| find(&self.entries))
+    /// A hash of all writes.
+    pub(crate) fn fingerprint(&self) -> u64 {
+        *self.fingerprint.get_or_init(|| fingerprint(&self.entries))
     }
 }
 
@@ -143,6 +144,15 @@ impl Deref for WriterLog {
     fn deref(&self) -> &[Entry] {
         &self.entries
     }
+}
+
+/// A hash of writes with their keys and values. It is only a key for caches, because it can differ between builds.
+pub(crate) fn fingerprint(entries: &[Entry]) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    for Entry { dot, key, value, tag } in entries {
+        (dot, key, value, tag.deletes(), tag.context()).hash(&mut hasher);
+    }
+    hasher.finish()
 }
 
 fn mentions(run: &[Entry]) -> usize {

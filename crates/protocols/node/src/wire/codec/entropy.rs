@@ -2,7 +2,7 @@
 //!
 //! The answer depends only on the message. So simulated and real nodes send the same bytes.
 
-use rumormill_protocol::Entry;
+use rumormill_protocol::{Entry, mix};
 
 /// The bytes that a zstd frame and its length add.
 const FRAME_BYTES: usize = 12;
@@ -10,36 +10,55 @@ const FRAME_BYTES: usize = 12;
 /// zstd keeps a block uncompressed unless it saves one part in 64 (`ZSTD_minGain`).
 const MIN_GAIN_PARTS: usize = 64;
 
-/// The number of bytes of the values that are examined.
-const SAMPLES: usize = 64;
+/// Fewer bytes of values do not show whether they are random.
+const VALUE_BYTES_MIN: usize = 64;
 
-/// Random samples have 57 different bytes on average, with a standard deviation of 2. Base64 has 41, and other text has fewer.
-const DISTINCT_MIN: u32 = 48;
+/// The greatest number of bytes of the values that are examined.
+const SAMPLES: usize = 256;
 
-/// Whether a body of `body_bytes` with these writes consists almost only of random values. Equal random values are not recognised.
+/// Random samples may have this many standard deviations more equal pairs than their mean.
+const DEVIATIONS_MAX: usize = 4;
+
+/// Whether a body of `body_bytes` with these writes consists almost only of random values. A few equal random values are not recognised.
 pub(super) fn is_incompressible(entries: &[Entry], body_bytes: usize) -> bool {
     let value_bytes: usize = entries.iter().map(|entry| entry.value.len()).sum();
     // zstd saves up to half of the names, counters and keys between random values.
     let gain_max = body_bytes.saturating_sub(value_bytes) / 2;
-    value_bytes >= SAMPLES
+    value_bytes >= VALUE_BYTES_MIN
         && gain_max <= FRAME_BYTES + body_bytes / MIN_GAIN_PARTS
-        && distinct_samples(entries, value_bytes / SAMPLES) >= DISTINCT_MIN
+        && looks_random(entries, value_bytes)
 }
 
-/// The number of different bytes among samples of all values that are `stride` bytes apart.
-fn distinct_samples(entries: &[Entry], stride: usize) -> u32 {
-    let mut seen = [0u64; 4];
-    let mut offset = 0;
-    let mut samples = 0;
+/// Whether samples of the values have as few pairs of equal bytes as random bytes have. Text and common fields of records add such pairs.
+fn looks_random(entries: &[Entry], value_bytes: usize) -> bool {
+    let samples = value_bytes.min(SAMPLES);
+    let mut counts = [0u16; 256];
+    let mut equal_pairs = 0;
+    let mut sample = 0;
+    let mut start = 0;
     for Entry { value, .. } in entries {
-        while let Some(&byte) = value.get(offset).filter(|_| samples < SAMPLES) {
-            seen[usize::from(byte / 64)] |= 1 << (byte % 64);
-            offset += stride;
-            samples += 1;
+        while sample < samples
+            && let Some(&byte) = value.get(position(sample, value_bytes) - start)
+        {
+            equal_pairs += usize::from(counts[usize::from(byte)]);
+            counts[usize::from(byte)] += 1;
+            sample += 1;
         }
-        offset = offset.saturating_sub(value.len());
+        start += value.len();
     }
-    seen.iter().map(|bits| bits.count_ones()).sum()
+    // One pair of random bytes in 256 is equal. The variance is about as large as the mean.
+    let mean = samples * (samples - 1) / 2 / 256;
+    equal_pairs <= mean + DEVIATIONS_MAX * mean.isqrt()
+}
+
+/// The position of a sample in all values. Equal distances could hit the same field of each record.
+const fn position(sample: usize, value_bytes: usize) -> usize {
+    if value_bytes <= SAMPLES {
+        return sample;
+    }
+    let stride = (value_bytes / SAMPLES) as u64;
+    let offset = ((mix(sample as u64) >> 32) * stride) >> 32;
+    sample * value_bytes / SAMPLES + offset as usize
 }
 
 #[cfg(test)]

@@ -3,25 +3,34 @@
 //! `payload` is always exact. `compressed` is exact too for most messages, which are compressed to find it. That would take too long for
 //! three kinds, which a large cluster sends most often and with similar content. Their compressed length is an estimate:
 //!
-//! - A message with one write saves the same number of bytes as that write alone. The error is a few bytes of names and positions.
-//! - The length of a state page follows from the page of the warm boot and the changed logs
-//!   ([`StatePage::compressed_bytes`](crate::StatePage)). With values that do not compress, the error is below 1 %.
-//! - The length of a digest is the mean of similar states. The error is 2 % on average, and at most a fifth for each message.
+//! - A message with one write saves the same number of bytes as that write alone. The error is about a byte.
+//! - A state page with many changed logs has the compression ratio of a sample or of the warm boot ([`PageEstimate`]). The errors cancel out in a sum.
+//! - The length of a large digest with few changes is the mean of similar states. The error is at most a fifth for each message.
+//!
+//! The result depends only on the message. The caches save time, and never change a length.
 
-use std::cell::RefCell;
+use std::{cell::RefCell, collections::BTreeMap};
 
-use rumormill_protocol::{Dot, Entry, NodeId, Sizes, Wire, length, mix, varint_len};
+use rumormill_protocol::{Dot, Entry, Sizes, Wire, length, varint_len};
 
-use super::{COMPRESS_FROM_BYTES, squeeze::compressed, write::Writer};
+use super::{COMPRESS_FROM_BYTES, write::Writer};
 use crate::{
+    StatePage,
     config::Compression,
+    replication::store::PageEstimate,
+    util::mix2,
     wire::{Body, Digest, Message, Names},
 };
 
 /// Writes whose compressed lengths a thread remembers.
 const CACHED_WRITES: usize = 256;
 
+/// Pages whose lengths a thread remembers. The thread forgets all of them when it reaches this number.
+const CACHED_PAGES: usize = 16_384;
+
 thread_local! {
+    /// The lengths of pages, by a hash of their writes and names.
+    static PAGES: RefCell<BTreeMap<u64, Sizes>> = const { RefCell::new(BTreeMap::new()) };
     static SCRATCH: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
     static SAVED: RefCell<Vec<Option<SavedBytes>>> = const { RefCell::new(Vec::new()) };
 }
@@ -29,10 +38,17 @@ thread_local! {
 /// The number of bytes that compression saves for a write.
 struct SavedBytes {
     entry: Entry,
+    names: Names,
     bytes: usize,
 }
 
 pub(super) fn sizes(message: &Message) -> Sizes {
+    if let Body::FullState(page) = &message.body
+        && message.compression == Compression::Zstd
+        && page.estimate().is_none()
+    {
+        return page_sizes(page, message.names);
+    }
     let payload = 1 + body_bytes(message);
     let compressed = match message.compression {
         Compression::Zstd if payload > COMPRESS_FROM_BYTES => compressed_bytes(message, payload),
@@ -59,66 +75,94 @@ fn compressed_bytes(message: &Message, payload: usize) -> usize {
         Body::Delta { entries, .. } | Body::Rumors(entries) | Body::Run { entries, .. }
             if entries.len() == 1 =>
         {
-            payload - saved_bytes(&entries[0]).min(payload - 1)
+            payload - saved_bytes(&entries[0], message.names).min(payload - 1)
         }
-        Body::FullState(part) => {
-            let about = part.compressed_bytes(
-                message.names,
-                |page| measure_by_encoding(&Message { body: Body::FullState(page), ..*message }),
-                |run| compressed_run_bytes(run, message.names),
-            );
-            about.map_or_else(|| measure_by_encoding(message), |bytes| bytes.clamp(1, payload))
+        Body::FullState(page) => {
+            let bytes = payload as f64 * estimated_ratio(page, message.names);
+            (bytes.round() as usize).clamp(1, payload)
         }
         Body::Digest(Digest { first, end, versions }) | Body::Versions(Digest { first, end, versions }) => {
             let about = versions.compressed_bytes(message.names, |versions| {
                 let body = Body::Digest(Digest { first: *first, end: *end, versions });
-                measure_by_encoding(&Message { body, ..*message })
+                measure_by_encoding(&Message { body, ..*message }).compressed
             });
-            about.map_or_else(|| measure_by_encoding(message), |bytes| bytes.clamp(1, payload))
+            about.map_or_else(|| measure_by_encoding(message).compressed, |bytes| bytes.clamp(1, payload))
         }
-        _ => measure_by_encoding(message),
+        _ => measure_by_encoding(message).compressed,
     }
 }
 
-/// The compressed length of a message, found by encoding it.
-fn measure_by_encoding(message: &Message) -> usize {
+/// The lengths of a message, found by encoding it.
+fn measure_by_encoding(message: &Message) -> Sizes {
     SCRATCH.with_borrow_mut(|scratch| {
         scratch.clear();
-        message.encode(scratch).compressed
+        message.encode(scratch)
     })
 }
 
-/// The length of a run without its writer's name. If compression makes it shorter, the compressed length.
-fn compressed_run_bytes(run: &[Entry], names: Names) -> usize {
-    if run.is_empty() {
-        return 0;
+fn estimated_ratio(page: &StatePage, names: Names) -> f64 {
+    match page.estimate() {
+        None => ratio(page, names),
+        Some(PageEstimate::Sample(sample)) => ratio(sample, names),
+        Some(PageEstimate::Boot) => ratio(&page.at_boot(), names),
+        Some(PageEstimate::CorrectedBoot { sample, probability }) => {
+            let change = ratio(sample, names) - ratio(&sample.at_boot(), names);
+            ratio(&page.at_boot(), names) + change / probability
+        }
     }
-    let mut plain = Vec::new();
-    Writer { out: &mut plain, names }.put_writes(run);
-    compressed(&plain, plain.len()).map_or(plain.len(), |shorter| shorter.len())
 }
 
-fn saved_bytes(entry: &Entry) -> usize {
+/// The compressed length of a page, divided by its length.
+fn ratio(page: &StatePage, names: Names) -> f64 {
+    let sizes = page_sizes(page, names);
+    sizes.compressed as f64 / sizes.payload as f64
+}
+
+/// The exact lengths of a page with zstd.
+fn page_sizes(page: &StatePage, names: Names) -> Sizes {
+    let Some(fingerprint) = page.fingerprint() else { return encode_page(page, names) };
+    let key = match names {
+        Names::Full => fingerprint,
+        Names::Roster(length) => mix2(fingerprint, u64::from(length)),
+    };
+    PAGES.with_borrow_mut(|known| {
+        if known.len() >= CACHED_PAGES {
+            known.clear();
+        }
+        *known.entry(key).or_insert_with(|| encode_page(page, names))
+    })
+}
+
+fn encode_page(page: &StatePage, names: Names) -> Sizes {
+    measure_by_encoding(&Message {
+        names,
+        compression: Compression::Zstd,
+        body: Body::FullState(page.clone()),
+    })
+}
+
+fn saved_bytes(entry: &Entry, names: Names) -> usize {
     let Dot { writer, counter } = entry.dot;
-    let slot = mix(mix(u64::from(writer.0)) ^ counter) as usize % CACHED_WRITES;
+    // All rosters with the writer give it the same name.
+    let is_short = matches!(names, Names::Roster(length) if writer.0 < length);
+    let names = if is_short { Names::Roster(u32::MAX) } else { Names::Full };
+    let slot = (mix2(u64::from(writer.0), counter) ^ u64::from(is_short)) as usize % CACHED_WRITES;
     SAVED.with_borrow_mut(|remembered| {
         remembered.resize_with(CACHED_WRITES, || None);
         match &remembered[slot] {
-            Some(known) if known.entry == *entry => known.bytes,
+            Some(known) if known.entry == *entry && known.names == names => known.bytes,
             _ => {
-                let bytes = saved_bytes_alone(entry);
-                remembered[slot] = Some(SavedBytes { entry: entry.clone(), bytes });
+                let bytes = saved_bytes_alone(entry, names);
+                remembered[slot] = Some(SavedBytes { entry: entry.clone(), names, bytes });
                 bytes
             }
         }
     })
 }
 
-fn saved_bytes_alone(entry: &Entry) -> usize {
-    let mut plain = Vec::new();
+fn saved_bytes_alone(entry: &Entry, names: Names) -> usize {
     let body = Body::Delta { complete: true, entries: vec![entry.clone()] };
-    let message = Message { names: Names::Roster(NodeId(u32::MAX).0), compression: Compression::Zstd, body };
-    let sizes = message.encode(&mut plain);
+    let sizes = measure_by_encoding(&Message { names, compression: Compression::Zstd, body });
     sizes.payload - sizes.compressed
 }
 
@@ -127,13 +171,11 @@ mod tests {
     use std::sync::Arc;
 
     use proptest::prelude::*;
-    use rand::Rng;
-    use rumormill_protocol::{Contact, Status, Tag, WarmBoot, generator};
+    use rumormill_protocol::{NodeId, Status, Tag};
 
     use super::*;
     use crate::{
         membership::MemberState,
-        replication::store::{BootState, NodeStore, Snapshot},
         wire::{Hello, StateChecksum, Update},
     };
 
@@ -230,92 +272,6 @@ mod tests {
             (any::<bool>(), entries()).prop_map(|(complete, entries)| Body::Delta { complete, entries }),
             entries().prop_map(|entries| Body::FullState(entries.into())),
         ]
-    }
-
-    /// A state of `writers` with 8 keys of 128 bytes each.
-    fn state(writers: u32, fill: impl Fn(u64, &mut [u8])) -> NodeStore {
-        let address = ([127, 0, 0, 1], 1).into();
-        let roster = (0..writers).map(|number| Contact { id: NodeId(number), address }).collect();
-        let entries = (0..writers).flat_map(|writer| (1..=8).map(move |counter| (writer, counter)));
-        let entries = entries
-            .map(|(writer, counter)| {
-                let mut value = [0; 128];
-                fill(u64::from(writer) << 8 | counter, &mut value);
-                Entry {
-                    dot: Dot { writer: NodeId(writer), counter },
-                    key: Arc::from(format!("k{}", counter - 1)),
-                    value: Arc::from(value),
-                    tag: Tag::default(),
-                }
-            })
-            .collect();
-        let mut store = NodeStore::default();
-        store.load(Arc::new(BootState::new(&Arc::new(WarmBoot::new(roster, entries)))));
-        store
-    }
-
-    fn put(store: &mut NodeStore, writer: u32, key: u64, value: &[u8]) {
-        let key = Arc::from(format!("k{key}"));
-        store.write(NodeId(writer), 0, key, Arc::from(value)).expect("a new write");
-    }
-
-    fn random(seed: u64, value: &mut [u8]) {
-        generator(seed).fill_bytes(value);
-    }
-
-    /// Values in which four bytes of five are equal.
-    fn wordy(seed: u64, value: &mut [u8]) {
-        random(seed, value);
-        value.iter_mut().enumerate().filter(|(at, _)| at % 5 > 0).for_each(|(_, byte)| *byte = b'x');
-    }
-
-    fn messages(state: &Snapshot, names: Names) -> Vec<Message> {
-        let compression = Compression::Zstd;
-        let pages = state.pages().into_iter();
-        pages.map(|page| Message { names, compression, body: Body::FullState(page) }).collect()
-    }
-
-    /// The greatest relative error of the estimate over all pages.
-    fn worst(state: &Snapshot, names: Names) -> f64 {
-        let off = |message: &Message| {
-            let estimated = message.sizes();
-            let written = message.encode(&mut Vec::new());
-            assert_eq!(estimated.payload, written.payload);
-            (estimated.compressed as f64 - written.compressed as f64).abs() / written.compressed as f64
-        };
-        messages(state, names).iter().map(off).fold(0.0, f64::max)
-    }
-
-    #[test]
-    fn the_compressed_length_of_a_state_with_random_values_is_accurate_to_one_percent() {
-        let mut store = state(400, random);
-        let first = messages(store.state(), Names::Roster(400));
-        assert!(first.len() > 5, "several pages");
-        for round in 0..300u64 {
-            let mut value = [0; 128];
-            random(round << 32, &mut value);
-            put(&mut store, (round * 7 % 450) as u32, round % 11, &value);
-            if round % 20 == 0 {
-                for names in [Names::Roster(400), Names::Full, Names::Roster(7)] {
-                    let off = worst(store.state(), names);
-                    assert!(off <= 0.01, "{off} with {names:?} after {round}");
-                }
-            }
-        }
-    }
-
-    #[test]
-    fn the_compressed_length_of_a_state_with_regular_values_is_accurate_to_two_percent() {
-        let mut store = state(400, wordy);
-        for round in 0..150u64 {
-            let mut value = [0; 128];
-            // Random and regular values alternate.
-            let fill = if round % 2 == 0 { wordy } else { random };
-            fill(round << 32, &mut value);
-            put(&mut store, (round * 7 % 400) as u32, round % 8, &value);
-            let off = worst(store.state(), Names::Roster(400));
-            assert!(off <= 0.02, "{off} after {round}");
-        }
     }
 
     proptest! {

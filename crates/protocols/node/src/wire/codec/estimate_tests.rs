@@ -1,0 +1,262 @@
+//! Compares the estimated lengths of messages with those of their encoding, for many kinds of values.
+
+use std::sync::Arc;
+
+use rand::{Rng, RngExt};
+use rumormill_protocol::{Contact, Dot, Entry, NodeId, Random, Tag, WarmBoot, Wire, generator};
+
+use super::{squeeze::compressed, write::Writer};
+use crate::{
+    VersionList,
+    config::Compression,
+    replication::store::{BootState, NodeStore},
+    wire::{Body, Digest, Message, Names},
+};
+
+/// Makes one value.
+type Values = fn(&mut Random) -> Vec<u8>;
+
+const KINDS: [(&str, Values); 7] = [
+    ("random", |random| bytes(random, 128)),
+    ("json", json),
+    ("hashes", hash),
+    ("padded", |random| format!("{:x<200}", random.random_range(0..100)).into_bytes()),
+    ("repeated", |random| bytes(&mut generator(random.random_range(0..20)), 128)),
+    ("records", record),
+    ("mixed", mixed),
+];
+
+fn bytes(random: &mut Random, length: usize) -> Vec<u8> {
+    let mut value = vec![0; length];
+    random.fill_bytes(&mut value);
+    value
+}
+
+fn hash(random: &mut Random) -> Vec<u8> {
+    format!("{:032x}", random.random::<u128>()).into_bytes()
+}
+
+fn json(random: &mut Random) -> Vec<u8> {
+    let id = random.next_u32();
+    let host = random.random_range(0..250);
+    let status = ["passing", "warning", "critical"][random.random_range(0..3)];
+    let time = 1_700_000_000 + random.random_range(0..86_400);
+    format!(r#"{{"id":"web-{id:x}","address":"10.0.3.{host}","port":8080,"status":"{status}","tags":["web","v2"],"updated":{time}}}"#)
+        .into_bytes()
+}
+
+/// A binary record with a random id and common fields.
+fn record(random: &mut Random) -> Vec<u8> {
+    [&b"\x0a\x60"[..], &bytes(random, 96), b"\x12\x16payments.eu-west.local\x18\x90\x3f\x20\x01\x28"].concat()
+}
+
+/// Most values are short. Some have up to 20 kB, and are random or JSON.
+fn mixed(random: &mut Random) -> Vec<u8> {
+    let length = random.random_range(1..20_000);
+    match random.random_range(0..100) {
+        0 => bytes(random, length),
+        1 => (0..length / 128).flat_map(|_| json(random)).collect(),
+        _ => hash(random),
+    }
+}
+
+fn entry(writer: u32, counter: u64, key: u64, value: Vec<u8>) -> Entry {
+    let dot = Dot { writer: NodeId(writer), counter };
+    Entry { dot, key: format!("k{key}").into(), value: value.into(), tag: Tag::default() }
+}
+
+fn booted(writers: u32, entries: Vec<Entry>) -> NodeStore {
+    let address = ([127, 0, 0, 1], 1).into();
+    let roster = (0..writers).map(|number| Contact { id: NodeId(number), address }).collect();
+    let mut store = NodeStore::default();
+    store.load(Arc::new(BootState::new(&Arc::new(WarmBoot::new(roster, entries)))));
+    store
+}
+
+fn state(writers: u32, keys: u64, values: Values, random: &mut Random) -> NodeStore {
+    let places = (0..writers).flat_map(|writer| (0..keys).map(move |key| (writer, key)));
+    booted(writers, places.map(|(writer, key)| entry(writer, key + 1, key, values(random))).collect())
+}
+
+/// Writes or deletes a random key of a random writer.
+fn change(store: &mut NodeStore, writers: u32, keys: u64, values: Values, random: &mut Random) {
+    let writer = NodeId(random.random_range(0..writers));
+    let key = format!("k{}", random.random_range(0..keys)).into();
+    let written = if random.random_bool(0.1) {
+        store.delete(writer, 0, key)
+    } else {
+        store.write(writer, 0, key, values(random).into())
+    };
+    written.expect("a new write");
+}
+
+/// The compressed lengths of many messages.
+#[derive(Debug, Default)]
+struct Sums {
+    estimated: usize,
+    encoded: usize,
+}
+
+impl Sums {
+    fn add(&mut self, names: Names, body: Body) {
+        let message = Message { names, compression: Compression::Zstd, body };
+        let estimated = message.sizes();
+        let encoded = message.encode(&mut Vec::new());
+        assert_eq!(estimated.payload, encoded.payload);
+        assert!(estimated.compressed <= estimated.payload);
+        self.estimated += estimated.compressed;
+        self.encoded += encoded.compressed;
+    }
+
+    fn error_percent(&self) -> f64 {
+        100.0 * (self.estimated as f64 / self.encoded as f64 - 1.0)
+    }
+}
+
+/// The relative error of the estimates for `transfers` transfers of one state by different senders.
+fn error_percent_of_transfers(store: &NodeStore, names: Names, transfers: u64) -> f64 {
+    let mut sums = Sums::default();
+    for page in store.state().pages(0) {
+        let message = Message { names, compression: Compression::Zstd, body: Body::FullState(page) };
+        sums.encoded += transfers as usize * message.encode(&mut Vec::new()).compressed;
+    }
+    for page in (0..transfers).flat_map(|seed| store.state().pages(seed)) {
+        let message = Message { names, compression: Compression::Zstd, body: Body::FullState(page) };
+        sums.estimated += message.sizes().compressed;
+    }
+    sums.error_percent()
+}
+
+#[test]
+fn the_estimates_of_a_state_add_up_to_its_compressed_length_after_few_and_many_writes() {
+    for (kind, values) in KINDS {
+        // The values of the warm boot are of the same kind as the written ones, or of another.
+        for boot_values in [values, hash] {
+            let random = &mut generator(1);
+            let mut store = state(300, 8, boot_values, random);
+            for writes in [40, 100, 2_000] {
+                for _ in 0..writes {
+                    change(&mut store, 310, 9, values, random);
+                }
+                let error_percent = error_percent_of_transfers(&store, Names::Roster(300), 2_000);
+                assert!(error_percent.abs() <= 2.0, "{kind}, {writes} more writes: {error_percent} %");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_estimates_of_a_constant_state_with_unlike_pages_add_up_to_its_compressed_length() {
+    let random = &mut generator(2);
+    let mut store = NodeStore::default();
+    for writer in 0..140 {
+        let value = if writer < 70 { bytes(random, 1_000) } else { vec![b'x'; 1_000] };
+        store.apply(&[entry(writer, 1, 0, value)]);
+    }
+    let error_percent = error_percent_of_transfers(&store, Names::Full, 20_000);
+    assert!(error_percent.abs() <= 3.0, "{error_percent} %");
+}
+
+/// All states here have the same writers and counters, and share the cache of one thread.
+#[test]
+fn the_length_of_a_state_with_few_changed_logs_is_exact() {
+    for (writers, keys) in [(100, 8), (3, 1_024)] {
+        for (kind, values) in KINDS {
+            let random = &mut generator(3);
+            let mut store = state(writers, keys, values, random);
+            for transfer in 0..10 {
+                for names in [Names::Roster(writers), Names::Roster(2), Names::Full] {
+                    let mut sums = Sums::default();
+                    for page in store.state().pages(transfer) {
+                        sums.add(names, Body::FullState(page));
+                    }
+                    assert_eq!(sums.estimated, sums.encoded, "{kind}, {keys} keys, {names:?}");
+                }
+                change(&mut store, 4, keys, values, random);
+            }
+        }
+    }
+}
+
+#[test]
+fn the_estimates_of_single_writes_add_up_to_their_compressed_length() {
+    let bodies: [fn(Entry) -> Body; 3] = [
+        |entry| Body::Delta { complete: false, entries: vec![entry] },
+        |entry| Body::Rumors(vec![entry]),
+        |entry| Body::Run { after: entry.dot.counter - 1, entries: vec![entry] },
+    ];
+    let random = &mut generator(4);
+    for value_bytes in [60, 100, 128, 160, 200, 300, 1_000] {
+        for body in bodies {
+            for names in [Names::Roster(1_000), Names::Full] {
+                let mut sums = Sums::default();
+                for _ in 0..200 {
+                    let value = (0..10).flat_map(|_| json(random)).take(value_bytes).collect();
+                    let write =
+                        entry(random.random_range(0..1_000), random.random_range(1..50_000), 3, value);
+                    sums.add(names, body(write));
+                }
+                assert!(sums.error_percent().abs() <= 1.0, "{value_bytes} B, {names:?}: {sums:?}");
+            }
+        }
+    }
+}
+
+/// Digests of `nodes` during `writes`. Each `step`-th node writes, and made `past_writes` on average before the boot.
+fn digests(nodes: u32, step: u32, past_writes: u32, writes: u32) -> Sums {
+    let random = &mut generator(5);
+    let writers = nodes / step;
+    let mut versions = vec![8; nodes as usize];
+    for _ in 0..writers * past_writes {
+        versions[(random.random_range(0..writers) * step) as usize] += 1;
+    }
+    let entries = (0..).zip(versions).map(|(writer, version)| entry(writer, version, 0, Vec::new()));
+    let mut store = booted(nodes, entries.collect());
+    let mut sums = Sums::default();
+    for write in 0..writes {
+        let writer = NodeId(random.random_range(0..writers) * step);
+        store.write(writer, 0, "k0".into(), [].into()).expect("a new write");
+        if write % (writes / 40) == 0 {
+            let versions = VersionList::all_of(store.state().clone());
+            sums.add(Names::Roster(nodes), Body::Digest(Digest { first: 0, end: u32::MAX, versions }));
+        }
+    }
+    sums
+}
+
+#[test]
+fn the_estimates_of_digests_add_up_to_their_compressed_length() {
+    for (step, past_writes) in [(10, 0), (1, 1), (1, 18), (1, 430), (10, 180), (100, 1_800)] {
+        let sums = digests(2_000, step, past_writes, 600);
+        assert!(sums.error_percent().abs() <= 2.0, "each {step}. node, {past_writes} writes: {sums:?}");
+    }
+}
+
+#[test]
+fn batches_of_text_and_of_binary_records_are_compressed() {
+    let kinds: [(&str, Values); 3] = [
+        ("Chinese", |random| {
+            (0..100).map(|_| random.random_range('一'..'龥')).collect::<String>().into_bytes()
+        }),
+        ("Russian", |random| {
+            (0..150).map(|_| random.random_range('А'..='я')).collect::<String>().into_bytes()
+        }),
+        ("records", record),
+    ];
+    let random = &mut generator(6);
+    for (kind, values) in kinds {
+        let mut sent_bytes = 0;
+        let mut shortest_bytes = 0;
+        for count in (1..=12).cycle().take(120) {
+            let body =
+                Body::Rumors((1..=count).map(|counter| entry(1, counter, 0, values(random))).collect());
+            let mut plain = Vec::new();
+            Writer { out: &mut plain, names: Names::Full }.put_body(&body);
+            shortest_bytes +=
+                1 + compressed(&plain, plain.len()).map_or(plain.len(), |shorter| shorter.len());
+            let message = Message { names: Names::Full, compression: Compression::Zstd, body };
+            sent_bytes += message.encode(&mut Vec::new()).compressed;
+        }
+        assert!(sent_bytes <= shortest_bytes + shortest_bytes / 300, "{kind}: {sent_bytes} {shortest_bytes}");
+    }
+}
