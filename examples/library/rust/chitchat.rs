@@ -14,6 +14,7 @@ use std::{
 
 use anyhow::Context;
 use async_trait::async_trait;
+use base64::{Engine, prelude::BASE64_STANDARD};
 use chitchat::{
     Chitchat, ChitchatConfig, ChitchatEnvelope, ChitchatId, ChitchatMessage, FailureDetectorConfig,
     NodeState, ProtocolVersion, spawn_chitchat,
@@ -28,9 +29,6 @@ const BOOT: Duration = Duration::from_secs(120);
 
 /// Real nodes use their start time in milliseconds as generation.
 const FIRST_START: u64 = 1_766_448_000_123;
-
-/// The values of chitchat are text.
-const LETTERS: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
 fn main() {
     rumormill::lacks("suspected");
@@ -102,10 +100,11 @@ async fn member(node: NodeHandle) {
             }
             command = node.command() => match command {
                 UserCommand::Put { count, key, value } => {
-                    let letter = |byte: &u8| char::from(LETTERS[usize::from(*byte) % LETTERS.len()]);
+                    // chitchat carries only text.
+                    let text = String::from_utf8(value).unwrap_or_else(|binary| BASE64_STANDARD.encode(binary.as_bytes()));
                     let mut chitchat = chitchat.lock().await;
                     let state = chitchat.self_node_state();
-                    state.set(key, value.iter().map(letter).collect::<String>());
+                    state.set(key, text);
                     if count != count_of(&me, state.max_version()) {
                         rumormill::fail("chitchat ignores equal values: set workload.write_bytes to 16");
                     }

@@ -3,7 +3,7 @@
 use rumormill_protocol::units;
 use rumormill_scenario::{Scenario, ScenarioBuilder, ScenarioError, TYPICAL_CPU_PER_PACKET};
 
-/// The size of a write in bytes.
+/// The size of a value in bytes.
 const WRITE_BYTES: usize = 1_000;
 
 /// The number of keys in the whole cluster. With fewer keys, more writes replace each other on their way.
@@ -35,20 +35,23 @@ pub fn add_defaults(
     builder: &mut ScenarioBuilder,
     has_full_state: bool,
 ) -> Result<Vec<String>, ScenarioError> {
-    if builder.get("workload.write_bytes").is_none() {
-        let value_bytes = builder.get("cluster.value_bytes").and_then(toml::value::Value::as_integer);
-        builder.set_usual_write_bytes(value_bytes.map_or(WRITE_BYTES, |bytes| bytes as usize))?;
+    if !builder.has_value_size() {
+        builder.set_usual_size(WRITE_BYTES)?;
     }
     let scenario = builder.clone().finish()?;
     let is_simulated = scenario.run.on.has_virtual_time();
     if scenario.workload.writes_per_second == 0.0 {
         builder.set(&format!("workload.writes_per_second={FIRST_RATE}"))?;
     }
-    if builder.get("cluster.keys_per_node").is_none() {
+    if !builder.has_state_size() {
         let has_full_state =
             has_full_state || builder.get("node.state").and_then(toml::Value::as_str) == Some("full");
         let cluster_keys = if has_full_state { FULL_STATE_KEYS } else { KEYS };
-        let keys = cluster_keys.div_ceil(scenario.cluster.nodes).clamp(KEYS_PER_NODE_MIN, KEYS_PER_NODE_MAX);
+        let writers = scenario.writers.nodes().len();
+        let keys = cluster_keys.div_ceil(writers).clamp(KEYS_PER_NODE_MIN, KEYS_PER_NODE_MAX);
+        if writers < scenario.cluster.nodes && builder.get("cluster.owners").is_none() {
+            builder.set("cluster.owners=writers")?;
+        }
         builder.set(&format!("cluster.keys_per_node={keys}"))?;
     }
     if builder.get("phases.warm_up").is_none() {

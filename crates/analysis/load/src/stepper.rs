@@ -43,6 +43,8 @@ pub(crate) struct Stepper {
     pub(crate) boots: Vec<BootScenario>,
     /// The reasons why kept steps are invalid, such as an incomplete boot.
     pub(crate) invalid_reasons: Vec<Remark>,
+    /// The warnings of the last kept step about its values.
+    pub(crate) value_warnings: Vec<Remark>,
     /// The shortcuts of real nodes in the step with the most of them.
     pub(crate) shortcuts: Vec<Shortcut>,
     /// The rates after which the cluster did not recover.
@@ -78,6 +80,7 @@ impl Stepper {
             is_too_slow: false,
             boots: Vec::new(),
             invalid_reasons: Vec::new(),
+            value_warnings: Vec::new(),
             shortcuts: Vec::new(),
             collapses: Vec::new(),
             foreign_share: 0.0,
@@ -114,9 +117,14 @@ impl Stepper {
         })
     }
 
-    /// Keeps the reasons of an invalid result, if the last step is kept. Overload alone explains those of a broken step.
+    /// Keeps the warnings about values and the reasons of an invalid result, if the last step is kept. Overload alone explains the reasons
+    /// of a broken step.
     pub(crate) fn note_verdict(&mut self, result: &VariantResult) {
         let is_kept = self.steps.last().is_some_and(|step| step.kept);
+        if is_kept {
+            self.value_warnings =
+                result.verdict.warnings.iter().filter(|warning| warning.is_about_values()).cloned().collect();
+        }
         if !is_kept || result.verdict.status != VerdictStatus::Invalid {
             return;
         }

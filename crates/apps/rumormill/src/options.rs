@@ -4,9 +4,10 @@
 
 mod config;
 mod scenario;
+pub(crate) mod value_file;
 pub(crate) mod values;
 
-use std::{path::PathBuf, time::Duration};
+use std::path::PathBuf;
 
 use clap::Args;
 use rumormill_harness::{Error, Registry};
@@ -193,27 +194,6 @@ impl RunOptions {
             )));
         }
         Ok(())
-    }
-
-    /// Chooses a scenario with writes and crashes, unless the user named one. Returns whether it did.
-    pub(crate) fn use_default_scenario(&mut self) -> bool {
-        /// In a smaller cluster only one node crashes, because three crashes would leave no two nodes.
-        const NODES_FOR_ALL_CRASHES: usize = 5;
-        /// The time of the crashes. In a shorter run they happen immediately.
-        const CRASH_AT: Duration = Duration::from_secs(1);
-
-        if self.source.is_given() {
-            return false;
-        }
-        self.source.preset = Some("compare".to_owned());
-        let nodes = self.scenario.nodes.as_deref().and_then(|nodes| values::index::<usize>(nodes).ok());
-        if nodes.is_some_and(|nodes| nodes < NODES_FOR_ALL_CRASHES) {
-            self.scenario.set_defaults(&["fault.nodes=1"]);
-        }
-        if self.scenario.duration.is_some_and(|duration| duration <= CRASH_AT) {
-            self.scenario.set_defaults(&["fault.at=0s"]);
-        }
-        true
     }
 
     /// The treatment of an earlier result.

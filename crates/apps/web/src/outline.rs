@@ -57,6 +57,7 @@ pub(crate) fn scenario(text: &str, registry: &Registry) -> Result<Scenario, Erro
     if !scenario.run.on.has_virtual_time() {
         return Err(Error::BadInput("a page can only simulate: add the line on = \"sim\"".to_owned()));
     }
+    scenario.values.require_content()?;
     let factory = registry.named("protocol", &scenario.protocol)?;
     Sim::from_settings(&scenario.run)
         .check_memory(&scenario, factory, MEMORY_BYTES_MAX)

@@ -123,6 +123,7 @@ impl Fleet {
             version: self.version.to_owned(),
             protocol: variant.protocol.to_owned(),
             scenario: variant.scenario.to_toml(),
+            values: variant.scenario.values.clone(),
             shards: self.shards(nodes, cores()),
             nodes,
             host: (!self.is_local()).then(|| self.host.clone()),

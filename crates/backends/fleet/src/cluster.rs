@@ -54,6 +54,8 @@ pub struct FleetSpec {
     pub protocol: String,
     /// The complete scenario as a file.
     pub scenario: String,
+    /// The values of the scenario. Agents need the content of a file for the state of the boot.
+    pub values: rumormill_scenario::Values,
     /// Number of threads on which an agent runs its nodes. 0 selects it automatically.
     pub shards: u32,
     /// Number of nodes in the whole fleet.

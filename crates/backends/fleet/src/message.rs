@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use rumormill_harness::{BootStamps, Capabilities};
 use rumormill_metrics::LoadReport;
 use rumormill_net::tls::real::Seal;
-use rumormill_protocol::{IpVersion, NodeId, Time};
+use rumormill_protocol::{IpVersion, NodeId, Time, Value};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -41,6 +41,8 @@ pub(crate) enum AgentRequest {
     /// The reply has the same time, and the time on the agent's clock. The time is missing before the run begins. This is the
     /// first request, so it must be the first variant in all versions.
     Ping(Option<u64>),
+    /// The next values of the user's file. They come before the scenario, and the reply confirms them.
+    Values(Vec<Value>),
     /// The reply has the addresses of the nodes.
     Prepare(Setup),
     /// The agent begins to send test packets. The reply says which ones of the others are missing.
@@ -141,6 +143,7 @@ pub(crate) enum Reply {
         sent_ns: Option<u64>,
         clock_ns: u64,
     },
+    GotValues,
     Prepared {
         location: Location,
         addresses: Vec<SocketAddr>,

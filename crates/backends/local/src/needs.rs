@@ -106,13 +106,13 @@ fn state_bytes(scenario: &Scenario, processes: usize) -> f64 {
     let cluster = &scenario.cluster;
     let workload = &scenario.workload;
     let nodes = scenario.nodes_ever() as f64;
-    let entries = nodes * cluster.keys_per_node as f64;
+    let initial = scenario.initial_data();
+    let entries = initial.keys as f64;
     let random = scenario.random_writes();
     let rumormill_scenario::WriteTotals { count: fixed, bytes: fixed_bytes } = scenario.fixed_writes();
     let writes = random + fixed as f64;
     let written_bytes = random * workload.write_bytes as f64 + fixed_bytes as f64;
-    let process_bytes =
-        entries * (cluster.value_bytes as f64 + ENTRY_BYTES) + written_bytes + writes * ENTRY_BYTES;
+    let process_bytes = initial.bytes as f64 + written_bytes + (entries + writes) * ENTRY_BYTES;
     let joins = cluster.boot == Boot::Join || scenario.nodes_ever() > cluster.nodes;
     let learned_writers = if joins { nodes } else { writes.min(nodes) };
     let applied = if joins { writes + entries } else { writes };

@@ -7,10 +7,10 @@ use rumormill_harness::{
 };
 use rumormill_metrics::{Family, Gap, Problem, VariantResult, churn};
 use rumormill_protocol::{IpVersion, Unreported};
-use rumormill_scenario::{BackendKind, Boot, Fault, FaultKind, Scenario};
+use rumormill_scenario::{BackendKind, Boot, Fault, FaultKind, Scenario, Values};
 use tracing::info;
 
-use crate::{BOOT_MAX, NODES_MAX, Recipe, Spec, capacity, launch};
+use crate::{BOOT_MAX, NODES_MAX, Recipe, Spec, capacity, launch, write_text};
 
 /// The file extension of recipes.
 const RECIPE_EXTENSION: &str = rumormill_protocol::RECIPE_SUFFIX;
@@ -30,6 +30,8 @@ struct ProgramsBackend {
     recipe: Arc<Recipe>,
     /// Parts of the scenario that the program does not support.
     unsupported: Vec<UnsupportedSetting>,
+    /// Whether the program gets letters instead of some values.
+    replaces_values: bool,
 }
 
 impl fmt::Display for ProgramsBackend {
@@ -136,6 +138,9 @@ impl ProgramsBackend {
         if !features.is_empty() {
             measured.verdict.add(Problem::Unsupported { features });
         }
+        if self.replaces_values {
+            measured.verdict.add(Problem::ReplacedValues);
+        }
         if self.recipe.steady_after.is_none() {
             measured.verdict.add(Problem::RecipeWithoutSteadyAfter);
         }
@@ -165,6 +170,7 @@ pub fn variant(scenario: &Scenario) -> Result<Variant, Error> {
     let mut scenario = scenario.clone();
     scenario.run.on = BackendKind::Programs;
     let unsupported = fit(&mut scenario, &recipe);
+    let replaces_values = replaces_values(&scenario, &recipe);
     // The warm-up lasts until the traffic is steady.
     if let Some(steady_after) = &recipe.steady_after {
         scenario.phases.warm_up = scenario.phases.warm_up.max(steady_after.for_nodes(scenario.cluster.nodes));
@@ -178,8 +184,20 @@ pub fn variant(scenario: &Scenario) -> Result<Variant, Error> {
     traits.sends_single_writes = recipe.events.copy.is_some();
     // Protocol names have static lifetime. A command line names only a few programs.
     let name: &'static str = name.leak();
-    let backend = ProgramsBackend { recipe: Arc::new(recipe), unsupported };
+    let backend = ProgramsBackend { recipe: Arc::new(recipe), unsupported, replaces_values };
     Ok(Variant { name, ..Variant::without_factory(scenario, name, Arc::new(backend)) })
+}
+
+/// Whether the scenario writes values that the recipe cannot give to its program.
+fn replaces_values(scenario: &Scenario, recipe: &Recipe) -> bool {
+    let Some(command) = recipe.write.as_ref().filter(|_| scenario.has_writes()) else { return false };
+    match &scenario.values {
+        Values::Random => true,
+        Values::Json => !write_text::takes(command, b"{}"),
+        Values::File(file) => {
+            !file.content().unwrap_or_default().iter().all(|value| write_text::takes(command, value))
+        }
+    }
 }
 
 /// Removes the parts of a scenario that a program does not support, and returns them.
@@ -251,6 +269,12 @@ fn remove_faults(faults: &mut Vec<Fault>, lacks: bool, is_kind: fn(&FaultKind) -
     faults.len() < before
 }
 
+/// The size of the longest value that a program takes. A text needs room for the name of its write, which letters include.
+fn value_bytes_max(scenario: &Scenario, recipe: &Recipe) -> Option<usize> {
+    let name_bytes = if scenario.values == Values::Random { 0 } else { write_text::NAME_BYTES_MAX };
+    Some(recipe.write_bytes_max?.saturating_sub(name_bytes))
+}
+
 fn refuse(name: &str, recipe: &Recipe, scenario: &Scenario) -> Result<(), Error> {
     let nodes = scenario.nodes_ever();
     let problem = if scenario.network.ip == IpVersion::V6 {
@@ -260,10 +284,15 @@ fn refuse(name: &str, recipe: &Recipe, scenario: &Scenario) -> Result<(), Error>
     } else if nodes > NODES_MAX {
         format!("cluster.nodes is {nodes}, but at most {NODES_MAX} programs have an address")
     } else if let Some((key, bytes)) = scenario.longest_write()
-        && let Some(most) = recipe.write_bytes_max
+        && let Some(most) = value_bytes_max(scenario, recipe)
         && bytes > most
     {
-        format!("{key} is {bytes}, but {name} takes at most {most}: use --set {key}={most}")
+        match scenario.values.file() {
+            Some(_) => format!(
+                "{key} have up to {bytes} bytes, but {name} takes at most {most}: remove the longer ones from the file"
+            ),
+            None => format!("{key} is {bytes}, but {name} takes at most {most}: use --set {key}={most}"),
+        }
     } else if let Some(writes) = scenario.writes.iter().find(|writes| writes.count > WRITES_AT_ONCE) {
         format!(
             "write.count is {}, but a program takes at most {WRITES_AT_ONCE} at the same time: lower it",

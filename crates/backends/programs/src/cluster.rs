@@ -15,7 +15,7 @@ use rumormill_harness::{
     Stall, TimedEvent,
 };
 use rumormill_metrics::{Histogram, LoadReport, Problem};
-use rumormill_protocol::{Cause, Command, Dot, Event, NodeId, Refusal, Status, Time, Value};
+use rumormill_protocol::{Cause, Command, Dot, Event, NodeId, Refusal, Status, Time};
 use tracing::{debug, info};
 
 use crate::{
@@ -23,11 +23,12 @@ use crate::{
     line_kind::LineKind,
     log::{LogLine, tail},
     machine::Usage,
-    node::{ProgramNode, RunContext, WriteText},
+    node::{ProgramNode, RunContext},
     spec::{Endings, Spec},
     suspicions::Suspicions,
     switch::PacketSwitch,
     watchdog::Watchdog,
+    write_text::{self, WriteText},
 };
 
 mod startup;
@@ -186,7 +187,7 @@ impl ProgramCluster {
             LineKind::Alive | LineKind::Suspect | LineKind::Dead | LineKind::Left => {
                 self.member(about).is_some()
             }
-            LineKind::Value | LineKind::Copy | LineKind::Refused => parse(about).is_some(),
+            LineKind::Value | LineKind::Copy | LineKind::Refused => write_text::parse(about).is_some(),
             LineKind::Ready | LineKind::Identity | LineKind::Refute => true,
         };
         let found = self.matches.entry(line_kind).or_default();
@@ -215,12 +216,12 @@ impl ProgramCluster {
                 self.clear(id, at);
                 None
             }
-            LineKind::Value => parse(about).and_then(|dot| node.record_write(dot)),
+            LineKind::Value => write_text::parse(about).and_then(|dot| node.record_write(dot)),
             LineKind::Copy => {
                 node.copies += 1;
                 None
             }
-            LineKind::Refused => parse(about)
+            LineKind::Refused => write_text::parse(about)
                 .map(|dot| Event::Refused { number: dot.counter, refusal: Refusal::CommandFailed }),
             LineKind::Alive | LineKind::Suspect | LineKind::Dead | LineKind::Left => {
                 if let Some(member) = self.member(about) {
@@ -365,7 +366,7 @@ impl ProgramCluster {
                 let dot = Dot { writer: id, counter: number };
                 let write = self.common.recipe.write.clone();
                 return write.map_or(Ok(()), |write| {
-                    node.spawn_command(&self.common, &write, Some(content(dot, &value)))
+                    node.spawn_command(&self.common, &write, Some(WriteText::new(dot, &value, &write)))
                 });
             }
             Command::Propose { .. } | Command::Delete { .. } => return Ok(()),
@@ -535,34 +536,5 @@ fn describe_exit(status: ExitStatus) -> String {
     match (status.code(), status.signal()) {
         (Some(code), _) => format!("exit code {code}"),
         (None, signal) => format!("signal {}", signal.unwrap_or_default()),
-    }
-}
-
-/// The name of a write, and a payload that fills the write up to the length of `value`. Both consist of
-/// letters and digits.
-fn content(dot: Dot, value: &Value) -> WriteText {
-    const LETTERS: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
-    let name = format!("w{}x{}", dot.writer.0, dot.counter);
-    let bytes = value.iter().skip(name.len());
-    let payload = bytes.map(|&byte| char::from(LETTERS[usize::from(byte) % LETTERS.len()])).collect();
-    WriteText { name, payload }
-}
-
-/// Parses a name that [`content`] created.
-fn parse(name: &str) -> Option<Dot> {
-    let (writer, counter) = name.strip_prefix('w')?.split_once('x')?;
-    Some(Dot { writer: NodeId(writer.parse().ok()?), counter: counter.parse().ok()? })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_write_is_known_by_its_name_and_as_long_as_asked() {
-        let dot = Dot { writer: NodeId(12), counter: 345 };
-        let WriteText { name, payload } = content(dot, &Value::from(vec![7; 256]));
-        assert_eq!((parse(&name), name.len() + payload.len()), (Some(dot), 256));
-        assert_eq!([parse("w12"), parse("12x3"), parse("w-1x2")], [None; 3]);
     }
 }

@@ -36,6 +36,7 @@ mod text;
 mod urgent;
 mod view;
 mod watchdog;
+mod write_text;
 
 pub use address::NODES_MAX;
 pub use backend::{protocol, variant};

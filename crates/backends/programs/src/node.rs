@@ -24,6 +24,7 @@ use crate::{
     recipe::Recipe,
     text::Text,
     view::MemberView,
+    write_text::WriteText,
 };
 
 /// Time between two requests for a node's members.
@@ -238,12 +239,6 @@ fn write_new(path: &Path, text: &str) -> io::Result<()> {
 struct HostContact {
     name: String,
     ip: String,
-}
-
-/// A write as the placeholders `{value}` and `{payload}`.
-pub(crate) struct WriteText {
-    pub(crate) name: String,
-    pub(crate) payload: String,
 }
 
 /// The values of placeholders for one node.

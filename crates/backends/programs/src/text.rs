@@ -32,6 +32,12 @@ impl Text {
         self.names().any(|name| name == wanted)
     }
 
+    /// Whether a shell reads each placeholder of this command as a plain word. Quotes, comments, substitutions and here-documents can
+    /// change that.
+    pub(crate) fn has_plain_words(&self) -> bool {
+        !self.0.contains(['\'', '"', '`', '\\', '#', '$', '<', '('])
+    }
+
     /// Whether the text is for nodes that have a seed node.
     pub(crate) fn mentions_seed(&self) -> bool {
         ["seed_ip", "seed_name", "peer_ips"].into_iter().any(|name| self.mentions(name))

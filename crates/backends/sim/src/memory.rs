@@ -23,9 +23,7 @@ impl Sim {
         if scenario.has_writes() || !scenario.plan.faults.is_empty() {
             own_bytes += BUSY_BYTES;
         }
-        if !scenario.node.traits.writes_are_events {
-            own_bytes += (scenario.cluster.keys_per_node * scenario.cluster.value_bytes) as f64;
-        }
+        own_bytes += scenario.initial_data().bytes as f64 / scenario.nodes_ever() as f64;
         PROCESS_BYTES + nodes as f64 * (own_bytes + nodes as f64 * footprint.member_bytes)
     }
 

@@ -1,15 +1,14 @@
 use std::{sync::Arc, time::Duration};
 
-use rand_distr::Poisson;
 use rumormill_metrics::{BootResult as BootReport, Histogram, INITIAL_WRITE, bytes_by_cause, is_member};
 use rumormill_protocol::{
-    ClusterPast, Command, Contact, Dot, Entry, IpVersion, NodeId, ProtocolTraits, Purpose, RngExt, Tag, Time,
-    WarmBoot, generator, stream,
+    ClusterPast, Command, Contact, Entry, IpVersion, NodeId, ProtocolTraits, Purpose, RngExt, Time, WarmBoot,
+    generator, stream,
 };
 
 use crate::{
     Action, BootStamps, Look, TimedEvent,
-    load::{key, value},
+    load::{entries, warm_entries},
     observer::ObservedCluster,
     progress::Ticker,
     stop::Abort,
@@ -29,9 +28,6 @@ const CONSECUTIVE_CHECKS: usize = 2;
 /// Time over which nodes with a discovery service start. A late node then joins nodes that already have enough peers, as in a real network.
 /// 50 real nodes on two cores need about as long.
 const START_SPREAD: Duration = Duration::from_secs(5);
-
-/// The age of a cluster after a warm boot.
-const HISTORY: Duration = Duration::from_secs(3_600);
 
 /// Boots the cluster, lets each node write its keys, and fills in the report. A node is up when it knows all
 /// members and has once had all the connections that it wants. It need not have them now, because large
@@ -94,52 +90,12 @@ pub fn warm_boot(scenario: &Scenario, contacts: &[Contact]) -> WarmBoot {
         Boot::Join => scenario.cluster.seeds,
     };
     let seeds = &contacts[..warm.min(contacts.len())];
-    let mut all = Vec::new();
-    for seed in seeds {
-        let replaced = replaced_writes(scenario, seed.id);
-        for mut entry in entries(scenario, seed.id) {
-            entry.dot.counter += replaced;
-            all.push(entry);
-        }
-    }
+    let all = seeds.iter().flat_map(|seed| warm_entries(scenario, seed.id)).collect();
     let mut boot = WarmBoot::new(seeds.to_vec(), all);
     if scenario.cluster.boot == Boot::Warm {
         boot.past = Some(ClusterPast { packet_loss: scenario.network.loss, run_seed: scenario.run.seed });
     }
     boot
-}
-
-/// The number of a node's writes before a warm boot that later ones have replaced. They show only in its version.
-///
-/// The cluster has made the writes of the scenario for [`HISTORY`], and at least one per second. Each write had a random writer, so the
-/// number has a Poisson distribution.
-pub(crate) fn replaced_writes(scenario: &Scenario, writer: NodeId) -> u64 {
-    let has_history = scenario.node.traits.boots_with_history && scenario.cluster.boot == Boot::Warm;
-    if !has_history || initial_writes(scenario) == 0 {
-        return 0;
-    }
-    let writes = scenario.workload.writes_per_second.max(1.0) * HISTORY.as_secs_f64();
-    let per_writer =
-        Poisson::new(writes / scenario.cluster.nodes as f64).expect("the mean is above 0 and finite");
-    generator(stream(scenario.run.seed, Purpose::History, Some(writer))).sample(per_writer) as u64
-}
-
-/// The number of writes with which each node starts.
-pub(crate) const fn initial_writes(scenario: &Scenario) -> usize {
-    if scenario.node.traits.writes_are_events { 0 } else { scenario.cluster.keys_per_node }
-}
-
-/// The initial keys of a node, in the order of its writes.
-pub(crate) fn entries(scenario: &Scenario, writer: NodeId) -> Vec<Entry> {
-    let mut random = generator(stream(scenario.run.seed, Purpose::Workload, Some(writer)));
-    (0..initial_writes(scenario))
-        .map(|number| Entry {
-            dot: Dot { writer, counter: number as u64 + 1 },
-            key: key(number as u32),
-            value: value(&mut random, scenario.cluster.value_bytes),
-            tag: Tag::default(),
-        })
-        .collect()
 }
 
 fn join(

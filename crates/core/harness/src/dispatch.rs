@@ -10,6 +10,7 @@ use rumormill_scenario::{FaultKind, Scenario};
 use crate::{
     Action,
     faults::FaultInjector,
+    load::WrittenValues,
     progress::Ticker,
     schedule::{Schedule, ScheduledStep},
 };
@@ -47,9 +48,17 @@ pub(crate) enum Note {
 
 /// A part of the workload.
 pub(crate) enum Request {
-    Write { writer: NodeId, key: Key },
+    /// A delete has no value.
+    Write {
+        writer: NodeId,
+        key: Key,
+        value_bytes: Option<usize>,
+    },
     DroppedWrite,
-    Proposal { slot: u64, proposers: Vec<NodeId> },
+    Proposal {
+        slot: u64,
+        proposers: Vec<NodeId>,
+    },
 }
 
 /// A change of the faults or of the members.
@@ -93,8 +102,8 @@ impl<'a> Dispatcher<'a> {
     }
 
     /// Removes the next step that is scheduled for `until` or earlier. `now` is the present time at the nodes.
-    pub(crate) fn pop(&mut self, until: Time, now: Time) -> Option<Dispatch> {
-        let (at, step) = self.schedule.pop(until)?;
+    pub(crate) fn pop(&mut self, until: Time, now: Time, values: &mut WrittenValues<'_>) -> Option<Dispatch> {
+        let (at, step) = self.schedule.pop(until, values)?;
         let (actions, note) = match step {
             ScheduledStep::Write { .. } if now > at + WRITE_DELAY_MAX => {
                 (Vec::new(), Note::Request(Request::DroppedWrite))
@@ -102,7 +111,8 @@ impl<'a> Dispatcher<'a> {
             ScheduledStep::Write { writer, key, value } => {
                 self.last_write_number += 1;
                 let number = self.last_write_number;
-                let note = Note::Request(Request::Write { writer, key: key.clone() });
+                let value_bytes = value.as_ref().map(|value| value.len());
+                let note = Note::Request(Request::Write { writer, key: key.clone(), value_bytes });
                 let command = match value {
                     Some(value) => Command::Put { number, key, value },
                     None => Command::Delete { number, key },
@@ -195,8 +205,8 @@ impl Request {
     /// Records the request with its scheduled time.
     pub(crate) fn record(self, at: Time, recorder: &mut Recorder<'_>) {
         match self {
-            Self::Write { writer, key } => {
-                recorder.intend(writer, at, &key);
+            Self::Write { writer, key, value_bytes } => {
+                recorder.intend(writer, at, &key, value_bytes);
             }
             Self::DroppedWrite => recorder.drop_write(),
             Self::Proposal { slot, proposers } => recorder.intend_to_settle(slot, at, &proposers),

@@ -25,6 +25,7 @@ impl Experiment {
     /// # Errors
     /// If a variant cannot run.
     pub fn new(scenario: Scenario, variants: Vec<Variant>) -> Result<Self, Error> {
+        scenario.values.require_content()?;
         for variant in &variants {
             variant.backend.check(variant)?;
             if let Some(factory) = &variant.factory {
@@ -117,6 +118,9 @@ impl Experiment {
         let mut head = String::new();
         if self.scenario.epidemic.is_some() {
             return head;
+        }
+        if self.scenario.values.file().is_some() {
+            head += "# The values come from a file. Give it with --values to repeat the run.\n";
         }
         let first = &self.variants[0];
         if self.crosses_backends() {

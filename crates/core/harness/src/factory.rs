@@ -110,6 +110,7 @@ fn setup(scenario: &Scenario, backend: BackendKind) -> NodeSetup {
 
 fn shape(scenario: &Scenario, backend: BackendKind) -> ClusterShape {
     let cluster = &scenario.cluster;
+    let data = scenario.initial_data();
     ClusterShape {
         nodes: cluster.nodes,
         nodes_ever: scenario.nodes_ever(),
@@ -119,8 +120,8 @@ fn shape(scenario: &Scenario, backend: BackendKind) -> ClusterShape {
         connections: cluster.connections,
         connections_max: scenario.connections_max(),
         topics: scenario.topics(),
-        keys_per_node: cluster.keys_per_node,
-        value_bytes: cluster.value_bytes,
+        keys_per_node: data.keys as f64 / scenario.nodes_ever() as f64,
+        state_bytes_per_node: data.bytes as f64 / scenario.nodes_ever() as f64,
         writes_per_second: scenario.peak_writes_per_second(),
         restarts: restarts(scenario),
         ip: scenario.network.ip,

@@ -1,17 +1,22 @@
 //! The load of a scenario. Each kind has its own file, its own random numbers, and one line in [`from_scenario`].
 
 mod fixed_writes;
+mod initial;
+mod json;
 mod keys;
 mod proposals;
 mod random_writes;
 mod slots;
+mod values;
 mod writers;
 
 use rumormill_protocol::{Purpose, Time};
 use rumormill_scenario::{Scenario, WriteStage};
 
 pub(crate) use self::{
-    keys::{key, value},
+    initial::{entries, initial_version, warm_entries},
+    keys::key,
+    values::WrittenValues,
     writers::Writers,
 };
 use crate::schedule::ScheduledStep;
@@ -22,7 +27,7 @@ pub(crate) trait LoadGenerator {
     fn next_at(&self) -> Option<Time>;
 
     /// The step at [`next_at`](Self::next_at). Only nodes that write at this time take part.
-    fn next(&mut self, writers: &Writers) -> Option<ScheduledStep>;
+    fn next(&mut self, writers: &mut Writers, values: &mut WrittenValues<'_>) -> Option<ScheduledStep>;
 }
 
 /// All loads of a scenario, from the start of the warm-up to the end of the measured phase. If steps have the same time, those of earlier

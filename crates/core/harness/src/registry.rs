@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rumormill_protocol::{AnySpec, NodeId, ProtocolSpec, spec};
-use rumormill_scenario::{Protocols, Scenario, ScenarioBuilder};
+use rumormill_scenario::{Protocols, Scenario, ScenarioBuilder, ValueFile};
 
 use crate::{Error, NodeFactory};
 
@@ -12,6 +12,8 @@ use crate::{Error, NodeFactory};
 pub struct Registry {
     factories: Vec<NodeFactory>,
     protocols: Protocols,
+    /// The file that the user has given for scenarios that name its hash.
+    values: Option<ValueFile>,
 }
 
 /// Nodes with a task that most others do not have.
@@ -61,7 +63,17 @@ impl Registry {
 
     /// A builder of a scenario that can use these protocols.
     pub fn builder(&self) -> ScenarioBuilder {
-        ScenarioBuilder::new(self.protocols.clone())
+        let mut builder = ScenarioBuilder::new(self.protocols.clone());
+        if let Some(file) = &self.values {
+            builder.offer_values(file.clone());
+        }
+        builder
+    }
+
+    /// The same registry for scenarios whose values come from this file.
+    #[must_use]
+    pub fn with_values(&self, values: Option<ValueFile>) -> Self {
+        Self { values, ..self.clone() }
     }
 
     /// The names of all protocols, in the order in which they were added.

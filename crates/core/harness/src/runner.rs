@@ -8,9 +8,9 @@ use rumormill_scenario::Scenario;
 
 use crate::{
     Action, Cluster, ClusterError, LoadMeter, Observer, Phase, Progress, Timetable,
-    boot::{initial_writes, replaced_writes},
     dispatch::{Dispatch, Dispatcher, Note, Request, Transition},
     formed::Formed,
+    load::{WrittenValues, initial_version},
     observer::ObservedCluster,
     progress::Ticker,
     stop::Abort,
@@ -39,6 +39,7 @@ pub struct BootedCluster<'a> {
     formed: Formed,
     /// The state from which the next measurement begins.
     state: InitialState,
+    values: WrittenValues<'a>,
     is_interrupted: bool,
 }
 
@@ -48,7 +49,7 @@ impl<'a> BootedCluster<'a> {
     /// # Errors
     /// If the cluster cannot continue. An interruption is no error: the next result is then invalid.
     pub fn boot(
-        scenario: &Scenario,
+        scenario: &'a Scenario,
         cluster: &'a mut dyn Cluster,
         observers: &'a [Arc<dyn Observer>],
         progress: &'a mut dyn Progress,
@@ -58,16 +59,15 @@ impl<'a> BootedCluster<'a> {
         ticker.is_remote = cluster.remote().is_some();
         let mut formed = Formed::default();
         let is_interrupted = was_interrupted(formed.form(scenario, &mut cluster, &mut ticker))?;
-        let residents = (0..scenario.cluster.nodes as u32).map(NodeId);
+        let nodes = (0..scenario.nodes_ever() as u32).map(NodeId);
         let state = InitialState {
             at: cluster.now(),
             nodes: cluster.nodes(),
             capabilities: cluster.capabilities(),
-            initial_writes: initial_writes(scenario) as u64,
-            replaced_writes: residents.map(|writer| replaced_writes(scenario, writer)).collect(),
+            initial_versions: nodes.map(|writer| initial_version(scenario, writer)).collect(),
             ..InitialState::default()
         };
-        Ok(Self { cluster, ticker, formed, state, is_interrupted })
+        Ok(Self { cluster, ticker, formed, state, values: WrittenValues::new(scenario), is_interrupted })
     }
 
     /// Runs the warm-up, the measured phase and the cool-down of a scenario. Returns the result with the recorded data behind it. An
@@ -96,6 +96,7 @@ impl<'a> BootedCluster<'a> {
             timetable: timetable(scenario, self.state.at),
             cluster: &mut self.cluster,
             ticker: &mut self.ticker,
+            values: &mut self.values,
             recorder,
             load: None,
             load_report: LoadReport::default(),
@@ -120,7 +121,11 @@ impl<'a> BootedCluster<'a> {
             timeline: run.ticker.take_timeline(),
         };
         self.state = run.recorder.continued_state(run.cluster.now());
-        Ok(run.recorder.finish(&ending, run.ticker.take_series()))
+        let (mut variant, recording) = run.recorder.finish(&ending, run.ticker.take_series());
+        if let Some(problem) = self.values.problem() {
+            variant.verdict.add(problem);
+        }
+        Ok((variant, recording))
     }
 
     /// The receiver of the progress.
@@ -151,6 +156,7 @@ struct Run<'run, 'a> {
     scenario: &'run Scenario,
     cluster: &'run mut ObservedCluster<'a>,
     ticker: &'run mut Ticker<'a>,
+    values: &'run mut WrittenValues<'a>,
     dispatcher: Dispatcher<'run>,
     timetable: Timetable,
     recorder: Recorder<'run>,
@@ -224,7 +230,9 @@ impl Run<'_, '_> {
     fn act_until(&mut self, stop: Time) -> Result<(), Abort> {
         while let Some(due) = self.dispatcher.next_at().filter(|&at| at < stop) {
             self.ticker.advance_cluster(&mut **self.cluster, due)?;
-            while let Some(Dispatch { at, actions, note }) = self.dispatcher.pop(due, self.cluster.now()) {
+            while let Some(Dispatch { at, actions, note }) =
+                self.dispatcher.pop(due, self.cluster.now(), self.values)
+            {
                 match note {
                     Note::Request(request) => {
                         request.record(at, &mut self.recorder);
@@ -252,7 +260,10 @@ impl Run<'_, '_> {
             let horizon = (self.cluster.earliest_action() + LEAD).min(stop + UNREPORTED_MAX).min(run_end);
             while let Some(due) = self.dispatcher.next_at().filter(|&at| at < horizon) {
                 let clock = self.cluster.remote().map_or(due, |remote| remote.clock());
-                let Some(Dispatch { at, actions, note }) = self.dispatcher.pop(due, clock) else { continue };
+                let Some(Dispatch { at, actions, note }) = self.dispatcher.pop(due, clock, self.values)
+                else {
+                    continue;
+                };
                 match note {
                     Note::Request(request) => self.sent_requests.push_back((at, request)),
                     Note::Transition(transition) => self.sent_transitions.push_back((at, transition)),

@@ -6,7 +6,7 @@ use std::{
 use rumormill_protocol::{Key, NodeId, Time, Value};
 use rumormill_scenario::{FaultKind, FaultPlan, PlannedFault, Scenario};
 
-use crate::load::{self, LoadGenerator, Writers};
+use crate::load::{self, LoadGenerator, Writers, WrittenValues};
 
 /// Time between two answers of the discovery service, if nodes come and go.
 const DISCOVERS_EVERY: Duration = Duration::from_secs(2);
@@ -15,7 +15,7 @@ const DISCOVERS_EVERY: Duration = Duration::from_secs(2);
 /// ones.
 ///
 /// Writes come at random times, from the start of the warm-up to the end of the measured phase. Each write
-/// comes from a random node that was there at the start and has not crashed or left. It sets or deletes a random
+/// comes from a writer of the scenario that has not crashed or left. It sets or deletes a random
 /// key of this node, or a shared key. The scenario can add writes at fixed times. Nodes join and leave during the
 /// measured phase. Faults begin in the measured phase or its head start, and may end after it.
 pub(crate) struct Schedule {
@@ -93,7 +93,7 @@ impl Schedule {
             }
         }
         events.sort_by_key(|(at, _)| *at);
-        let writers = Writers::new(scenario.cluster.nodes, down);
+        let writers = Writers::new(scenario, down);
         Self { events: events.into(), loads: load::from_scenario(scenario, start, &writers), writers }
     }
 
@@ -105,13 +105,17 @@ impl Schedule {
 
     /// Removes the next action that is due by `now` and returns it with its scheduled time. Call it until it
     /// returns `None`.
-    pub(crate) fn pop(&mut self, now: Time) -> Option<(Time, ScheduledStep)> {
+    pub(crate) fn pop(&mut self, now: Time, values: &mut WrittenValues<'_>) -> Option<(Time, ScheduledStep)> {
         let at = self.next_at().filter(|&at| at <= now)?;
         if self.events.front().is_some_and(|&(event_at, _)| event_at == at) {
             return self.events.pop_front();
         }
         let load = self.loads.iter_mut().find(|load| load.next_at() == Some(at))?;
-        Some((at, load.next(&self.writers)?))
+        let step = load.next(&mut self.writers, values)?;
+        if let ScheduledStep::Write { writer, key, value } = &step {
+            values.record(*writer, key, value.as_ref());
+        }
+        Some((at, step))
     }
 }
 
@@ -152,9 +156,14 @@ mod tests {
         builder.finish().expect("a valid scenario")
     }
 
+    fn steps_of(scenario: &Scenario, plan: &FaultPlan, start: Time) -> Vec<(Time, ScheduledStep)> {
+        let mut schedule = Schedule::new(scenario, plan, start);
+        let mut values = WrittenValues::new(scenario);
+        std::iter::from_fn(|| schedule.pop(Time(u64::MAX), &mut values)).collect()
+    }
+
     fn steps(start: Time) -> Vec<(Time, ScheduledStep)> {
-        let mut schedule = Schedule::new(&scenario(), &scenario().plan, start);
-        std::iter::from_fn(|| schedule.pop(Time(u64::MAX))).collect()
+        steps_of(&scenario(), &scenario().plan, start)
     }
 
     #[test]
@@ -180,9 +189,8 @@ mod tests {
 
     /// The writes of the measured phase, with their times since its start.
     fn measured_writes(scenario: &Scenario) -> Vec<(Duration, ScheduledStep)> {
-        let mut schedule = Schedule::new(scenario, &FaultPlan::default(), Time::ZERO);
         let begin = Time::ZERO + scenario.phases.warm_up;
-        let all = std::iter::from_fn(|| schedule.pop(Time(u64::MAX)));
+        let all = steps_of(scenario, &FaultPlan::default(), Time::ZERO).into_iter();
         all.filter(|(at, _)| *at >= begin).map(|(at, step)| (at - begin, step)).collect()
     }
 
@@ -224,8 +232,7 @@ mod tests {
         };
         let faults = vec![restart(10, &[0, 1]), restart(25, &[2, 3]), restart(40, &[0, 1, 2, 3])];
         let plan = FaultPlan { faults, ..FaultPlan::default() };
-        let mut schedule = Schedule::new(&scenario(), &plan, Time::ZERO);
-        let all = std::iter::from_fn(|| schedule.pop(Time(u64::MAX)));
+        let all = steps_of(&scenario(), &plan, Time::ZERO).into_iter();
         let writes = all.filter(|(_, step)| matches!(step, ScheduledStep::Write { .. }));
         let seconds: Vec<u64> = writes.map(|(at, _)| (at - Time::ZERO).as_secs()).collect();
         // The measured phase begins at 5 s, so all nodes are down from 45 s to 55 s.
@@ -241,8 +248,7 @@ mod tests {
             let at = Duration::from_secs(30);
             let blobs = FixedWrites { at, node, zone: None, count: 12, bytes: Some(700) };
             scenario.writes = vec![blobs.clone(), FixedWrites { count: 1, bytes: None, ..blobs }];
-            let mut schedule = Schedule::new(&scenario, &scenario.plan, Time::ZERO);
-            let all: Vec<_> = std::iter::from_fn(|| schedule.pop(Time(u64::MAX))).collect();
+            let all = steps_of(&scenario, &scenario.plan, Time::ZERO);
             let fixed = Time::ZERO + Duration::from_secs(35);
             let index = all.iter().position(|(at, _)| *at == fixed).expect("the writes come at their time");
             assert_eq!(all[..index], usual[..index]);
@@ -261,6 +267,47 @@ mod tests {
         }
     }
 
+    /// The writers and the times of the measured writes of a named workload.
+    fn writes_of(workload: &str, settings: &[&str]) -> Vec<(Duration, NodeId)> {
+        let mut builder = crate::testing::builder();
+        builder.set(&format!("workload.name={workload}")).expect("a workload");
+        settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
+        let writer = |step| if let ScheduledStep::Write { writer, .. } = step { Some(writer) } else { None };
+        let writes = measured_writes(&builder.finish().expect("a valid scenario")).into_iter();
+        writes.filter_map(|(at, step)| Some((at, writer(step)?))).collect()
+    }
+
+    #[test]
+    fn each_node_of_a_ring_writes_every_15_seconds() {
+        let writes = writes_of("heartbeats", &["cluster.nodes=60", "phases.measure=2m"]);
+        for node in (0..60).map(NodeId) {
+            let times: Vec<_> =
+                writes.iter().filter(|(_, writer)| *writer == node).map(|(at, _)| at.as_secs_f64()).collect();
+            assert_eq!(times.len(), 8);
+            assert!(times.windows(2).all(|pair| (pair[1] - pair[0] - 15.0).abs() < 1.0), "{times:?}");
+        }
+    }
+
+    #[test]
+    fn a_leader_writes_in_bursts_at_the_rate_of_the_scenario() {
+        let writes = writes_of("config", &["phases.measure=30s"]);
+        assert_eq!(writes.len(), 60);
+        assert!(writes.iter().all(|(at, writer)| at.as_secs() % 5 == 0 && *writer == writes[0].1));
+        assert_eq!(writes_of("config", &["phases.measure=7s"]).len(), 14);
+    }
+
+    #[test]
+    fn a_tenth_of_the_nodes_writes_and_each_seed_has_other_ones() {
+        let writers = |seed: &str| -> BTreeSet<NodeId> {
+            writes_of("services", &["workload.writers=10%", seed])
+                .into_iter()
+                .map(|(_, writer)| writer)
+                .collect()
+        };
+        assert_eq!([writers("seed=1").len(), writers("seed=2").len()], [10, 10]);
+        assert_ne!(writers("seed=1"), writers("seed=2"));
+    }
+
     #[test]
     fn a_later_start_shifts_all_actions_by_the_same_time() {
         let late = Duration::from_secs(3);
@@ -270,9 +317,11 @@ mod tests {
 
     #[test]
     fn no_action_comes_before_its_time() {
-        let mut schedule = Schedule::new(&scenario(), &scenario().plan, Time::ZERO);
+        let scenario = scenario();
+        let mut schedule = Schedule::new(&scenario, &scenario.plan, Time::ZERO);
+        let mut values = WrittenValues::new(&scenario);
         let first = schedule.next_at().expect("there are writes");
-        assert_eq!(schedule.pop(Time(first.0 - 1)), None);
-        assert!(schedule.pop(first).is_some_and(|(at, _)| at == first));
+        assert_eq!(schedule.pop(Time(first.0 - 1), &mut values), None);
+        assert!(schedule.pop(first, &mut values).is_some_and(|(at, _)| at == first));
     }
 }

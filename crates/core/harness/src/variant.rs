@@ -173,7 +173,7 @@ impl Variant {
         variant.follows = self.command().map(str::to_owned).or(variant.follows.take());
         variant.fidelity = self.backend.fidelity().map(|fidelity| fidelity.name().to_owned());
         variant.bandwidth.reduction = self.reduction;
-        variant.replication = self.replication;
+        variant.replication = self.replication.map(|replication| replication.with_workload(&variant));
         for problem in self.warnings.iter().cloned() {
             variant.verdict.add(problem);
         }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 use crate::{
     Item, Metric, Section, Statistic, VariantResult, bandwidth, boot, churn, conflicts, consensus,
     convergence, detection, election, epidemic, fault, load, membership, queues, shards, throughput,
-    utilization,
+    utilization, workload,
 };
 
 /// All metrics, with those of the causes, failures and faults of these variants.
@@ -30,6 +30,7 @@ fn catalogue(variants: &[VariantResult]) -> Vec<Section> {
         consensus::section(),
         conflicts::section(),
         epidemic::section(),
+        workload::section(),
         boot::section(variants),
         utilization::section(),
         load::section(),

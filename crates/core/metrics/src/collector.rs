@@ -7,7 +7,7 @@ use rumormill_protocol::{Dot, Event, NodeId, Status, Time};
 use rumormill_scenario::Scenario;
 
 use crate::{
-    Anomaly, Capabilities, Histograms, LoadReport, Look,
+    Anomaly, Capabilities, CounterSnapshot, Histograms, LoadReport, Look,
     traffic::Traffic,
     truth::{GroundTruth, Pair, Reach, WriteRequest},
 };
@@ -71,6 +71,8 @@ pub(crate) enum Observation<'a> {
     FaultEnded(usize),
     /// The state of all nodes. It comes about once per second of the measured phase.
     Looked(&'a Look),
+    /// The counters of all nodes. They come at the start of the measured phase, and after each of its parts.
+    Counted(&'a CounterSnapshot),
     /// The final views that nodes have of some members. Each member comes once.
     Inspected { members: &'a [NodeId], inspections: &'a [Inspection] },
     /// The final view that a live observer has of one member, with the generation that it knows.

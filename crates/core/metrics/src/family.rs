@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 #[display(rename_all = "lowercase")]
 #[serde(rename_all = "lowercase")]
 pub enum Family {
+    /// The state and the writes that the nodes had.
+    Workload,
     /// Sent bytes and packets.
     Bandwidth,
     /// Connections and their queues.

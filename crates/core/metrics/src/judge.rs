@@ -6,7 +6,9 @@ mod unfinished;
 
 use rumormill_protocol::{Refusal, Unreported};
 
-use crate::{Leaderless, LongestStall, Problem, QueueDepths, Split, StallEffect, VariantResult, Verdict};
+use crate::{
+    Drift, Leaderless, LongestStall, Problem, QueueDepths, Split, StallEffect, VariantResult, Verdict,
+};
 
 pub use machine::{
     BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, DROPS_SATURATED_SHARE, LAG_SATURATED_US, LAG_WARNING_US,
@@ -17,8 +19,6 @@ pub use machine::{
 pub const FEW_FAILURES: u64 = 20;
 /// Share of refused writes above which there is a warning.
 const REFUSED_WARNING_SHARE: f64 = 0.01;
-/// Relative change between the halves of the measured phase above which there is a warning.
-const DRIFT_WARNING_SHARE: f64 = 0.25;
 /// Share of handshakes in all bytes above which there is a warning.
 const HANDSHAKES_WARNING_SHARE: f64 = 0.5;
 /// Number of messages about members that fill a packet of 1,400 B. If more wait on average, no packet has
@@ -58,9 +58,12 @@ pub struct Conditions {
     pub acted_on_two: Split,
     /// Whether the traffic was steady when the warm-up began.
     pub steady: bool,
-    /// The relative change of wire bytes from the first half of the phase to the second, if it is
-    /// significant.
-    pub drift: Option<f64>,
+    /// Set if the state of the nodes grew or shrank.
+    pub state_drift: Option<Drift>,
+    /// Set if the bandwidth grew or shrank, and the scenario does not explain it.
+    pub bandwidth_drift: Option<Drift>,
+    /// Whether nodes replace binary values with letters.
+    pub has_letters: bool,
     /// The cause of most handshakes. `None` if faults other than crashes, or joins, cause new connections.
     pub handshakes: Option<Handshaking>,
     /// Whether a node that missed a write never gets it.
@@ -193,6 +196,9 @@ fn judge_writes(verdict: &mut Verdict, variant: &VariantResult, conditions: &Con
     {
         verdict.add(Problem::RefusedWrites { refused, due, refusal });
     }
+    if conditions.has_letters && variant.convergence.writes > 0 {
+        verdict.add(Problem::ReplacedValues);
+    }
 }
 
 fn judge_transport(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
@@ -277,8 +283,9 @@ fn judge_traffic(verdict: &mut Verdict, variant: &VariantResult, conditions: &Co
     }
     // During a stall, nodes send nothing.
     let stalled = conditions.real_time.as_ref().is_some_and(|real_time| real_time.stall.is_some());
-    if let Some(change) = conditions.drift.filter(|drift| !stalled && drift.abs() > DRIFT_WARNING_SHARE) {
-        verdict.add(Problem::Drift { change });
+    // A state that drifts is the cause if the bandwidth follows it.
+    if let Some(drift) = conditions.state_drift.or(conditions.bandwidth_drift.filter(|_| !stalled)) {
+        verdict.add(Problem::Drift(drift));
     }
     let share = variant.bandwidth.handshake_share();
     if let Some(cause) = conditions.handshakes.filter(|_| share > HANDSHAKES_WARNING_SHARE) {

@@ -14,6 +14,7 @@ pub mod conflicts;
 pub mod consensus;
 pub mod convergence;
 pub mod detection;
+mod drift;
 pub mod election;
 pub mod epidemic;
 mod event;
@@ -51,6 +52,7 @@ mod traffic;
 mod truth;
 mod unreported;
 pub mod utilization;
+pub mod workload;
 mod write_sample;
 mod zone_times;
 
@@ -63,6 +65,7 @@ pub use conflicts::Conflicts;
 pub use consensus::{ConsensusResult, OpenReason, OpenSlots};
 pub use convergence::{Convergence, LastTimes, WritesAt};
 pub use detection::{DeathsInReach, Detection, FailureTimes, RecoveryAtLeast};
+pub use drift::Drift;
 pub use election::ElectionResult;
 pub use epidemic::{EpidemicResult, EpidemicTheory, Milestone, Rounds, StandardErrors, mean};
 pub use event::{Delivery, INITIAL_WRITE, TimedEvent, TransitTimes};
@@ -102,3 +105,4 @@ pub use snapshot::{BootStamps, Capabilities, CounterSnapshot, Interface, Look, T
 pub use stall::Stall;
 pub use throughput::Throughput;
 pub use utilization::{Busiest, Utilization};
+pub use workload::WorkloadResult;

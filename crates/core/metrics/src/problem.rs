@@ -10,7 +10,7 @@ use strum::{IntoStaticStr, VariantNames};
 
 pub use details::{Awaited, Direction, Leaderless, LongestStall, MissingEvents, Relief, Split, StallEffect};
 
-use crate::{CpuQuota, LostPackets, QueueDepth, Reduction, VerdictStatus};
+use crate::{CpuQuota, Drift, LostPackets, QueueDepth, Reduction, VerdictStatus};
 
 /// A reason or a warning of a verdict. Its `Display` states the problem, and then the remedy. Shares range from 0 to 1.
 ///
@@ -50,8 +50,12 @@ pub enum Problem {
     ShortWarmUp { warm_up: Duration, needed: Duration },
     /// The traffic still changed by this share between two windows when the warm-up began.
     UnsteadyTraffic { change: f64 },
-    /// The relative change of the bytes from the first half of the measured phase to the second.
-    Drift { change: f64 },
+    /// The state or the bandwidth grew or shrank during the measured phase.
+    Drift(Drift),
+    /// Of the `values` in one state, this number equalled another one.
+    RepeatedValues { repeats: u64, values: u64 },
+    /// Nodes cannot take the values, and got letters instead.
+    ReplacedValues,
     /// The recipe does not say when the traffic of its program is steady.
     RecipeWithoutSteadyAfter,
     /// The recipe changes these defaults of its program.

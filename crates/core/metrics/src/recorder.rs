@@ -14,7 +14,7 @@ mod result;
 
 use std::ops::Range;
 
-use rumormill_protocol::{Dot, Key, NodeId, Time};
+use rumormill_protocol::{Key, NodeId, Time};
 use rumormill_scenario::{CountedNodes, FaultKind, Scenario};
 
 use crate::{
@@ -40,10 +40,8 @@ pub struct InitialState {
     pub nodes: usize,
     /// The properties of the cluster.
     pub capabilities: Capabilities,
-    /// The number of writes with which each node starts. They do not count.
-    pub initial_writes: u64,
-    /// By node number, the number of writes before a warm boot that later ones have replaced.
-    pub replaced_writes: Vec<u64>,
+    /// By node number, the counter of the last write with which a node starts. These writes do not count.
+    pub initial_versions: Vec<u64>,
     /// The state that earlier runs have left in the cluster. It is empty after a boot. See [`Recorder::continued_state`].
     pub earlier_runs: EarlierRuns,
 }
@@ -75,13 +73,8 @@ impl<'a> Recorder<'a> {
         let begin = start.at + scenario.phases.warm_up;
         let measured = begin..begin + scenario.phases.measure;
         let faults = scenario.plan.faults.clone();
-        let mut truth =
-            GroundTruth::new(residents, start.nodes - residents, measured, start.initial_writes, faults);
-        for (writer, &replaced) in (0..residents as u32).map(NodeId).zip(&start.replaced_writes) {
-            if replaced > 0 {
-                truth.writes.record_initial_write(Dot { writer, counter: start.initial_writes + replaced });
-            }
-        }
+        let versions = start.initial_versions.clone();
+        let mut truth = GroundTruth::new(residents, start.nodes - residents, measured, versions, faults);
         truth.zones = ZoneMap::from_scenario(scenario);
         truth.writes.topics = scenario.topics();
         truth.writes.from_origin = start.capabilities.writes_count_from_origin;
@@ -121,6 +114,7 @@ impl<'a> Recorder<'a> {
                 self.observe(self.truth.measured.start, Observation::FalseDeath(Pair { observer, member }));
             }
         }
+        self.observe(snapshot.at, Observation::Counted(&snapshot.snapshot));
         self.meter = Some(Meter::new(self.scenario, &self.truth, snapshot, self.applied_writes));
     }
 
@@ -140,6 +134,7 @@ impl<'a> Recorder<'a> {
     /// A part of the measured phase, which lasted for `time`, ends with this snapshot. The phase has [`BATCHES`](crate::statistics::BATCHES)
     /// parts.
     pub fn end_part(&mut self, time: &Range<Time>, snapshot: TimedSnapshot) {
+        self.observe(snapshot.at, Observation::Counted(&snapshot.snapshot));
         if let Some(meter) = &mut self.meter {
             let alarms = self.collectors.detection.alarms(&self.truth);
             meter.end_part(&self.truth, time, snapshot, self.applied_writes, alarms);
@@ -153,13 +148,13 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    /// A node will be asked to write a key. `at` is the scheduled time. Returns the number of the write.
-    pub fn intend(&mut self, writer: NodeId, at: Time, key: &Key) -> u64 {
+    /// A node will be asked to write a key. `at` is the scheduled time. A delete has no `value_bytes`. Returns the number of the write.
+    pub fn intend(&mut self, writer: NodeId, at: Time, key: &Key, value_bytes: Option<usize>) -> u64 {
         if self.is_measuring() {
             self.writes_due += 1;
         }
         self.recent.record_offer();
-        self.truth.writes.intend(WriteRequest { writer, at, key: key.clone() })
+        self.truth.writes.intend(WriteRequest { writer, at, key: key.clone(), value_bytes })
     }
 
     /// The number of the last [intended](Self::intend) write. Each write gets the next number.

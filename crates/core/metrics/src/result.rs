@@ -26,7 +26,7 @@ pub use self::{
 use crate::{
     Bandwidth, BootResult, Churn, Conflicts, ConsensusResult, Convergence, Detection, Difference,
     ElectionResult, EpidemicResult, FaultReport, Gap, LimitResult, LoadReport, MembershipResult, QueueDepths,
-    Shards, Throughput, Utilization,
+    Shards, Throughput, Utilization, WorkloadResult,
 };
 
 /// Version of the field names. It increases if a field is renamed, removed or gets another unit.
@@ -136,6 +136,9 @@ pub struct VariantResult {
     /// The start of the cluster.
     #[serde(default)]
     pub boot: BootResult,
+    /// The measured state and writes. Missing if nodes have neither.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub workload: Option<WorkloadResult>,
     /// Sent bytes and packets.
     #[serde(default)]
     pub bandwidth: Bandwidth,

@@ -56,22 +56,24 @@ pub(crate) struct GroundTruth {
 }
 
 impl GroundTruth {
-    /// Creates the truth about `residents` nodes of the boot and `newcomers` that join later. Each node makes `booted` initial writes, which
-    /// do not count. Other writes count if their scheduled time is in the measured phase.
+    /// Creates the truth about `residents` nodes of the boot and `newcomers` that join later. `initial_versions` has the last initial write
+    /// of each node. Initial writes do not count. Other writes count if their scheduled time is in the measured phase.
     pub(crate) fn new(
         residents: usize,
         newcomers: usize,
         measured: Range<Time>,
-        booted: u64,
+        initial_versions: Vec<u64>,
         faults: Vec<PlannedFault>,
     ) -> Self {
+        let owners = (0..residents as u32).zip(&initial_versions).filter(|(_, version)| **version > 0);
+        let catch_up = CatchUp::new(owners.map(|(node, _)| NodeId(node)).collect());
         Self {
             generations: Generations::new(residents, newcomers),
             joins: Joins::default(),
             faults: Faults::new(faults),
-            writes: Writes::new(measured.clone(), booted),
+            writes: Writes::new(measured.clone(), initial_versions),
             disappeared: Disappeared::default(),
-            catch_up: CatchUp::new(residents, booted > 0),
+            catch_up,
             false_suspicions: FalseAlarms::new(measured.clone()),
             false_deaths: FalseAlarms::new(measured.clone()),
             zones: ZoneMap::default(),

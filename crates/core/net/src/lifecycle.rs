@@ -245,6 +245,7 @@ impl<M: NodeGeneration> Lifecycle<M> {
             crashed,
             queues,
             meshes,
+            own_bytes: self.current().and_then(|current| current.view().stored_bytes(self.generation.node)),
         }
     }
 
@@ -327,6 +328,8 @@ pub struct NodeSnapshot {
     pub queues: Option<Queues>,
     /// The meshes of the node. `None` if its protocol has none.
     pub meshes: Option<Meshes>,
+    /// The size of the node's own values in its store. `None` if its protocol has no state.
+    pub own_bytes: Option<usize>,
 }
 
 impl NodeSnapshot {

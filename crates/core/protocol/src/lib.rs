@@ -27,6 +27,7 @@ mod serde_message;
 mod settings;
 mod spec;
 pub mod text;
+mod text_encoding;
 mod time;
 mod topics;
 mod unit;
@@ -67,6 +68,7 @@ pub use settings::{
     SettingType, SettingValue, Settings,
 };
 pub use spec::{ClusterShape, LIBRARY, ProtocolSpec, Unsupported};
+pub use text_encoding::{TextEncoding, to_letters};
 pub use time::Time;
 pub use topics::{TopicSet, Topics};
 pub use unit::Unit;

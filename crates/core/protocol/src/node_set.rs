@@ -19,6 +19,11 @@ impl fmt::Debug for NodeSet {
 }
 
 impl NodeSet {
+    /// The number of nodes in the set.
+    pub fn count(&self) -> usize {
+        self.0.count_ones(..)
+    }
+
     /// An empty set.
     pub const fn new() -> Self {
         Self(FixedBitSet::new())

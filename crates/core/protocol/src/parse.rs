@@ -96,12 +96,13 @@ pub fn parse_share(text: &str) -> Result<f64, ParseNumberError> {
     with_suffix(text, SHARE).ok_or_else(|| ParseNumberError::new(text, "a value such as 3% or 0.03"))
 }
 
-/// Parses a size such as `1kB`, `1.5 MB` or `64 KiB`. Returns bytes.
+/// Parses a size such as `1kB`, `1.5 MB` or `64 KiB`, in small or capital letters. Returns bytes.
 ///
 /// # Errors
 /// If the text is no number with a unit of bytes.
 pub fn parse_bytes(text: &str) -> Result<f64, ParseNumberError> {
-    with_suffix(text, BYTES).ok_or_else(|| ParseNumberError::new(text, "a value such as 3B or 3kB or 3MB"))
+    with_matching_suffix(text, BYTES, str::eq_ignore_ascii_case)
+        .ok_or_else(|| ParseNumberError::new(text, "a value such as 3B or 3kB or 3MB"))
 }
 
 /// Parses a data rate such as `2.4 kB/s`, `10 Mbit/s` or `10mbit`. Returns bytes per second.
@@ -123,9 +124,13 @@ pub fn whole(number: f64) -> Option<u64> {
 
 /// Parses a finite number with one of these units, and returns it in the base unit.
 pub(crate) fn with_suffix(text: &str, suffixes: &[Suffix]) -> Option<f64> {
+    with_matching_suffix(text, suffixes, str::eq)
+}
+
+fn with_matching_suffix(text: &str, suffixes: &[Suffix], matches: fn(&str, &str) -> bool) -> Option<f64> {
     let text = text.trim();
     let (digits, unit) = text.split_at(text.trim_end_matches(|c: char| !c.is_ascii_digit()).len());
-    let suffix = suffixes.iter().find(|suffix| suffix.name == unit.trim_start())?;
+    let suffix = suffixes.iter().find(|suffix| matches(suffix.name, unit.trim_start()))?;
     let number: f64 = strip_thousands_separators(digits)?.parse().ok()?;
     // The parser rounds only once, so 0.7 % is the same number as 0.007. A multiplication would round twice.
     let scaled: f64 = format!("{number}e{}", suffix.exponent).parse().ok()?;

@@ -29,6 +29,12 @@ pub enum Purpose {
     WarmUp = 8,
     /// Numbers of the writes before a warm boot.
     History = 9,
+    /// The nodes that write.
+    Writers = 10,
+    /// The order in which writers take turns.
+    Turns = 11,
+    /// The order of the values of a file.
+    Values = 12,
 }
 
 /// The seed of a random stream, derived from the run's seed. `node` is `None` for streams that belong to no

@@ -5,7 +5,7 @@
 
 use std::{mem::discriminant, time::Duration};
 
-use crate::{Product, Similar};
+use crate::{Product, Similar, TextEncoding};
 
 /// One setting of a protocol.
 #[derive(Clone, Copy, Debug)]
@@ -329,8 +329,8 @@ pub struct ProtocolTraits {
     pub writes_are_events: bool,
     /// Whether nodes regularly exchange so many earlier writes that these delay later ones. Each step of a load test then needs a new boot.
     pub accumulates_writes: bool,
-    /// Whether the writers of a warm boot have the versions of a cluster that has written for an hour. Equal versions would compress
-    /// too well.
+    /// Whether the writers of a warm boot have the versions of a cluster that has written for `cluster.age`. Equal versions would
+    /// compress too well.
     pub boots_with_history: bool,
     /// Whether zstd compresses messages, and their [`Sizes`](crate::Sizes) show how much it saves.
     pub uses_zstd: bool,
@@ -341,6 +341,8 @@ pub struct ProtocolTraits {
     /// The cause of this limit, as the end of a sentence such as `memberlist accepts at most 440 in a user event of 512 bytes`. It can
     /// be empty.
     pub write_limit: &'static str,
+    /// The treatment of values that are not UTF-8, if nodes carry only text. `None` if they carry any bytes.
+    pub text_encoding: Option<TextEncoding>,
     /// Whether a node that missed a write may never get it. True if nodes do not compare their states, and if nobody knows.
     pub may_lose_writes: bool,
     /// Whether nodes that use [`Transport::Sockets`](crate::Transport::Sockets) find a restarted node at its new address.

@@ -57,10 +57,10 @@ pub struct ClusterShape {
     pub connections_max: usize,
     /// The topics and their subscribers.
     pub topics: Topics,
-    /// Number of keys that each node has written before the start.
-    pub keys_per_node: usize,
-    /// Length of the value of each of these keys, in bytes.
-    pub value_bytes: usize,
+    /// Mean number of keys that a node has written before the start.
+    pub keys_per_node: f64,
+    /// Mean size of all their values together, in bytes.
+    pub state_bytes_per_node: f64,
     /// Random writes per second in the whole cluster.
     pub writes_per_second: f64,
     /// Number of starts after a crash or a leave.

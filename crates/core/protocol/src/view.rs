@@ -32,6 +32,12 @@ pub trait View {
     /// [`Event::Received`](crate::Event::Received) returns the last write of the boot.
     fn version(&self, writer: NodeId) -> u64;
 
+    /// The size of all values of `writer` that this node stores, in bytes. `None` by default, for protocols without state.
+    fn stored_bytes(&self, writer: NodeId) -> Option<usize> {
+        let _ = writer;
+        None
+    }
+
     /// The current writes of a shared key at this node, in ascending order. Several writes are in conflict.
     /// Empty by default, for protocols without shared keys.
     fn siblings(&self, key: &str) -> Vec<Dot> {

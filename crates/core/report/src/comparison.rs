@@ -17,7 +17,7 @@ use crate::{
     notes::{Detail, notes},
     strategies::{explanations, warm_ups},
     table::Table,
-    zones,
+    workload, zones,
 };
 
 /// A result as text for the terminal: a summary in words, a table with one column per variant, and the
@@ -126,6 +126,9 @@ fn title(result: &RunResult, detail: Detail) -> String {
     let mut title = paragraph("", &format!("{}: {}", result.tool, facts.join(", ")));
     if let Some(settings) = settings(result) {
         title += &paragraph("", &settings);
+    }
+    if let Some(workload) = workload::sentence(result) {
+        title += &paragraph("", &workload);
     }
     if detail == Detail::Full {
         title += &paragraph("", &machine(environment));

@@ -218,8 +218,8 @@ fn scenario(result: &RunResult) -> Markup {
     facts.push(result.tool.clone());
     let content = html! {
         (fact_list(&facts))
-        @if let Some(settings) = settings(result) {
-            p class="note" { (settings) }
+        @for line in settings(result).into_iter().chain(crate::workload::sentence(result)) {
+            p class="note" { (line) }
         }
         @if let Some(text) = &result.scenario_toml {
             details {

@@ -39,6 +39,7 @@ mod series;
 mod story;
 mod strategies;
 mod table;
+mod workload;
 mod zones;
 
 pub use answers::worst;

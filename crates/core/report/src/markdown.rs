@@ -27,8 +27,8 @@ pub(crate) fn write(result: &RunResult) -> String {
         text += &format!("{}\n\n", escape(sentence));
     }
     text += &limits(variants);
-    if let Some(settings) = settings(result) {
-        text += &format!("{}\n\n", escape(&settings));
+    for line in settings(result).into_iter().chain(crate::workload::sentence(result)) {
+        text += &format!("{}\n\n", escape(&line));
     }
     let notes =
         [&result.verdict.reasons, &result.verdict.warnings].map(|all| merged_sentences(all, variants));

@@ -4,17 +4,20 @@ use std::{
 };
 
 use humantime::format_duration;
-use rumormill_protocol::{LIBRARY, MAX_VALUE_BYTES, NodeKind};
+use rumormill_protocol::{LIBRARY, NodeKind};
 use toml::{Table, Value};
 
 use crate::{
-    DeclaredProtocol, Fault, Protocols, Scenario, ScenarioError, epidemic, fault, keys, lists, location,
+    DeclaredProtocol, Fault, Protocols, Scenario, ScenarioError, ValueFile, epidemic, fault, keys, lists,
+    location,
     matrix::{self, Axis},
     preset,
     protocols::PRESET,
     regions, rules, stages,
     table::TextFile,
-    topology, trace, values, writes, zones,
+    topology, trace, values,
+    workload::{named, sizes},
+    writes, zones,
 };
 
 /// Maximum number of parts in a key's path. Without a limit, very deep tables would overflow the stack.
@@ -31,8 +34,10 @@ pub struct ScenarioBuilder {
     pub(crate) explicit: Table,
     /// The keys of the matrix.
     pub(crate) axes: Vec<Axis>,
-    /// Whether `workload.write_bytes` comes from a preset, and not from the user.
-    has_usual_writes: bool,
+    /// Whether `workload.write_bytes` comes from a preset or a named workload, and not from the user.
+    pub(crate) has_usual_size: bool,
+    /// The file of values that the user has given.
+    pub(crate) value_file: Option<ValueFile>,
     /// The directory of files that keys name, and the function that reads them.
     files: Option<(PathBuf, ReadText)>,
 }
@@ -59,7 +64,8 @@ impl ScenarioBuilder {
             compared_protocols: Vec::new(),
             explicit: Table::new(),
             axes: Vec::new(),
-            has_usual_writes: false,
+            has_usual_size: false,
+            value_file: None,
             files: None,
         }
     }
@@ -96,54 +102,8 @@ impl ScenarioBuilder {
     /// If the preset does not exist.
     pub fn apply_preset(&mut self, name: &str) -> Result<(), ScenarioError> {
         self.overlay(preset::text(name)?)?;
-        self.has_usual_writes = self.write_bytes().is_some();
+        self.has_usual_size = self.get(sizes::WRITE_BYTES).is_some();
         Ok(())
-    }
-
-    /// Sets the size of writes in bytes, as a preset does: it becomes smaller if a protocol accepts only shorter writes.
-    ///
-    /// # Errors
-    /// If no write can have this size.
-    pub fn set_usual_write_bytes(&mut self, bytes: usize) -> Result<(), ScenarioError> {
-        self.set(&format!("workload.write_bytes={bytes}"))?;
-        self.has_usual_writes = true;
-        Ok(())
-    }
-
-    /// The length of writes, if a layer sets it.
-    fn write_bytes(&self) -> Option<usize> {
-        let bytes = self.explicit.get("workload")?.get("write_bytes")?.as_integer()?;
-        usize::try_from(bytes).ok()
-    }
-
-    /// Shortens the writes of a preset, so that all protocols of the builder accept them.
-    pub(crate) fn shorten_usual_writes(&mut self) {
-        let Some(bytes) = self.write_bytes().filter(|_| self.has_usual_writes) else { return };
-        let Some((_, most, _)) = self.shortest_limit().filter(|(_, most, _)| *most < bytes) else { return };
-        if let Some(Value::Table(workload)) = self.explicit.get_mut("workload") {
-            workload.insert("write_bytes".to_owned(), Value::Integer(most as i64));
-        }
-    }
-
-    /// The protocol that accepts only the shortest writes, its limit in bytes, and the cause of the limit. Skips protocols with invalid settings, which
-    /// have errors of their own.
-    fn shortest_limit(&self) -> Option<(String, usize, &'static str)> {
-        let mut names = self.protocol_names();
-        if !self.explicit.contains_key("protocol") {
-            names.push(crate::RUMORMILL.to_owned());
-        }
-        let empty = Table::new();
-        let node = self.explicit.get("node").and_then(Value::as_table).unwrap_or(&empty);
-        let mut shortest: Option<(String, usize, &str)> = None;
-        for name in names {
-            let settings = self.protocols.find(&name).and_then(|protocol| protocol.settings(node));
-            let Ok(settings) = settings else { continue };
-            let bytes_max = settings.traits.write_bytes_max.unwrap_or(MAX_VALUE_BYTES);
-            if shortest.as_ref().is_none_or(|(_, least, _)| bytes_max < *least) {
-                shortest = Some((name, bytes_max, settings.traits.write_limit));
-            }
-        }
-        shortest
     }
 
     /// Warnings about settings that the protocols accept, but that users rarely want.
@@ -154,16 +114,6 @@ impl ScenarioBuilder {
         let mut warnings: Vec<_> = settings.filter_map(|settings| settings.warning()).collect();
         warnings.dedup();
         warnings
-    }
-
-    /// Refuses writes that are too long for a protocol of the builder.
-    fn refuse_long_writes(&self, scenario: &Scenario) -> Result<(), ScenarioError> {
-        let Some((key, bytes)) = scenario.longest_write() else { return Ok(()) };
-        let Some((name, most, cause)) = self.shortest_limit().filter(|(_, most, _)| *most < bytes) else {
-            return Ok(());
-        };
-        let problem = format!("is {bytes}, but {name} accepts at most {most}{cause}");
-        Err(ScenarioError::conflict(key, problem, "lower it"))
     }
 
     /// Refuses limited downlinks of real nodes. A receiver cannot slow down packets that have arrived.
@@ -213,12 +163,13 @@ impl ScenarioBuilder {
             let trace = trace::to_toml_value(&trace::read(TextFile { name: &name, text: &text })?);
             merge("", &mut self.explicit, nest_value(trace::KEY, trace), &self.protocols)?;
         }
-        if layer.get("workload").is_some_and(|workload| workload.get("write_bytes").is_some()) {
-            self.has_usual_writes = false;
+        if let Some(name) = take_value(&mut layer, named::KEY.path) {
+            self.apply_workload(&name)?;
         }
+        self.remove_replaced_sizes(&layer)?;
         if layer.contains_key(stages::KEY) {
             // Stages replace the duration of an earlier layer.
-            take_value(&mut self.explicit, "phases.measure");
+            self.remove("phases.measure");
         }
         // A key with a single value is removed from the matrix.
         self.axes.retain(|axis| !axis.is_in(&layer));
@@ -330,7 +281,7 @@ impl ScenarioBuilder {
         };
         table.insert(name.to_owned(), value);
         if list == stages::KEY {
-            take_value(&mut self.explicit, "phases.measure");
+            self.remove("phases.measure");
         }
         self.axes.retain(|axis| !axis.has_key(path));
         let tables = Table::from_iter([(list.to_owned(), Value::Array(tables))]);
@@ -384,8 +335,12 @@ impl ScenarioBuilder {
 
     /// The value of a key such as `cluster.value_bytes`, if a layer sets it.
     pub fn get(&self, path: &str) -> Option<&Value> {
-        let (table, key) = path.split_once('.')?;
-        self.explicit.get(table)?.get(key)
+        value_at(&self.explicit, path)
+    }
+
+    /// Gives a key such as `cluster.value_bytes` its default again.
+    pub(crate) fn remove(&mut self, path: &str) {
+        take_value(&mut self.explicit, path);
     }
 
     /// The number of nodes, if a layer sets it.
@@ -438,11 +393,11 @@ impl ScenarioBuilder {
     pub fn finish(mut self) -> Result<Scenario, ScenarioError> {
         self.take_repetitions();
         epidemic::refuse_foreign(&self.explicit)?;
-        self.shorten_usual_writes();
-        let mut scenario = Scenario::read(&self.explicit, &self.protocols)?;
+        self.shorten_usual_size()?;
+        let mut scenario = Scenario::read(&self.explicit, self.values(), &self.protocols)?;
         if scenario.epidemic.is_none() {
             self.refuse_foreign(&scenario)?;
-            self.refuse_long_writes(&scenario)?;
+            self.complete_sizes(&mut scenario)?;
             Self::refuse_real_downlinks(&scenario)?;
         }
         rules::check(&mut scenario)?;
@@ -465,6 +420,12 @@ fn nest_value(path: &str, value: Value) -> Table {
     let (rest, last) = path.rsplit_once('.').unwrap_or(("", path));
     let table = Table::from_iter([(last.to_owned(), value)]);
     if rest.is_empty() { table } else { nest_value(rest, Value::Table(table)) }
+}
+
+/// The value of a key such as `cluster.nodes`.
+pub(crate) fn value_at<'a>(layer: &'a Table, path: &str) -> Option<&'a Value> {
+    let (table, key) = path.split_once('.')?;
+    layer.get(table)?.get(key)
 }
 
 /// Removes the value of a key such as `network.matrix`.

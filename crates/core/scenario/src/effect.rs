@@ -4,8 +4,11 @@ use rumormill_protocol::{Declared, Range};
 use toml::{Table, Value};
 
 use crate::{
-    Boot, DeclaredProtocol, Fault, FaultKind, ProtocolSettings, Protocols, Scenario, builder::join,
-    protocols::PRESET, settings::SIMULATED_LATENCY, values,
+    Boot, DeclaredProtocol, Fault, FaultKind, ProtocolSettings, Protocols, Scenario,
+    builder::join,
+    protocols::PRESET,
+    settings::{DAY, SIMULATED_LATENCY},
+    values,
 };
 
 /// The keys that the scenario changes without effect. `behaves_the_same` compares the behaviour of nodes with
@@ -95,6 +98,10 @@ fn has_use(scenario: &Scenario, table: &str, key: &str) -> bool {
     let workload = &scenario.workload;
     let traits = &scenario.node.traits;
     let writes = scenario.has_writes();
+    let has_state = !traits.writes_are_events;
+    let has_values = has_state && scenario.cluster.keys_per_node > 0;
+    // One of both sizes can have set the other.
+    let has_one_size = scenario.cluster.value_bytes == workload.write_bytes;
     match (table, key) {
         ("", "price_per_gb") => !scenario.zones.is_empty(),
         ("", "fidelity" | "crypto") | ("cluster", "cpu_per_packet") => scenario.run.on.has_virtual_time(),
@@ -105,8 +112,11 @@ fn has_use(scenario: &Scenario, table: &str, key: &str) -> bool {
         }
         // The preset sets this key for protocols with data.
         ("cluster", "keys_per_node") if scenario.name == "join" => true,
-        ("cluster", "keys_per_node") => !traits.writes_are_events,
-        ("cluster", "value_bytes") => !traits.writes_are_events && scenario.cluster.keys_per_node > 0,
+        ("cluster", "keys_per_node" | "constant_bytes" | "owners") => has_state,
+        ("cluster", "value_bytes") => has_values || has_one_size && scenario.uses_write_bytes(),
+        // The named workloads set this age for all protocols.
+        ("cluster", "age") if scenario.cluster.age == DAY => true,
+        ("cluster", "age") => traits.boots_with_history && scenario.cluster.boot == Boot::Warm,
         ("cluster", "connections") => traits.dials_random_members,
         // The scenario of a simulation always has a latency.
         ("network", "latency") => {
@@ -114,7 +124,8 @@ fn has_use(scenario: &Scenario, table: &str, key: &str) -> bool {
         }
         ("network", "burst") => scenario.network.loss > 0.0,
         ("network", "congestion_control") => scenario.run.on.has_host_tcp(),
-        ("workload", "write_bytes") => scenario.uses_write_bytes(),
+        ("workload", "write_bytes") => scenario.uses_write_bytes() || has_one_size && has_values,
+        ("workload", "burst_interval" | "in_turn") => scenario.peak_writes_per_second() > 0.0,
         ("workload", "deletes" | "hot_keys") => writes,
         ("workload", "subscribers") => workload.topics > 1,
         ("workload", "shared") => writes && workload.hot_keys > 0,

@@ -11,7 +11,9 @@ use crate::{
     protocols::PRESET,
     regions, seeds,
     settings::RunSettings,
-    stages, topology, trace, values, writes, zones,
+    stages, topology, trace, values,
+    workload::{self, WorkloadKey, rate},
+    writes, zones,
 };
 
 const NAME: &str = "1 to 64 letters, digits, dots, hyphens and underscores, a letter or digit first";
@@ -106,6 +108,7 @@ pub(crate) fn is_key(path: &str, protocols: &Protocols) -> bool {
         _ => {
             ["name", "protocol", "topology", regions::KEY, trace::KEY].contains(&path)
                 || setting(path).is_some()
+                || WorkloadKey::find(path).is_some()
         }
     }
 }
@@ -117,6 +120,10 @@ pub(crate) fn accept(
     value: Value,
     protocols: &Protocols,
 ) -> Result<Value, ScenarioError> {
+    if let Some(key) = WorkloadKey::find(path) {
+        let unfit = || ScenarioError::invalid_value(shown, &value, key.documentation().takes);
+        return (key.accept)(&value).ok_or_else(unfit);
+    }
     let (accepted, wanted) = match path.split_once('.') {
         Some(("node", name)) => (protocols.accept(name, &value), protocols.expected_text(name)),
         Some(("fault", name)) => {
@@ -134,6 +141,7 @@ pub(crate) fn accept(
         _ if path == "name" => {
             (value.as_str().filter(|text| values::is_name(text)).map(Value::from), NAME.to_owned())
         }
+        _ if path == rate::KEY => (rate::accept(&value), rate::WANTED.to_owned()),
         _ if path == "topology" => return topology::keys(&value).map(|_| value),
         // The builder has checked the table when it read the file.
         _ if [regions::KEY, trace::KEY].contains(&path) => return Ok(value),
@@ -288,6 +296,8 @@ pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
     ];
     for (table, settings) in tables() {
         all.extend(settings.iter().map(|setting| describe_setting(table, setting)));
+        let own_keys = workload::KEYS.iter().filter(|key| self::table(key.path) == table);
+        all.extend(own_keys.map(WorkloadKey::documentation));
         if table == "cluster" {
             all.extend(zone_keys());
             all.extend(node_keys(protocols));
@@ -402,7 +412,11 @@ fn zone_pair_keys() -> Vec<ScenarioKey> {
 
 /// The allowed values of a setting outside `[node]`.
 fn takes(path: &str, range: &Range) -> String {
-    if path == seeds::KEY { seeds::WANTED.to_owned() } else { values::expected_text(range) }
+    match path {
+        seeds::KEY => seeds::WANTED.to_owned(),
+        rate::KEY => rate::WANTED.to_owned(),
+        _ => values::expected_text(range),
+    }
 }
 
 fn describe_setting(table: &str, setting: &Setting) -> ScenarioKey {

@@ -38,6 +38,7 @@ mod topology;
 mod trace;
 mod values;
 mod victims;
+mod workload;
 mod writes;
 mod zones;
 
@@ -59,13 +60,18 @@ pub use rate::{ParseRateError, Rate};
 pub use recurrence::Recurrence;
 pub use search::{MatchingKey, NoMatchingKey, search};
 pub use settings::{
-    Boot, ClusterSettings, CongestionControl, CountedNodes, Crypto, Fidelity, NetworkSettings, Phases,
-    RunSettings, Scenario, TYPICAL_CPU_PER_PACKET, WRITES_PER_SECOND_MAX, WorkloadSettings,
+    Boot, ClusterSettings, CongestionControl, CountedNodes, Crypto, Fidelity, NetworkSettings, Owners,
+    Phases, RunSettings, Scenario, TYPICAL_CPU_PER_PACKET, WRITES_PER_SECOND_MAX, WorkloadSettings,
 };
 pub use shipped::PAPERS;
 pub use stages::WriteStage;
 pub use topology::topologies;
 pub use trace::Move;
 pub use victims::{ParseVictimsError, Victims};
+pub use workload::{
+    sizes::InitialData,
+    values::{ValueFile, Values},
+    writers::Writers,
+};
 pub use writes::{FixedWrites, WriteTotals};
 pub use zones::{Between, Zone};

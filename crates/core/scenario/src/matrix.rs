@@ -5,7 +5,10 @@ use rumormill_protocol::mix;
 use toml::{Table, Value};
 
 use crate::{
-    Protocols, Scenario, ScenarioBuilder, ScenarioError, builder::join, epidemic, keys, regions, trace,
+    Protocols, Scenario, ScenarioBuilder, ScenarioError,
+    builder::join,
+    epidemic, keys, regions, trace,
+    workload::{named, rate, sizes},
 };
 
 /// The maximum number of values per key.
@@ -19,6 +22,10 @@ const RUNS_MAX: u64 = 10_000;
 
 /// The maximum length of a cell's directory name. File systems allow 255 bytes.
 const DIRECTORY_BYTES_MAX: usize = 120;
+
+/// The keys whose values in a cell can follow from other keys.
+const DERIVED: [&str; 5] =
+    [sizes::VALUE_BYTES, sizes::WRITE_BYTES, sizes::KEYS_PER_NODE, sizes::STATE_KEY.path, rate::KEY];
 
 /// A key of the matrix with its values.
 #[derive(Clone, Debug, PartialEq)]
@@ -35,6 +42,8 @@ pub struct Matrix {
     /// Repetitions per cell, each with a different seed.
     pub repetitions: u64,
     matrix: Table,
+    /// The values that the user has set for [`DERIVED`].
+    given: [Option<Value>; DERIVED.len()],
     /// Whether each cell is measured with several protocols.
     compares_protocols: bool,
 }
@@ -123,7 +132,12 @@ impl Matrix {
         // With several presets or protocols, nodes have different values in `[node]`.
         let differ = self.compares_protocols
             || self.matrix.keys().any(|key| key.starts_with("node.") || key == "protocol");
-        let text = if differ { first.to_common_toml() } else { first.to_toml() };
+        let mut text = if differ { first.to_common_toml() } else { first.to_toml() };
+        if let [.., Some(per_node @ Value::String(_))] = &self.given {
+            // The rate stays that of a node, so the file fits other sizes too.
+            let line = |rate: &Value| format!("\nwrites_per_second = {rate}\n");
+            text = text.replacen(&line(&first.workload.writes_per_second.into()), &line(per_node), 1);
+        }
         if self.matrix.is_empty() && self.repetitions == 1 {
             return text;
         }
@@ -140,10 +154,21 @@ impl Matrix {
             table.insert("repetitions".to_owned(), Value::Integer(self.repetitions as i64));
         }
         if !self.matrix.is_empty() {
+            self.restore_given(&mut table);
             table.insert("matrix".to_owned(), Value::Table(self.matrix.clone()));
         }
         toml::to_string(&table)
             .expect("a scenario contains only tables, texts and numbers that TOML supports")
+    }
+
+    /// Replaces the values that the first cell has derived with those of the user. Each cell then derives its own ones.
+    fn restore_given(&self, scenario: &mut Table) {
+        for (path, given) in DERIVED.into_iter().zip(&self.given) {
+            let (table, key) = path.split_once('.').expect("each of these keys is in a table");
+            let Some(Value::Table(table)) = scenario.get_mut(table) else { continue };
+            table.remove(key);
+            table.extend(given.clone().map(|value| (key.to_owned(), value)));
+        }
     }
 }
 
@@ -189,11 +214,14 @@ fn add_axes(
 fn axis(path: &str, value: Value, protocols: &Protocols) -> Result<Axis, ScenarioError> {
     let key = key(path, protocols)?;
     let shown = join("matrix", path);
-    if ["name", "seed", "repetitions", "on", regions::KEY, trace::KEY].contains(&key.as_str()) {
+    if ["name", "seed", "repetitions", "on", regions::KEY, trace::KEY, named::KEY.path]
+        .contains(&key.as_str())
+    {
         let fix = match key.as_str() {
             "seed" | "repetitions" => "set repetitions = 5 at the top level to use different seeds",
             "on" => "use compare --backends",
             regions::KEY => "use topology, or one scenario for each file",
+            key if key == named::KEY.path => "use one command for each workload",
             _ => "leave it out",
         };
         return Err(ScenarioError::InMatrix { key: shown, problem: "cannot vary".into(), fix: fix.into() });
@@ -270,7 +298,11 @@ impl ScenarioBuilder {
     pub fn into_matrix(mut self) -> Result<Matrix, ScenarioError> {
         let repetitions = self.take_repetitions();
         // All cells of a matrix have equal writes, also if their protocols differ.
-        self.shorten_usual_writes();
+        self.shorten_usual_size()?;
+        if self.has_usual_size && self.axes.iter().any(|axis| axis.has_key(sizes::VALUE_BYTES)) {
+            self.remove(sizes::WRITE_BYTES);
+        }
+        let given = DERIVED.map(|path| self.get(path).cloned());
         let axes = std::mem::take(&mut self.axes);
         let count = axes.iter().map(|axis| axis.values.len()).try_fold(1, usize::checked_mul);
         let Some(count) = count.filter(|count| *count <= CELLS_MAX) else {
@@ -293,7 +325,13 @@ impl ScenarioBuilder {
         let cells =
             (0..count).map(|number| self.cell(&axes, number, repetitions)).collect::<Result<_, _>>()?;
         let matrix = axes.into_iter().map(|axis| (axis.key, Value::Array(axis.values))).collect();
-        Ok(Matrix { cells, repetitions, matrix, compares_protocols: self.compared_protocols.len() > 1 })
+        Ok(Matrix {
+            cells,
+            repetitions,
+            matrix,
+            given,
+            compares_protocols: self.compared_protocols.len() > 1,
+        })
     }
 
     /// The cell with this number. The last axis changes fastest.

@@ -65,15 +65,17 @@ fn state(scenario: &Scenario) -> Result<(), ScenarioError> {
     if scenario.node.traits.writes_are_events {
         return Ok(());
     }
-    let value_bytes = cluster.value_bytes.max(scenario.workload.write_bytes);
-    let state_bytes = nodes * cluster.keys_per_node * value_bytes;
+    let growth_bytes = scenario.workload.write_bytes.saturating_sub(cluster.value_bytes);
+    let state_bytes =
+        scenario.initial_data().bytes + scenario.owners() * cluster.keys_per_node * growth_bytes;
     if state_bytes > STATE_BYTES_MAX {
         let problem = format!(
-            "is {}, so {nodes} nodes store up to {state_bytes} bytes of {value_bytes}-byte values, over the limit of \
-             {STATE_BYTES_MAX}",
-            cluster.keys_per_node
+            "is {}, so {} nodes store up to {state_bytes} bytes of {}-byte values, over the limit of {STATE_BYTES_MAX}",
+            cluster.keys_per_node,
+            scenario.owners(),
+            cluster.value_bytes + growth_bytes
         );
-        let fix = "lower cluster.keys_per_node, cluster.value_bytes or workload.write_bytes";
+        let fix = "use fewer nodes, fewer keys (--state-size) or smaller values";
         return conflict("cluster.keys_per_node", problem, fix);
     }
     // Later writes of a node replace its earlier ones.

@@ -102,6 +102,10 @@ static TOPICS: &[Topic] = &[
         note: Some("No key sets when a node forgets a dead member (reconnect_timeout). These keys are near:"),
     },
     topic(&["blob", "payload"], &["workload.write_bytes", "workload.topics", "workload.subscribers"]),
+    topic(
+        &["data", "content", "records", "compressible"],
+        &["workload.values", "workload.name", "cluster.state_bytes"],
+    ),
     topic(&["column", "subnet", "channel"], &["workload.topics", "workload.subscribers"]),
     topic(&["encryption", "tls"], &["crypto", "node.encrypt"]),
 ];

@@ -18,6 +18,7 @@ use crate::{Boot, Fault, FaultKind, PlannedFault, Scenario, ScenarioError, Victi
 ///   would conflict.
 /// - Other faults may hit a node several times. They prefer nodes that never crash or leave.
 /// - Seed nodes are selected last for restarts, and for all faults if the cluster boots by joining.
+/// - If only some nodes write, one of them is selected last for faults that stop nodes.
 /// - If nodes belong to shards, a fault hits at least one primary.
 /// - The new nodes of a `join_storm` have the numbers after those of the boot.
 pub(crate) fn select(scenario: &Scenario) -> Result<Vec<PlannedFault>, ScenarioError> {
@@ -195,8 +196,10 @@ fn draw(
     if explicit > left {
         return Err(shortage(fault, explicit, left));
     }
+    let writer = scenario.lasting_writer().filter(|_| fault.kind.stops_nodes());
+    let is_needed = |id: NodeId| needs_seeds && scenario.is_seed(id) || writer == Some(id);
     let (mut first, mut rest): (Vec<_>, Vec<_>) =
-        free.iter().partition(|id| preferred.contains(id) && !(needs_seeds && scenario.is_seed(**id)));
+        free.iter().partition(|id| preferred.contains(id) && !is_needed(**id));
     let more = explicit.saturating_sub(first.len());
     let mut nodes: Vec<NodeId> = first.partial_shuffle(random, explicit - more).0.to_vec();
     nodes.extend_from_slice(rest.partial_shuffle(random, more).0);

@@ -8,10 +8,14 @@ use toml::{Table, Value};
 
 use crate::{
     BackendKind, Between, EpidemicSettings, Fault, FaultPlan, FixedWrites, Group, Move, NODES_MAX,
-    ProtocolSettings, Protocols, Rate, ScenarioError, WriteStage, Zone, group,
+    ProtocolSettings, Protocols, Rate, ScenarioError, Values, WriteStage, Writers, Zone,
+    builder::value_at,
+    group,
     limits::WRITE_BYTES_MAX,
     seeds::{self, SEEDS_MAX},
-    trace, values, writes,
+    trace, values,
+    workload::{rate, writers},
+    writes,
 };
 
 /// A complete scenario. All values are within their ranges and do not contradict each other.
@@ -42,6 +46,10 @@ pub struct Scenario {
     pub between: Vec<Between>,
     /// `[workload]`
     pub workload: WorkloadSettings,
+    /// `workload.values`
+    pub values: Values,
+    /// `workload.writers`. Call [`update_plan`](Self::update_plan) if the seed or the number of nodes changes.
+    pub writers: Writers,
     /// `workload.trace`, in the order of time.
     pub trace: Vec<Move>,
     /// `[[write]]`, in the order of time.
@@ -67,7 +75,14 @@ const RATE: Range = Range::number(0.0, 1_000.0);
 /// The highest rate of writes in a scenario, per second.
 pub const WRITES_PER_SECOND_MAX: f64 = 100_000.0;
 pub(crate) const WRITE_RATE: Range = Range::number(0.0, WRITES_PER_SECOND_MAX);
-const VALUE_BYTES: Range = Range::whole(1, MAX_VALUE_BYTES as u64);
+const VALUE_BYTES: Range = Range::whole(1, WRITE_BYTES_MAX as u64);
+/// The highest value of `cluster.keys_per_node`.
+pub(crate) const KEYS_PER_NODE_MAX: usize = 1_024;
+/// The seconds of 365.25 days.
+const YEAR_SECONDS: u64 = 31_557_600;
+const AGE: Range = Range::Duration { least: Duration::ZERO, most: Duration::from_secs(10 * YEAR_SECONDS) };
+/// Each protocol with state accepts a value of this size, also as Base64.
+const CONSTANT_BYTES: Range = Range::whole(0, MAX_VALUE_BYTES as u64 / 2);
 
 settings! {
     /// Settings of the whole run.
@@ -118,10 +133,16 @@ settings! {
         /// Number of random members that each node dials. Only protocols and programs that do not find their peers themselves use it, such as
         /// gossipsub.
         connections: usize = 10, Range::whole(1, 64);
-        /// Number of keys that each node owns at the start of the measured phase.
-        keys_per_node: usize = 8, Range::whole(0, 1024);
-        /// Size of each value in bytes. Values are random, so compression does not reduce them.
+        /// The nodes that start with keys.
+        owners: Owners = Owners::All, Owners::RANGE;
+        /// Number of keys that each node owns at the start. Its writes replace their values.
+        keys_per_node: usize = 8, Range::whole(0, KEYS_PER_NODE_MAX as u64);
+        /// Size of each value at the start, in bytes. If only `workload.write_bytes` is set, that holds here too.
         value_bytes: usize = 128, VALUE_BYTES;
+        /// Size of one more value of each node, in bytes. It is random and never changes, like the tokens of a hash ring.
+        constant_bytes: usize = 0, CONSTANT_BYTES;
+        /// How long the cluster has made its writes before a warm boot. An older cluster has larger versions, so its digests are longer.
+        age: Duration = Duration::from_secs(60 * 60), AGE;
         /// CPU time that a simulated node needs for each packet that it sends, and for each packet that it receives. Acknowledgements
         /// count, and a long message counts as all its packets. A node handles one packet after the other, so it manages 1 s /
         /// `cpu_per_packet` packets per second, sent and received together. It drops packets while more than 1 s of work waits. With 0,
@@ -133,6 +154,16 @@ settings! {
 /// The CPU time that a real node needs to send a packet, or to receive one. It is a constant, so that no simulated result depends on the
 /// machine. On a Xeon with 2 GHz, 10,000 nodes need 1.5 cores to send and receive 30,000 packets per second.
 pub const TYPICAL_CPU_PER_PACKET: Duration = Duration::from_micros(25);
+
+choices! {
+    /// The nodes that start with keys.
+    pub enum Owners {
+        /// All nodes, also those that never write.
+        All = "all",
+        /// Only the nodes of `workload.writers`.
+        Writers = "writers",
+    }
+}
 
 choices! {
     /// How nodes become a cluster.
@@ -185,10 +216,16 @@ choices! {
 settings! {
     /// `[workload]`: writes, proposals, joins and leaves.
     pub struct WorkloadSettings {
-        /// Writes per second in the whole cluster. Their number is exact, and each comes at a random time from a random node.
+        /// Writes per second in the whole cluster. Their number is exact, and each comes at a random time from a random writer. With "/node",
+        /// this is the rate of each node that writes. Another time than the second can follow a slash too.
         writes_per_second: f64 = 0.0, WRITE_RATE;
-        /// Size of each written value in bytes.
-        write_bytes: usize = 128, Range::whole(1, WRITE_BYTES_MAX as u64);
+        /// Size of each written value in bytes. If only `cluster.value_bytes` is set, that holds here too.
+        write_bytes: usize = 128, VALUE_BYTES;
+        /// Time between two bursts of writes. All writes of this time come in its first fifth, and within 1 s. The time is adjusted so that
+        /// each phase has a whole number of bursts. With 0, writes come evenly.
+        burst_interval: Duration = Duration::ZERO, PAUSE;
+        /// Whether the writers take turns, so that each one writes at regular intervals.
+        in_turn: bool = false, Range::Flag;
         /// Number of topics. Each write belongs to one of them, and only its subscribers receive it. Needs a protocol with topics, such as
         /// gossipsub.
         topics: usize = 1, Range::whole(1, Topics::MAX as u64);
@@ -247,7 +284,11 @@ pub(crate) fn read_table<S: Declared>(table: Option<&Value>) -> S {
 
 impl Scenario {
     /// Creates a scenario from a table with valid keys.
-    pub(crate) fn read(explicit: &Table, protocols: &Protocols) -> Result<Self, ScenarioError> {
+    pub(crate) fn read(
+        explicit: &Table,
+        values: Values,
+        protocols: &Protocols,
+    ) -> Result<Self, ScenarioError> {
         let run: RunSettings = values::declared(Some(explicit));
         let mut network: NetworkSettings = read_table(explicit.get("network"));
         let sets_latency = explicit.get("network").is_some_and(|network| network.get("latency").is_some());
@@ -273,6 +314,8 @@ impl Scenario {
             node: declared.settings(node)?,
             groups: Group::read(explicit.get("group"), node, declared)?,
             workload: read_table(explicit.get("workload")),
+            values,
+            writers: Writers::read(value_at(explicit, writers::KEY.path)),
             trace: trace::read_key(explicit.get("workload").and_then(|workload| workload.get("trace"))),
             writes: writes::read(explicit.get("write")),
             stages: Vec::new(),
@@ -290,6 +333,7 @@ impl Scenario {
             scenario.cluster.seeds = listed.len();
             scenario.seeds = listed;
         }
+        scenario.read_rate(value_at(explicit, rate::KEY))?;
         scenario.read_stages(explicit)?;
         scenario.resolve_zones()?;
         Ok(scenario)
@@ -325,11 +369,14 @@ impl Scenario {
         changed.with_protocol(&self.protocol, protocols)
     }
 
-    /// Selects the nodes of all faults, joins and leaves again.
+    /// Selects the writers, and the nodes of all faults, joins and leaves again.
     ///
     /// # Errors
     /// If there are too few nodes.
     pub fn update_plan(&mut self) -> Result<(), ScenarioError> {
+        if self.epidemic.is_none() {
+            self.select_writers()?;
+        }
         self.plan = FaultPlan::new(self)?;
         Ok(())
     }
@@ -401,6 +448,12 @@ impl Scenario {
         text += &lines(&self.run);
         text += &format!("protocol = {}\n", Value::from(self.protocol.as_str()));
         let mut cluster = lines(&self.cluster);
+        let mut workload = lines(&self.workload);
+        if self.values.file().is_some() {
+            // The values of a file have their own sizes.
+            cluster = cluster.replace(&format!("value_bytes = {}\n", self.cluster.value_bytes), "");
+            workload = workload.replace(&format!("write_bytes = {}\n", self.workload.write_bytes), "");
+        }
         if !self.seeds.is_empty() {
             let number = format!("\nseeds = {}\n", self.seeds.len());
             cluster = cluster.replace(&number, &format!("\nseeds = {}\n", seeds::to_toml_value(&self.seeds)));
@@ -416,7 +469,8 @@ impl Scenario {
         text.extend(self.zones.iter().map(Zone::to_toml));
         text += &format!("\n[network]\n{network}");
         text.extend(self.between.iter().map(Between::to_toml));
-        text += &format!("\n[workload]\n{}", lines(&self.workload));
+        text += &format!("\n[workload]\nvalues = {}\n", self.values.to_value());
+        text += &format!("writers = {}\n{workload}", self.writers.to_value());
         if !self.trace.is_empty() {
             text += &format!("trace = {}\n", trace::to_toml_value(&self.trace));
         }

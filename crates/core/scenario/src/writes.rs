@@ -8,7 +8,7 @@ use toml::{Table, Value};
 
 use crate::{
     Scenario, ScenarioError, group, limits::NODES_MAX, limits::WRITE_BYTES_MAX, settings::PAUSE, values,
-    victims::ZONE,
+    victims::ZONE, workload::sizes::WRITE_BYTES,
 };
 
 /// The maximum number of writes of one table.
@@ -145,7 +145,8 @@ impl Scenario {
     /// The size of the longest write in bytes, and the key that sets it. `None` without writes.
     pub fn longest_write(&self) -> Option<(&'static str, usize)> {
         let fixed_sizes = self.writes.iter().filter_map(|write| Some(("write.bytes", write.bytes?)));
-        let common = self.uses_write_bytes().then_some(("workload.write_bytes", self.workload.write_bytes));
+        let common =
+            self.uses_write_bytes().then(|| self.longest_value(WRITE_BYTES, self.workload.write_bytes));
         fixed_sizes.chain(common).max_by_key(|(_, bytes)| *bytes)
     }
 

@@ -11,8 +11,7 @@ use rumormill_protocol::{
 };
 
 use crate::{
-    arrivals::Arrivals, letters::to_letters, outbox::Outbox, past_gossip::PastGossip, writes::Writes,
-    writes::written_before,
+    arrivals::Arrivals, outbox::Outbox, past_gossip::PastGossip, writes::Writes, writes::written_before,
 };
 
 mod config;
@@ -49,10 +48,10 @@ use packet::{Content, PACKET_BYTES_MAX};
 /// single UDP datagram, which limits the cluster ([`Chitchat::nodes_max`]).
 ///
 /// # Writes
-/// A write sets a key of its node. The library's values are text, so each byte becomes a letter or a digit. Deletes are missing.
+/// A write sets a key of its node. The library's values are text, so a value that is not UTF-8 travels as Base64. Deletes are missing.
 ///
 /// # Differences
-/// After a warm boot, nodes have no seed nodes, and the values of the boot are random bytes. When a detector has all
+/// After a warm boot, nodes have no seed nodes. When a detector has all
 /// `sampling_window_size` intervals, a new one replaces an average one instead of the oldest one.
 pub struct Chitchat {
     start: Start,
@@ -188,7 +187,7 @@ impl Protocol for Chitchat {
             }
             Command::Leave => self.next_gossip = None,
             Command::Put { number, key, value } if self.next_gossip.is_some() => {
-                self.put(number, key, &value);
+                self.put(number, key, value);
             }
             Command::Delete { number, .. } if self.next_gossip.is_some() => {
                 self.out.emit(Event::Refused { number, refusal: Refusal::Unsupported });
@@ -385,20 +384,19 @@ impl Chitchat {
         }
     }
 
-    fn put(&mut self, number: u64, key: Key, value: &Value) {
-        let refusal = if value.len() > WRITE_BYTES_MAX {
+    fn put(&mut self, number: u64, key: Key, value: Value) {
+        let refusal = if text::to_text(&value).len() > WRITE_BYTES_MAX {
             Some(Refusal::ValueLength)
         } else {
-            Refusal::check(&key, value)
+            Refusal::check(&key, &value)
         };
         if let Some(refusal) = refusal {
             self.out.emit(Event::Refused { number, refusal });
             return;
         }
-        let text = to_letters(value);
         let me = self.identity();
         let writes = self.writes.entry(me.generation).or_default();
-        let Some(entry) = writes.write(me.node, me.generation, key, text) else {
+        let Some(entry) = writes.write(me.node, me.generation, key, value) else {
             self.out.emit(Event::Refused { number, refusal: Refusal::TooManyKeys });
             return;
         };
@@ -491,6 +489,10 @@ impl View for Chitchat {
 
     fn alive(&self) -> usize {
         self.alive
+    }
+
+    fn stored_bytes(&self, writer: NodeId) -> Option<usize> {
+        Some(self.writes.values().map(|writes| writes.value_bytes(writer)).sum())
     }
 
     fn version(&self, writer: NodeId) -> u64 {

@@ -204,6 +204,10 @@ impl<M> View for Core<M> {
         self.writes.version(writer)
     }
 
+    fn stored_bytes(&self, writer: NodeId) -> Option<usize> {
+        Some(self.writes.value_bytes(writer))
+    }
+
     fn counter(&self, counter: Counter) -> u64 {
         match counter {
             Counter::WritesReceived => self.received,

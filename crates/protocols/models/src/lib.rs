@@ -21,7 +21,6 @@ mod foca;
 mod gossipsub;
 #[cfg(feature = "iroh")]
 mod iroh;
-mod letters;
 mod memberlist;
 mod outbox;
 mod past_gossip;

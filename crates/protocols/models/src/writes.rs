@@ -62,6 +62,11 @@ impl Writes {
         kept.chain(later).filter(move |entry| entry.dot.counter > version)
     }
 
+    /// The size of all values of `writer`.
+    pub(crate) fn value_bytes(&self, writer: NodeId) -> usize {
+        self.writes_after(writer, 0).map(|entry| entry.value.len()).sum()
+    }
+
     /// Removes the writes of `writer` after the boot.
     pub(crate) fn forget(&mut self, writer: NodeId) {
         self.since_boot.remove(&writer);

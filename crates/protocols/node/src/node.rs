@@ -258,6 +258,10 @@ impl View for Node {
         self.replication.store().version(writer)
     }
 
+    fn stored_bytes(&self, writer: NodeId) -> Option<usize> {
+        Some(self.replication.store().value_bytes(writer))
+    }
+
     fn siblings(&self, key: &str) -> Vec<Dot> {
         self.replication.store().current_siblings(key).to_vec()
     }

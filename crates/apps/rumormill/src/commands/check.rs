@@ -44,7 +44,7 @@ pub(crate) struct CheckArgs {
     #[arg(
         long,
         value_name = "NAME|FILE.toml",
-        conflicts_with_all = ["subject", "preset", "protocol", "processes", "duration", "rate", "topology", "seed", "config", "set"]
+        conflicts_with_all = ["subject", "preset", "protocol", "processes", "duration", "rate", "workload", "values", "value_size", "state_size", "writers", "topology", "seed", "config", "set"]
     )]
     program: Option<String>,
     /// Tries the command that starts your library as all nodes, such as "python3 gossip.py"

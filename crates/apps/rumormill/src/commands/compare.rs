@@ -1,5 +1,7 @@
 //! The command `compare`: runs ways to share state, protocols, programs or backends side by side.
 
+use std::time::Duration;
+
 use clap::Args;
 use rumormill_harness::{Error, Experiment, Registry};
 use rumormill_metrics::Strategy;
@@ -9,7 +11,7 @@ use rumormill_sweep::Plan;
 use crate::{
     backends::{Backends, fleet::FleetOptions},
     exit_code::DONE,
-    options::{RunOptions, refuse_epidemic},
+    options::{RunOptions, refuse_epidemic, values},
     sweep,
     terminal::output,
     variants::VariantOptions,
@@ -20,6 +22,8 @@ Examples:
   rumormill compare
   rumormill compare --variants full,delta
   rumormill compare --nodes 10000 --on sim
+  rumormill compare --nodes 50 --values mine.jsonl --state-size 10kB --rate 2/min/node
+  rumormill compare --workload heartbeats
   rumormill compare --nodes 100 --on sim --protocols rumormill,foca
 
 --help lists all options.";
@@ -31,9 +35,14 @@ Examples:
   rumormill compare --nodes 300 --duration 1m --out compare-300
   rumormill compare --nodes 10000 --on sim
   rumormill compare --nodes 200 --hosts a,b,c
-  rumormill compare --nodes 50 --set cluster.value_bytes=1024 --json > result.json
+  rumormill compare --nodes 50 --values mine.jsonl --state-size 10kB --rate 2/min/node
+  rumormill compare --workload heartbeats
+  rumormill compare --values random --value-size 1kB --writers 10% --json > result.json
   rumormill compare --set network.latency=20ms --set network.loss=0.01
   rumormill compare --nodes 100 --on sim --protocols rumormill,all-to-all,central
+
+Without a scenario, the workload is services: each node has 8 JSON records of 128 B, and the cluster makes 10 writes per
+second. rumormill keys workload.name describes all workloads.
 
 All variants have the same partners, writes and crashes. Each differs from the one before in one thing:
   full        sends its whole state, once per second to one partner
@@ -73,12 +82,36 @@ pub(crate) fn run(mut args: CompareArgs, registry: &Registry) -> Result<u8, Erro
 impl CompareArgs {
     /// Fills in the defaults of the command, and reads the scenario.
     fn prepare_matrix(&mut self, registry: &Registry) -> Result<Matrix, Error> {
-        self.options.use_default_scenario();
+        if !self.options.source.is_given() {
+            self.use_default_scenario();
+        }
         self.fleet.imply_backend(&mut self.options.backend);
         if self.variants.is_empty() {
             self.variants.variants = Strategy::ALL.to_vec();
         }
         Ok(self.variants.builder(&mut self.options, registry)?.into_matrix()?)
+    }
+
+    /// Chooses a scenario with writes and crashes.
+    fn use_default_scenario(&mut self) {
+        /// In a smaller cluster only one node crashes, because three crashes would leave no two nodes.
+        const NODES_FOR_ALL_CRASHES: usize = 5;
+        /// The time of the crashes. In a shorter run they happen immediately.
+        const CRASH_AT: Duration = Duration::from_secs(1);
+
+        self.options.source.preset = Some("compare".to_owned());
+        let scenario = &mut self.options.scenario;
+        // Not each recipe can pass JSON to its program.
+        if self.variants.programs.is_empty() {
+            scenario.workload.get_or_insert_with(|| "services".to_owned());
+        }
+        let nodes = scenario.nodes.as_deref().and_then(|nodes| values::index::<usize>(nodes).ok());
+        if nodes.is_some_and(|nodes| nodes < NODES_FOR_ALL_CRASHES) {
+            scenario.set_defaults(&["fault.nodes=1"]);
+        }
+        if scenario.duration.is_some_and(|duration| duration <= CRASH_AT) {
+            scenario.set_defaults(&["fault.at=0s"]);
+        }
     }
 
     fn experiment(&self, scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
@@ -91,8 +124,6 @@ impl CompareArgs {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use rumormill_harness::Variant;
     use rumormill_node::NodeSettings;
 

@@ -26,7 +26,7 @@ use serde_json::json;
 use crate::{
     exit_code::DONE,
     monitor::Monitor,
-    options::{JobsOption, values},
+    options::{JobsOption, value_file, values},
     picture::save_chart,
     replay, results,
     terminal::{interruption, output},
@@ -61,6 +61,9 @@ pub(crate) struct ExplainArgs {
     /// Command that starts the library again, if the nodes of this run were a library
     #[arg(long, value_name = "COMMAND")]
     pub(crate) library: Option<String>,
+    /// The file or directory of the values again, if this run had one
+    #[arg(long, value_name = "FILE")]
+    pub(crate) values: Option<PathBuf>,
     /// Also draws the story as a message diagram in this file (.svg, .pdf or .png)
     #[arg(long, value_name = "FILE")]
     pub(crate) picture: Option<PathBuf>,
@@ -87,6 +90,7 @@ pub(crate) fn run(args: &ExplainArgs, registry: &Registry) -> Result<u8, Error> 
     if !result.backend.has_virtual_time() {
         return print_beliefs(&directory, variant, &subject, args.json).map(|()| DONE);
     }
+    let registry = &registry.with_values(args.values.as_deref().map(value_file::read).transpose()?);
     let scenario = replay::scenario(&directory, &result, variant, registry)?;
     let experiment = rumormill_sim::simulated(scenario, registry)?;
     let mut monitor = Monitor::open(args.quiet || args.json || !io::stderr().is_terminal())?;

@@ -36,7 +36,8 @@ pub(crate) const MORE_EXAMPLES: &str = "\
 Examples:
   rumormill load
   rumormill load --nodes 200 --on sim --set network.rate=20mbit
-  rumormill load --on sim --set cluster.cpu_per_packet=100us --set workload.write_bytes=256
+  rumormill load --on sim --set cluster.cpu_per_packet=100us --value-size 256B
+  rumormill load --on sim --values mine.jsonl --writers 1
   rumormill load --require 'convergence-p99 <= 200ms' --require 'sustained >= 200'
   rumormill load --on sim --protocols rumormill,gossipsub --require 'convergence-p99 <= 5s'
   rumormill load --on sim --variants digest,delta-tree --require 'convergence-p99 <= 10s'
@@ -46,7 +47,7 @@ Examples:
 
 The test raises the rate of writes in steps until one is broken, and narrows the limit to 10 %. A long step confirms the
 answer. A step is broken if it breaks a limit of --require, if its backlog grows, or if less than 99 % of its deliveries
-arrive. A delivery is one value that arrives at one receiver. Values have 1 kB, unless workload.write_bytes is set.
+arrive. A delivery is one value that arrives at one receiver. Without options, values are 1 kB of random bytes.
 Simulated nodes have network.rate=10mbit and cluster.cpu_per_packet=25us, unless you limit a link or the CPU yourself.
 The default protocol is rumormill, which is the gossip node of this program.
 
@@ -64,7 +65,7 @@ const NOT_REPEATED: [&str; 5] = ["--require", "--junit", "--out", "--output", "-
 
 #[derive(Debug, Args)]
 #[command(
-    mut_arg("rate", |arg| arg.help("First rate, in writes per second in the whole cluster [default: 10]")),
+    mut_arg("rate", |arg| arg.help("First rate, in writes per second in the whole cluster, or such as 0.1/node [default: 10]")),
     mut_arg("duration", |arg| arg.help("Length of the long step that confirms the answer [default: 15s, simulated 30s]")),
     mut_arg("require", |arg| arg.help(
         "Limit that each step must keep, or a limit of the answer such as 'sustained >= 200'; may be repeated \

@@ -19,16 +19,18 @@ use crate::{
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill run --nodes 100 --duration 30s --rate 100
+  rumormill run --nodes 50 --values mine.jsonl --state-size 10kB --rate 2/min/node
   rumormill run --preset idle --nodes 500
   rumormill run --preset crash --print > crash.toml
   rumormill run crash.toml --set network.loss=0.01
   rumormill run --preset crash --on sim --protocol consul --config /etc/consul.d/consul.hcl
 
-Without a scenario, the nodes make 10 writes per second, and 3 of them crash. --list shows the presets. --help lists all options.";
+Without a scenario, the nodes make 10 writes per second, and nothing fails. --list shows the presets. --help lists all options.";
 
 pub(crate) const MORE_EXAMPLES: &str = "\
 Examples:
   rumormill run --nodes 100 --duration 30s --rate 100
+  rumormill run --nodes 50 --values mine.jsonl --state-size 10kB --rate 2/min/node
   rumormill run --preset idle --nodes 500
   rumormill run --preset crash --print > crash.toml
   rumormill run crash.toml --set node.protocol_period=500ms --set node.probe_timeout=200ms
@@ -52,7 +54,10 @@ Faults are lists in a scenario file. This example cuts off 5 nodes for 20 s, and
 rumormill keys fault.kind explains all kinds of faults.";
 
 /// Changes of the scenario of `compare` that make it the default of `run`. Only `compare` lengthens the warm-up by itself.
-const DEFAULT_SETTINGS: [&str; 2] = ["name=default", "phases.warm_up=5s"];
+const DEFAULT_SETTINGS: [&str; 3] = ["name=default", "phases.warm_up=5s", "fault=[]"];
+
+/// The last line after the default scenario.
+const NO_FAULTS: &str = "No node failed in this run. To measure detection, add --preset crash\n";
 
 #[derive(Debug, Args)]
 pub(crate) struct RunArgs {
@@ -79,6 +84,7 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
     if args.list {
         return output::print(&presets::list()).map(|()| DONE);
     }
+    let is_default = !args.options.source.is_given();
     let (matrix, user_config) = args.prepare_matrix(registry)?;
     if args.options.preview.print {
         return output::print(&matrix.to_toml()).map(|()| DONE);
@@ -94,13 +100,17 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
     if !args.options.output.json && matrix.cells.len() == 1 {
         output::print(&changes)?;
     }
+    if is_default && !args.options.output.json && first.faults.is_empty() && first.epidemic.is_none() {
+        output::print(NO_FAULTS)?;
+    }
     Ok(code)
 }
 
 impl RunArgs {
     /// Fills in the defaults of the command, and reads the scenario and the files of `--config`.
     fn prepare_matrix(&mut self, registry: &Registry) -> Result<(Matrix, UserConfig), Error> {
-        if self.options.use_default_scenario() {
+        if !self.options.source.is_given() {
+            self.options.source.preset = Some("compare".to_owned());
             self.options.scenario.set_defaults(&DEFAULT_SETTINGS);
         }
         if let Some(program) = &self.program {

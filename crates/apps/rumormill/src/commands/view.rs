@@ -87,6 +87,7 @@ const WAITING_MAX: usize = 16;
 /// Serves the page until the process ends.
 pub(crate) fn run(args: &ViewArgs, registry: &Registry) -> Result<u8, Error> {
     interruption::end_on_signal()?;
+    let registry = &registry.with_values(args.scenario.read_values()?);
     let (queue, requests) = mpsc::sync_channel(WAITING_MAX);
     let routes = routes(args, registry, queue)?;
     let server = Server::open(args.port, routes)?;
@@ -231,7 +232,11 @@ fn first_view(args: &ViewArgs, registry: &Registry) -> Result<(Value, Option<Kep
     match (&args.path, &args.preset) {
         (Some(path), _) if is_result(path) => {
             let directory = results::directory(path, "view")?;
-            if has_changes {
+            // A file of values does not change the result, and its simulation needs it.
+            let kind = args.scenario.values.clone().filter(|_| args.scenario.values_path().is_none());
+            if args.protocol.is_some()
+                || !(ScenarioOptions { values: kind, ..args.scenario.clone() }).is_empty()
+            {
                 let scenario = directory.join(SCENARIO);
                 let problem = format!(
                     "options cannot change a result: give {} to simulate it again",

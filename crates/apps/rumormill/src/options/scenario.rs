@@ -10,10 +10,10 @@ use humantime::format_duration;
 use rumormill_config::UserConfig;
 use rumormill_harness::{Error, Registry};
 use rumormill_protocol::parse_bytes_per_second;
-use rumormill_scenario::{ScenarioBuilder, presets};
+use rumormill_scenario::{ScenarioBuilder, ValueFile, presets};
 use rumormill_sweep::files::{read_text, result::SCENARIO};
 
-use super::{config, values::time};
+use super::{config, value_file, values::time};
 use crate::terminal::output;
 
 /// The source of a scenario. Options then change single keys.
@@ -45,7 +45,7 @@ impl Source {
 }
 
 /// Changes of single keys of a scenario. Numbers stay text, because the scenario validates them.
-#[derive(Debug, Default, PartialEq, Eq, Args)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct ScenarioOptions {
     /// Number of nodes (cluster.nodes)
     #[arg(short, long, value_name = "N", allow_negative_numbers = true)]
@@ -53,9 +53,24 @@ pub(crate) struct ScenarioOptions {
     /// Length of the measured phase, such as 30s (phases.measure)
     #[arg(short, long, alias = "seconds", value_name = "TIME", allow_negative_numbers = true, value_parser = time)]
     pub(crate) duration: Option<Duration>,
-    /// Writes per second in the whole cluster (workload.writes_per_second)
+    /// Writes per second in the whole cluster, such as 10. For each node that writes: 0.1/node or 1/min/node (workload.writes_per_second)
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     pub(crate) rate: Option<String>,
+    /// Data and writes of a real application: services, heartbeats, config or blocks. Other options change it further (workload.name)
+    #[arg(long, value_name = "NAME")]
+    pub(crate) workload: Option<String>,
+    /// Content of the values: json, random, a file with one value on each line, or a directory with one in each file (workload.values)
+    #[arg(long, value_name = "json|random|FILE")]
+    pub(crate) values: Option<PathBuf>,
+    /// Size of each value, such as 1kB. The values of a file keep their own sizes (cluster.value_bytes, workload.write_bytes)
+    #[arg(long, value_name = "SIZE", allow_negative_numbers = true)]
+    pub(crate) value_size: Option<String>,
+    /// Size of all values that one node owns, such as 10kB. It sets the number of keys (cluster.state_bytes)
+    #[arg(long, value_name = "SIZE", allow_negative_numbers = true)]
+    pub(crate) state_size: Option<String>,
+    /// Nodes that write, such as 1 or 10% [default: all] (workload.writers)
+    #[arg(long, value_name = "N|PERCENT", allow_negative_numbers = true)]
+    pub(crate) writers: Option<String>,
     /// Built-in zones or regions and their latencies (topology)
     #[arg(long, value_name = "NAME")]
     pub(crate) topology: Option<String>,
@@ -78,6 +93,8 @@ impl ScenarioOptions {
                 "--rate {rate}: give writes per second, or limit the bandwidth with --set network.rate={rate}"
             )));
         }
+        set_if_given(builder, "--workload", "workload.name", self.workload.as_deref())?;
+        self.apply_values(builder)?;
         for NamedOption { option, key, value } in self.named_options() {
             set_if_given(builder, option, key, value.as_deref())?;
         }
@@ -103,6 +120,29 @@ impl ScenarioOptions {
         Ok(user_config)
     }
 
+    /// The path of `--values`, unless the option names a kind of values.
+    pub(crate) fn values_path(&self) -> Option<&Path> {
+        self.values.as_deref().filter(|path| !["json", "random"].map(Some).contains(&path.to_str()))
+    }
+
+    /// Reads the file of `--values`, if the option names one.
+    pub(crate) fn read_values(&self) -> Result<Option<ValueFile>, Error> {
+        self.values_path().map(value_file::read).transpose()
+    }
+
+    fn apply_values(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
+        let Some(path) = self.values_path() else {
+            let kind = self.values.as_deref().and_then(Path::to_str);
+            return set_if_given(builder, "--values", "workload.values", kind);
+        };
+        if self.value_size.is_some() {
+            let problem = "--value-size cannot be set, because the values of a file keep their own sizes: use --state-size for the data of a node";
+            return Err(Error::BadInput(problem.to_owned()));
+        }
+        let applied = builder.set_values(value_file::read(path)?);
+        applied.map_err(|error| Error::BadInput(format!("--values {}: {error}", path.display())))
+    }
+
     /// Adds settings that `--set` can replace.
     pub(crate) fn set_defaults(&mut self, settings: &[&str]) {
         self.set.splice(0..0, settings.iter().map(|&setting| setting.to_owned()));
@@ -113,15 +153,30 @@ impl ScenarioOptions {
         *self == Self::default()
     }
 
-    fn named_options(&self) -> [NamedOption; 5] {
+    fn named_options(&self) -> [NamedOption; 9] {
         let duration = self.duration.map(|duration| format_duration(duration).to_string());
-        let rate = self.rate.as_ref().map(|rate| rate.trim_end_matches("/s").to_owned());
         [
             NamedOption { option: "--nodes", key: "cluster.nodes", value: self.nodes.clone() },
             NamedOption { option: "--topology", key: "topology", value: self.topology.clone() },
             NamedOption { option: "--seed", key: "seed", value: self.seed.clone() },
             NamedOption { option: "--duration", key: "phases.measure", value: duration },
-            NamedOption { option: "--rate", key: "workload.writes_per_second", value: rate },
+            NamedOption { option: "--rate", key: "workload.writes_per_second", value: self.rate.clone() },
+            NamedOption {
+                option: "--value-size",
+                key: "cluster.value_bytes",
+                value: self.value_size.clone(),
+            },
+            NamedOption {
+                option: "--value-size",
+                key: "workload.write_bytes",
+                value: self.value_size.clone(),
+            },
+            NamedOption {
+                option: "--state-size",
+                key: "cluster.state_bytes",
+                value: self.state_size.clone(),
+            },
+            NamedOption { option: "--writers", key: "workload.writers", value: self.writers.clone() },
         ]
     }
 }

@@ -62,7 +62,12 @@ pub(super) fn variants(
 }
 
 fn lengthen_warm_up(variant: &mut Variant, strategy: Strategy) {
-    let needed = time_until_steady(strategy, &variant.scenario);
+    let mut needed = time_until_steady(strategy, &variant.scenario);
+    let burst_interval = variant.scenario.workload.burst_interval;
+    if !burst_interval.is_zero() {
+        // The bursts of the warm-up then have the size and the rhythm of the measured ones.
+        needed = burst_interval.mul_f64(needed.div_duration_f64(burst_interval).ceil());
+    }
     let warm_up = &mut variant.scenario.phases.warm_up;
     *warm_up = needed.min(WARM_UP_MAX).max(*warm_up);
     if *warm_up < needed {
@@ -112,8 +117,9 @@ fn replication(strategy: Strategy, scenario: &Scenario) -> ReplicationResult {
         strategy,
         interval_us: strategy.is_periodic().then(|| node_settings(scenario).full_interval.as_micros() as u64),
         warm_up_us: scenario.phases.warm_up.as_micros() as u64,
-        state_bytes_per_node: (scenario.cluster.keys_per_node * scenario.cluster.value_bytes) as u64,
-        write_bytes: scenario.workload.write_bytes as u64,
+        // The run measures both sizes.
+        state_bytes_per_node: 0,
+        write_bytes: 0,
     }
 }
 

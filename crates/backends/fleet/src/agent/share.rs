@@ -6,11 +6,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use rumormill_harness::{contacts, raise_descriptor_limit, warm_boot};
 use rumormill_local::{BoundSockets, SpareSockets};
 use rumormill_net::tls::real::{Authority, Seal};
-use rumormill_scenario::{Scenario, ScenarioBuilder};
+use rumormill_protocol::Value;
+use rumormill_scenario::{Scenario, ScenarioBuilder, ValueFile};
 use tracing::info;
 
 use super::{
@@ -33,6 +34,9 @@ pub(super) struct AgentServer<'a> {
     clock: AgentClock,
     hosting: &'a mut dyn Hosting,
     replies: Sender<Reply>,
+    /// The values of the user's file that have arrived, and their size.
+    values: Vec<Value>,
+    value_bytes: usize,
     share: Option<(Setup, Scenario)>,
     spare_sockets: Option<SpareSockets>,
     probes: Option<Probes>,
@@ -47,6 +51,8 @@ impl<'a> AgentServer<'a> {
             clock,
             hosting,
             replies,
+            values: Vec::new(),
+            value_bytes: 0,
             share: None,
             spare_sockets: None,
             probes: None,
@@ -75,6 +81,7 @@ impl<'a> AgentServer<'a> {
 
     pub(super) fn handle_request(&mut self, request: AgentRequest) {
         let handled = match request {
+            AgentRequest::Values(values) => self.add_values(values).map(|()| self.reply(Reply::GotValues)),
             AgentRequest::Prepare(setup) => self.prepare(setup).map(|reply| self.reply(reply)),
             AgentRequest::Probe(plan) => self.probe(plan),
             AgentRequest::Launch { book, seal } => self.launch(book, &seal),
@@ -100,9 +107,22 @@ impl<'a> AgentServer<'a> {
         let _ = self.replies.send(reply);
     }
 
+    fn add_values(&mut self, values: Vec<Value>) -> anyhow::Result<()> {
+        self.value_bytes += values.iter().map(|value| value.len()).sum::<usize>();
+        let fits = self.value_bytes <= ValueFile::BYTES_MAX
+            && self.values.len() + values.len() <= ValueFile::COUNT_MAX;
+        ensure!(fits, "the coordinator sends more values than a file can have");
+        self.values.extend(values);
+        Ok(())
+    }
+
     fn prepare(&mut self, setup: Setup) -> anyhow::Result<Reply> {
         let mut builder = ScenarioBuilder::new(self.hosting.protocols().clone());
         builder.overlay(&setup.scenario)?;
+        if let Some(named) = builder.values().file() {
+            let file = ValueFile::new(named.sha256().to_owned(), std::mem::take(&mut self.values));
+            builder.offer_values(file.context("the values of the scenario are missing")?);
+        }
         let scenario = builder.finish()?;
         if let Err(refusal) = self.hosting.check(&setup, &scenario) {
             return Ok(Reply::Refused(refusal.to_string()));

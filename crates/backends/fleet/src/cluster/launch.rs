@@ -9,7 +9,8 @@ use std::{
 
 use rumormill_harness::{Capabilities, Cluster, ClusterError, RemoteCluster};
 use rumormill_net::tls::real;
-use rumormill_protocol::Time;
+use rumormill_protocol::{Time, Value};
+use rumormill_scenario::ValueFile;
 use tracing::info;
 
 use super::{
@@ -34,6 +35,9 @@ const CHECK_EVERY: Duration = Duration::from_millis(10);
 
 /// Interval at which the coordinator asks whether an agent will never start.
 const HOPE_CHECK_EVERY: Duration = Duration::from_secs(2);
+
+/// A request with values ends after this size. A slow connection then answers each one in time.
+const VALUES_REQUEST_BYTES: usize = 1 << 20;
 
 impl FleetCluster {
     /// Waits for the agents, assigns the nodes, and starts them. The nodes are idle until they get commands. `say` receives a
@@ -85,6 +89,7 @@ impl FleetCluster {
             here: Location::here(),
             wait_policy,
         };
+        fleet.send_values(spec.values.file().and_then(ValueFile::content).unwrap_or_default())?;
         if let Some(listeners) = fleet.prepare(spec)? {
             fleet.check_reachability(&listeners, spec.host.as_ref().and_then(|host| host.ports))?;
         }
@@ -115,6 +120,24 @@ impl FleetCluster {
             link.connection.read_reply(&self.wait_policy).map_err(|why| cannot_start(link, &why))
         };
         self.agents.iter().map(read).collect()
+    }
+
+    /// Gives each agent the values of the user's file.
+    fn send_values(&self, values: &[Value]) -> Result<(), ClusterError> {
+        let mut first = 0;
+        let mut bytes = 0;
+        for (end, value) in (1..).zip(values) {
+            bytes += value.len();
+            if bytes >= VALUES_REQUEST_BYTES || end == values.len() {
+                let replies = self.request(|_, _| AgentRequest::Values(values[first..end].to_vec()))?;
+                if let Some(index) = replies.iter().position(|reply| !matches!(reply, Reply::GotValues)) {
+                    return Err(invalid_reply(&self.agents[index]));
+                }
+                first = end;
+                bytes = 0;
+            }
+        }
+        Ok(())
     }
 
     /// Assigns the nodes, and notes their addresses. Returns the addresses for test packets, if the agents send them.

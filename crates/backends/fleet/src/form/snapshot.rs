@@ -18,6 +18,7 @@ struct NodeForm {
     /// Positions of counters, with their increase.
     more: Vec<(u8, u64)>,
     messages_dropped: u64,
+    own_bytes: Option<usize>,
     look: NodeLook,
 }
 
@@ -38,7 +39,12 @@ impl SnapshotWriter {
             let more = counts.iter().zip(&*last).map(|(now, then)| now.saturating_sub(*then));
             let more = (0..).zip(more).filter(|&(_, more)| more > 0).collect();
             *last = counts;
-            nodes.push(NodeForm { more, messages_dropped: node.messages_dropped, look: node.look() });
+            nodes.push(NodeForm {
+                more,
+                messages_dropped: node.messages_dropped,
+                own_bytes: node.own_bytes,
+                look: node.look(),
+            });
         }
         let lag = snapshot.lag.since(&self.lag).entries();
         self.lag = snapshot.lag;
@@ -64,7 +70,9 @@ impl SnapshotReader {
         if form.nodes.len() != self.last.nodes.len() {
             return false;
         }
-        for (node, NodeForm { more, messages_dropped, look }) in self.last.nodes.iter_mut().zip(form.nodes) {
+        for (node, NodeForm { more, messages_dropped, own_bytes, look }) in
+            self.last.nodes.iter_mut().zip(form.nodes)
+        {
             add(&mut node.traffic_counters, &more);
             let NodeLook { links_up, links_pending, alive, crashed, queues, meshes } = look;
             let traffic_counters = std::mem::take(&mut node.traffic_counters);
@@ -77,6 +85,7 @@ impl SnapshotReader {
                 crashed,
                 queues,
                 meshes,
+                own_bytes,
             };
         }
         self.last.lag.add_entries(form.lag);

@@ -190,6 +190,7 @@ fn ended(agent: Agent) -> Result<(), AgentError> {
 
 fn launch(agents: Vec<AgentPipe>, on_loss: OnLoss) -> Result<FleetCluster, ClusterError> {
     let spec = FleetSpec {
+        values: rumormill_scenario::Values::Random,
         version: VERSION.into(),
         protocol: "rumormill".into(),
         scenario: scenario(),

@@ -3,10 +3,7 @@ use std::collections::VecDeque;
 use rumormill_protocol::{NodeId, Purpose, Random, Time, generator, stream};
 use rumormill_scenario::Scenario;
 
-use super::{
-    LoadGenerator, Writers, key,
-    keys::{Keys, value},
-};
+use super::{LoadGenerator, Writers, WrittenValues, key, keys::Keys};
 use crate::schedule::ScheduledStep;
 
 /// Writes at fixed times. All writes of one moment have different keys, so that none replaces another.
@@ -32,7 +29,7 @@ impl FixedWriteGenerator {
         let mut batches = VecDeque::<PendingWrites>::new();
         for write in &scenario.writes {
             let at = measured + write.at;
-            if writers.active_at(at).next().is_none() {
+            if !writers.any_at(at) {
                 continue;
             }
             let before = batches.back().filter(|before| before.at == at);
@@ -54,12 +51,12 @@ impl LoadGenerator for FixedWriteGenerator {
         self.batches.front().map(|batch| batch.at)
     }
 
-    fn next(&mut self, writers: &Writers) -> Option<ScheduledStep> {
+    fn next(&mut self, writers: &mut Writers, values: &mut WrittenValues<'_>) -> Option<ScheduledStep> {
         let batch = self.batches.front_mut()?;
         // All writes of a batch have the same writer.
         let writer = *batch.writer.get_or_insert_with(|| writers.draw(&mut self.random, batch.at));
         let key = self.keys.draw_shared(&mut self.random).unwrap_or_else(|| key(batch.key));
-        let value = Some(value(&mut self.random, batch.bytes));
+        let value = Some(values.next(&mut self.random, batch.bytes));
         batch.count -= 1;
         batch.key += 1;
         if batch.count == 0 {

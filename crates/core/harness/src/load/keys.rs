@@ -1,7 +1,5 @@
-use std::sync::Arc;
-
-use rand::{Rng, RngExt};
-use rumormill_protocol::{Key, Random, SHARED_KEY_PREFIX, Value};
+use rand::RngExt;
+use rumormill_protocol::{Key, Random, SHARED_KEY_PREFIX};
 use rumormill_scenario::Scenario;
 
 /// The keys to which nodes write.
@@ -36,11 +34,4 @@ impl Keys {
 /// The name of a node's own key.
 pub(crate) fn key(number: u32) -> Key {
     format!("k{number}").into()
-}
-
-/// A random value, which cannot be compressed.
-pub(crate) fn value(random: &mut Random, bytes: usize) -> Value {
-    let mut value = vec![0; bytes];
-    random.fill_bytes(&mut value);
-    Arc::from(value)
 }

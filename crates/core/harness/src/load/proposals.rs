@@ -4,7 +4,7 @@ use rand::{RngExt, seq::SliceRandom};
 use rumormill_protocol::{NodeId, Purpose, Random, Time, generator, stream};
 use rumormill_scenario::Scenario;
 
-use super::{LoadGenerator, Writers, value};
+use super::{LoadGenerator, Writers, WrittenValues, values::random_value};
 use crate::schedule::ScheduledStep;
 
 /// The size of a proposed value, in bytes. A hash of a configuration has this size.
@@ -15,6 +15,8 @@ const VALUE_BYTES: usize = 32;
 pub(super) struct Proposals {
     random: Random,
     per_second: f64,
+    /// Number of nodes that are there at the start.
+    nodes: u32,
     proposers: usize,
     slot: u64,
     end: Time,
@@ -26,6 +28,7 @@ impl Proposals {
         let mut proposals = Self {
             random: generator(stream(scenario.run.seed, Purpose::Proposals, None)),
             per_second: scenario.workload.proposals_per_second,
+            nodes: scenario.cluster.nodes as u32,
             proposers: scenario.workload.proposers,
             slot: 0,
             end: measured + scenario.phases.measure,
@@ -51,13 +54,15 @@ impl LoadGenerator for Proposals {
         self.next_at
     }
 
-    fn next(&mut self, writers: &Writers) -> Option<ScheduledStep> {
+    fn next(&mut self, writers: &mut Writers, _: &mut WrittenValues<'_>) -> Option<ScheduledStep> {
         let at = self.next_at?;
         self.next_at = self.draw_time_after(at);
         self.slot += 1;
-        let mut nodes: Vec<NodeId> = writers.active_at(at).collect();
+        let mut nodes: Vec<NodeId> =
+            (0..self.nodes).map(NodeId).filter(|&node| writers.is_active(node, at)).collect();
         let proposers = nodes.partial_shuffle(&mut self.random, self.proposers).0;
-        let values = proposers.iter().map(|&node| (node, value(&mut self.random, VALUE_BYTES))).collect();
+        let values =
+            proposers.iter().map(|&node| (node, random_value(&mut self.random, VALUE_BYTES))).collect();
         Some(ScheduledStep::Propose { slot: self.slot, values })
     }
 }

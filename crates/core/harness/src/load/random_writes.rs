@@ -5,13 +5,13 @@ use rumormill_protocol::{Purpose, Random, Time, generator, stream};
 use rumormill_scenario::{Scenario, WriteStage};
 
 use super::{
-    LoadGenerator, Writers,
-    keys::{Keys, value},
+    LoadGenerator, Writers, WrittenValues,
+    keys::Keys,
     slots::{Slot, slots},
 };
 use crate::schedule::ScheduledStep;
 
-/// The writes of one phase, at random times. Each comes from a random node, and sets or deletes a random key of this node, or a shared key.
+/// The writes of one phase, at random times. Each comes from one of the writers, and sets or deletes a random key of this node, or a shared key.
 ///
 /// The number of writes in each [`Slot`] is exact, so no seed has more load than another.
 pub(super) struct RandomWrites {
@@ -39,7 +39,12 @@ impl RandomWrites {
             bytes: scenario.workload.write_bytes,
             deletes: scenario.workload.deletes,
             keys: Keys::new(scenario),
-            slots: Box::new(slots(stages, start, scenario.workload.writes_per_second)),
+            slots: Box::new(slots(
+                stages,
+                start,
+                scenario.workload.writes_per_second,
+                scenario.workload.burst_interval,
+            )),
             times: Vec::new(),
         };
         writes.draw_times(writers);
@@ -53,7 +58,7 @@ impl RandomWrites {
         {
             for _ in 0..slot.writes {
                 let at = slot.start + Duration::from_nanos(self.random.random_range(0..slot.length_ns));
-                if writers.active_at(at).next().is_some() {
+                if writers.any_at(at) {
                     self.times.push(at);
                 }
             }
@@ -67,14 +72,14 @@ impl LoadGenerator for RandomWrites {
         self.times.last().copied()
     }
 
-    fn next(&mut self, writers: &Writers) -> Option<ScheduledStep> {
+    fn next(&mut self, writers: &mut Writers, values: &mut WrittenValues<'_>) -> Option<ScheduledStep> {
         let at = self.times.pop()?;
         self.draw_times(writers);
-        let writer = writers.draw(&mut self.random, at);
+        let writer = writers.next(&mut self.random, at);
         let shared = self.keys.draw_shared(&mut self.random);
         let key = shared.unwrap_or_else(|| self.keys.draw_own(&mut self.random));
         let deletes = self.deletes > 0.0 && self.random.random_bool(self.deletes);
-        let value = (!deletes).then(|| value(&mut self.random, self.bytes));
+        let value = (!deletes).then(|| values.next(&mut self.random, self.bytes));
         Some(ScheduledStep::Write { writer, key, value })
     }
 }

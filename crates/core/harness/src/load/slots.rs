@@ -3,7 +3,12 @@ use std::time::Duration;
 use rumormill_protocol::Time;
 use rumormill_scenario::WriteStage;
 
-/// A time of about one second, with an exact number of writes. At constant rates below one per second, a slot is longer and has one write.
+/// A burst takes this part of its interval, and at most [`BURST_MAX`].
+const BURST_PARTS: u64 = 5;
+const BURST_MAX: Duration = Duration::from_secs(1);
+
+/// A time of about one second or one burst, with an exact number of writes. At constant rates below one per second, a slot is longer and has
+/// one write.
 pub(super) struct Slot {
     pub(super) start: Time,
     pub(super) length_ns: u64,
@@ -11,13 +16,15 @@ pub(super) struct Slot {
 }
 
 /// The slots of stages that follow each other from `start`. A ramp in the first stage begins at `rate_before`, in writes per second.
+/// Without bursts, `burst_interval` is zero.
 pub(super) fn slots(
     stages: Vec<WriteStage>,
     mut start: Time,
     mut rate_before: f64,
+    burst_interval: Duration,
 ) -> impl Iterator<Item = Slot> {
     stages.into_iter().flat_map(move |stage| {
-        let slots = stage_slots(&stage, start, rate_before);
+        let slots = stage_slots(&stage, start, rate_before, burst_interval);
         start += stage.duration;
         rate_before = stage.writes_per_second;
         slots
@@ -25,12 +32,27 @@ pub(super) fn slots(
 }
 
 /// Divides a stage into equal slots. Their writes add up to the mean rate times the duration, rounded.
-fn stage_slots(stage: &WriteStage, start: Time, rate_before: f64) -> impl Iterator<Item = Slot> + use<> {
+fn stage_slots(
+    stage: &WriteStage,
+    start: Time,
+    rate_before: f64,
+    burst_interval: Duration,
+) -> impl Iterator<Item = Slot> + use<> {
     let &WriteStage { duration, writes_per_second, ramp } = stage;
     let seconds = duration.as_secs_f64();
     let writes = (writes_per_second * seconds).round() as u64;
-    let slots = if ramp { seconds.ceil() as u64 } else { writes.min(seconds.ceil() as u64) };
-    let length_ns = (duration.as_nanos() as u64).checked_div(slots).unwrap_or(0);
+    let has_bursts = !burst_interval.is_zero();
+    let slots_max =
+        if has_bursts { duration.div_duration_f64(burst_interval).round().max(1.0) } else { seconds.ceil() };
+    // A ramp from a higher rate has more writes than its last rate gives.
+    let writes_max = if ramp { (rate_before.max(writes_per_second) * seconds).ceil() as u64 } else { writes };
+    let slots = if ramp && !has_bursts { slots_max as u64 } else { writes_max.min(slots_max as u64) };
+    let interval_ns = (duration.as_nanos() as u64).checked_div(slots).unwrap_or(0);
+    let length_ns = if has_bursts {
+        (interval_ns / BURST_PARTS).clamp(1, BURST_MAX.as_nanos() as u64)
+    } else {
+        interval_ns
+    };
     let writes_before = move |slot: u64| {
         if !ramp {
             return writes * slot / slots;
@@ -40,7 +62,7 @@ fn stage_slots(stage: &WriteStage, start: Time, rate_before: f64) -> impl Iterat
         (mean_rate * share * seconds).round() as u64
     };
     (0..slots).map(move |slot| Slot {
-        start: start + Duration::from_nanos(slot * length_ns),
+        start: start + Duration::from_nanos(slot * interval_ns),
         length_ns,
         writes: writes_before(slot + 1).saturating_sub(writes_before(slot)),
     })
@@ -59,7 +81,7 @@ mod tests {
             WriteStage::constant(seconds(2), 500.0),
             WriteStage { duration: seconds(2), writes_per_second: 100.0, ramp: true },
         ];
-        let found: Vec<_> = slots(stages, Time::ZERO, 10.0)
+        let found: Vec<_> = slots(stages, Time::ZERO, 10.0, Duration::ZERO)
             .map(|slot| ((slot.start - Time::ZERO).as_secs(), slot.writes))
             .collect();
         assert_eq!(found, [(0, 20), (1, 40), (2, 60), (3, 80), (6, 500), (7, 500), (8, 400), (9, 200)]);

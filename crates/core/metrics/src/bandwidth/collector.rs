@@ -18,8 +18,14 @@ use crate::{
 /// Rates without faults need at least this much time without faults.
 const UNDISTURBED_SECONDS_MIN: f64 = 10.0;
 
-/// Computes the block. `faults` are those that began, and `writes` is the number of writes.
-pub(crate) fn finish(end: &End<'_>, faults: &[FaultReport], writes: u64, details: &mut Details) -> Bandwidth {
+/// Computes the block. `faults` are those that began, `writes` is the number of writes, and `write_bytes` their mean size.
+pub(crate) fn finish(
+    end: &End<'_>,
+    faults: &[FaultReport],
+    writes: u64,
+    write_bytes: Option<f64>,
+    details: &mut Details,
+) -> Bandwidth {
     let traffic = end.traffic;
     let Traffic { scenario, counters_by_node, .. } = traffic;
     let mut bandwidth =
@@ -68,11 +74,7 @@ pub(crate) fn finish(end: &End<'_>, faults: &[FaultReport], writes: u64, details
     if scenario.node.traits.sends_single_writes && bandwidth.writes_applied > 0 {
         let applied = bandwidth.writes_applied as f64;
         bandwidth.copies_per_write = Some(traffic.messages(Cause::Delta) as f64 / applied);
-        let mean = if writes > 0 {
-            written_bytes(traffic, writes) / writes as f64
-        } else {
-            scenario.workload.write_bytes as f64
-        };
+        let mean = write_bytes.unwrap_or(scenario.workload.write_bytes as f64);
         bandwidth.wire_bytes_per_write_byte = Some(bandwidth.reported_wire_bytes as f64 / (applied * mean));
     }
     bandwidth.mesh_peers = mesh_peers(traffic);
@@ -83,13 +85,6 @@ pub(crate) fn finish(end: &End<'_>, faults: &[FaultReport], writes: u64, details
         details.standard_errors.extend(errors);
     }
     bandwidth
-}
-
-/// The bytes of this number of writes, including those at fixed times.
-fn written_bytes(traffic: &Traffic<'_>, writes: u64) -> f64 {
-    let rumormill_scenario::WriteTotals { count, bytes: fixed_bytes } = traffic.scenario.fixed_writes();
-    let random = writes.saturating_sub(count as u64);
-    random as f64 * traffic.scenario.workload.write_bytes as f64 + fixed_bytes as f64
 }
 
 /// The mean size of a mesh at the end of the phase. `None` if the protocol has no meshes.

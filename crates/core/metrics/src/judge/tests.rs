@@ -30,7 +30,6 @@ fn calm() -> (VariantResult, Conditions) {
         writes_asked: true,
         writes_due: 60,
         steady: true,
-        drift: Some(0.01),
         handshakes: Some(Handshaking::FirstContacts),
         real_time: Some(RealTime::default()),
         ..Conditions::default()
@@ -225,7 +224,7 @@ fn each_quality_problem_causes_one_warning() {
         |variant, _| {
             variant.consensus = Some(ConsensusResult { acted_on_two: 1, ..ConsensusResult::default() });
         },
-        |_, conditions| conditions.drift = Some(-0.3),
+        |_, conditions| conditions.bandwidth_drift = Some(Drift::Bandwidth { change: -0.3 }),
         |variant, _| variant.convergence.unconverged_writes = 1,
         |variant, conditions| (variant.boot.last_change, conditions.steady) = (Some(0.2), false),
         |variant, _| connect_often(variant, 51.0),

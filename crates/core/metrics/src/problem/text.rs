@@ -14,7 +14,7 @@ use super::{
     Awaited, Direction, Leaderless, LongestStall, MissingEvents, Problem, Relief, Severity, Split,
     StallEffect,
 };
-use crate::time::micros;
+use crate::{Drift, time::micros};
 
 /// A sentence names at most this many other hosts with the same problem.
 const HOSTS_NAMED_MAX: usize = 4;
@@ -74,10 +74,21 @@ impl fmt::Display for Problem {
                 "Traffic still changed by {} between two windows when the warm-up began, so rates depend on the time of measurement. \
                  Make phases.warm_up longer.",
                 percent(*change)),
-            Self::Drift { change } => write!(out,
-                "Nodes sent {} {} bytes in the second half of the measured phase than in the first, so rates depend on its length. \
-                 Make phases.warm_up or phases.measure longer.",
-                percent(change.abs()), if *change < 0.0 { "fewer" } else { "more" }),
+            Self::Drift(Drift::State { from_bytes, to_bytes }) => write!(out,
+                "The state of a node {} from {} to {} in the measured phase, so the metrics depend on its duration. Give old and new \
+                 values one size with --value-size. With deletes or hot keys, make phases.warm_up longer.",
+                if to_bytes < from_bytes { "shrinks" } else { "grows" }, bytes(*from_bytes), bytes(*to_bytes)),
+            Self::Drift(Drift::Bandwidth { change }) => write!(out,
+                "The bandwidth {} by {} from the first half of the measured phase to the second, so it depends on the duration. \
+                 Make phases.warm_up longer.",
+                if *change < 0.0 { "shrinks" } else { "grows" }, percent(change.abs())),
+            Self::RepeatedValues { repeats, values } => write!(out,
+                "Up to {} of the {} values in the state repeat another one, so compression can save too much. Give --values a file with \
+                 a different value for each key and each write.",
+                count(*repeats), count(*values)),
+            Self::ReplacedValues => write!(out,
+                "These nodes cannot take the values, so each byte became a letter or a digit. Such text has a quarter less \
+                 information than random bytes. Use --values json or a file with lines of text."),
             Self::RecipeWithoutSteadyAfter => write!(out,
                 "The recipe has no steady_after. Traffic that begins late is missing in this run, such as a full exchange every \
                  few minutes. Set steady_after to the time until all periodic traffic of a node has begun."),

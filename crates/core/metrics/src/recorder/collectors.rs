@@ -21,6 +21,7 @@ use crate::{
     traffic::checks_per_period,
     truth::GroundTruth,
     utilization,
+    workload::WorkloadCollector,
 };
 
 #[derive(Debug)]
@@ -36,6 +37,7 @@ pub(super) struct Collectors {
     pub(super) detection: DetectionCollector,
     staleness: StalenessCollector,
     throughput: ThroughputCollector,
+    pub(super) workload: WorkloadCollector,
     pub(super) convergence: ConvergenceCollector,
     /// These are stored beside the result.
     pub(super) opinions: Opinions,
@@ -58,6 +60,7 @@ impl Collectors {
             detection: DetectionCollector::default(),
             staleness: StalenessCollector::new(truth.measured.clone()),
             throughput: ThroughputCollector::default(),
+            workload: WorkloadCollector::default(),
             convergence: ConvergenceCollector::new(truth),
             opinions: Opinions::default(),
         }
@@ -76,6 +79,7 @@ impl Collectors {
         self.detection.observe(at, observation, truth);
         self.staleness.observe(at, observation, truth);
         self.throughput.observe(at, observation, truth);
+        self.workload.observe(at, observation, truth);
         self.convergence.observe(at, observation, truth);
         self.opinions.observe(at, observation, truth);
     }
@@ -93,6 +97,7 @@ impl Collectors {
             && self.detection.is_settled(truth)
             && self.staleness.is_settled(truth)
             && self.throughput.is_settled(truth)
+            && self.workload.is_settled(truth)
             && self.convergence.is_settled(truth)
     }
 
@@ -102,6 +107,8 @@ impl Collectors {
         let faults = self.recovery.finish(end, details);
         let detection = self.detection.finish(end, details).with_recovery(&faults, end);
         let convergence = self.convergence.finish(end, details);
+        let workload = self.workload.finish(end, details);
+        let write_bytes = workload.as_ref().and_then(|workload| workload.write_bytes);
         let lag = traffic.after.snapshot.lag.since(&traffic.before.snapshot.lag);
         let transport = traffic.transport();
         let offload = (transport.offloaded_packets > 0).then_some(Shortcut::SegmentationOffload);
@@ -115,7 +122,8 @@ impl Collectors {
             queues: self.queues.finish(end, details),
             staleness: self.staleness.finish(end, details),
             throughput: self.throughput.finish(end, details),
-            bandwidth: bandwidth::finish(end, &faults, convergence.writes, details),
+            bandwidth: bandwidth::finish(end, &faults, convergence.writes, write_bytes, details),
+            workload,
             wire_parts: bandwidth::wire_parts(end),
             seed_differences: bandwidth::seed_differences(traffic, detection.false_suspicions),
             transport,

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use rumormill_net::TrafficCounters;
-use rumormill_protocol::{Cause, IpVersion, NodeId, connections_kept};
+use rumormill_protocol::{Cause, NodeId, TextEncoding, connections_kept};
 use rumormill_scenario::{Boot, PlannedFault, Scenario};
 
 use super::{Ending, Recorder};
 use crate::{
-    Awaited, Churn, Conditions, CounterSnapshot, Handshaking, Leaderless, Learning, PartCounts, Phase,
-    ProbeTimeoutTooShort, RealTime, Split, StallEffect, TransportCounts, VariantResult, is_member, mean,
+    Awaited, Churn, Conditions, CounterSnapshot, Handshaking, Leaderless, Learning, Phase,
+    ProbeTimeoutTooShort, RealTime, Split, StallEffect, TransportCounts, VariantResult, drift, is_member,
     stall::{self, Stall, longest_stall},
     time::micros,
     traffic::{Traffic, changes_traffic},
@@ -66,7 +66,10 @@ impl Recorder<'_> {
             // Agreement on values does not depend on clocks, so clock skew cannot explain it.
             acted_on_two: Split { skewed: false, ..split_causes(began, &variant.churn, Duration::MAX) },
             steady: ending.is_steady,
-            drift: unexpected_drift(traffic),
+            state_drift: drift::of_state(traffic, &self.truth, &self.collectors.workload.sizes),
+            bandwidth_drift: drift::of_bandwidth(traffic),
+            has_letters: scenario.node.traits.text_encoding == Some(TextEncoding::Letters)
+                && !scenario.values.are_text(),
             handshakes: handshake_cause(traffic, &variant.transport, variant.detection.failures),
             may_lose_writes: scenario.node.traits.may_lose_writes,
             probe_timeout_too_short: probe_timeout_too_short(traffic, variant.detection.false_suspicions),
@@ -156,12 +159,6 @@ fn count_booted_nodes(snapshot: &CounterSnapshot, scenario: &Scenario) -> u64 {
     booted.filter(|node| is_member(traits, node.alive, nodes)).count() as u64
 }
 
-/// The relative change from the first half of the phase to the second, if nothing but crashes can cause it.
-fn unexpected_drift(traffic: &Traffic<'_>) -> Option<f64> {
-    let is_expected = !traffic.scenario.faults.is_empty() || changes_traffic(traffic.scenario);
-    drift(&traffic.parts, traffic.scenario.network.ip).filter(|_| !is_expected)
-}
-
 /// The cause of most handshakes. `None` if faults other than crashes, or joins, cause new connections.
 fn handshake_cause(traffic: &Traffic<'_>, transport: &TransportCounts, failures: u64) -> Option<Handshaking> {
     if changes_traffic(traffic.scenario) {
@@ -236,22 +233,6 @@ fn handshakes(counters_by_node: &[TrafficCounters]) -> f64 {
     handshakes as f64 / all.max(1) as f64
 }
 
-/// The relative change of the wire bytes from the first half of the measured phase to the second. `None` if the change is
-/// within three standard errors, because writes come at random times.
-fn drift(parts: &[PartCounts], ip: IpVersion) -> Option<f64> {
-    if parts.len() < 4 {
-        // Each half of the phase needs at least two parts for a standard error.
-        return None;
-    }
-    let bytes: Vec<f64> = parts.iter().map(|part| part.traffic_counters.wire_bytes(ip) as f64).collect();
-    let (first, second) = bytes.split_at(bytes.len() / 2);
-    let (before, before_error) = mean(first);
-    let (after, after_error) = mean(second);
-    let change = after - before;
-    let is_significant = change.abs() > 3.0 * before_error.hypot(after_error);
-    (is_significant && before > 0.0).then(|| change / before)
-}
-
 #[cfg(test)]
 mod tests {
     use rumormill_net::NodeSnapshot;
@@ -273,20 +254,5 @@ mod tests {
         assert_eq!(reason(1, 4, 4), Leaderless::Unexplained);
         assert_eq!(reason(2, 4, 4), Leaderless::NoMajority { up: 2, members: 4 });
         assert_eq!(reason(2, 4, 3), Leaderless::Unexplained);
-    }
-
-    #[test]
-    fn drift_is_a_change_that_exceeds_the_noise() {
-        let parts = |bytes: [u64; 8]| {
-            bytes.map(|quic_bytes| PartCounts {
-                traffic_counters: TrafficCounters { quic_bytes, ..TrafficCounters::default() },
-                ..PartCounts::default()
-            })
-        };
-        let drift_of = |bytes| drift(&parts(bytes), IpVersion::V4);
-        let grown = drift_of([100, 102, 98, 100, 150, 152, 148, 150]);
-        assert!(grown.is_some_and(|drift| (drift - 0.5).abs() < 1e-9), "{grown:?}");
-        assert_eq!(drift_of([100, 400, 0, 100, 150, 0, 600, 150]), None);
-        assert_eq!((drift_of([0; 8]), drift(&[], IpVersion::V4)), (None, None));
     }
 }

@@ -72,7 +72,8 @@ fn faulty(faults: &[(FaultKind, u32)]) -> Recorder {
 
 /// A recorder for `residents` nodes of the boot and `newcomers` that join later, measured from 1 s to 11 s.
 fn cluster(residents: usize, newcomers: usize, faults: Vec<PlannedFault>) -> Recorder {
-    let truth = GroundTruth::new(residents, newcomers, ms(1_000)..END, BOOTED, faults);
+    let truth =
+        GroundTruth::new(residents, newcomers, ms(1_000)..END, vec![BOOTED; residents + newcomers], faults);
     Recorder::with_truth(&SCENARIO, InitialState::default(), truth)
 }
 

@@ -4,6 +4,8 @@ use derive_more::Display;
 
 use serde::{Deserialize, Serialize};
 
+use crate::VariantResult;
+
 /// How a variant of `rumormill compare` shares its state, and the size of that state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -15,10 +17,24 @@ pub struct ReplicationResult {
     pub interval_us: Option<u64>,
     /// The length of the warm-up. Each strategy needs another time until its traffic is steady.
     pub warm_up_us: u64,
-    /// Bytes of the values that one node owns after the boot.
+    /// Measured bytes of the values that one node owns, as a mean over the nodes and the phase.
     pub state_bytes_per_node: u64,
-    /// Bytes of one written value.
+    /// Measured bytes of one written value, as a mean. 0 without writes.
     pub write_bytes: u64,
+}
+
+impl ReplicationResult {
+    /// Fills in the sizes that a variant has measured.
+    #[must_use]
+    pub fn with_workload(self, variant: &VariantResult) -> Self {
+        let Some(workload) = &variant.workload else { return self };
+        let whole = |bytes: Option<f64>| bytes.unwrap_or(0.0).round() as u64;
+        Self {
+            state_bytes_per_node: whole(workload.state_bytes_per_node),
+            write_bytes: whole(workload.write_bytes),
+            ..self
+        }
+    }
 }
 
 /// A way to share state. Each one differs from the one before in one thing.

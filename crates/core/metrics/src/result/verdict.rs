@@ -34,6 +34,12 @@ pub struct Remark {
 }
 
 impl Remark {
+    /// Whether the nodes got other values than the user may expect.
+    pub fn is_about_values(&self) -> bool {
+        let problems = [Problem::RepeatedValues { repeats: 0, values: 0 }, Problem::ReplacedValues];
+        problems.iter().any(|problem| problem.code() == self.code)
+    }
+
     /// The same remark in the verdict of a whole run.
     fn of_variant(&self, name: &str) -> Self {
         Self { code: self.code.clone(), text: format!("{name}: {}", self.text) }

@@ -5,10 +5,8 @@ use rumormill_protocol::{Dot, NodeId, NodeSet};
 /// Tracks restarted and new nodes until they have the data that most nodes had when they started.
 #[derive(Debug)]
 pub(crate) struct CatchUp {
-    /// Number of nodes that made initial writes.
-    residents: usize,
-    /// Whether they made any.
-    has_initial: bool,
+    /// The nodes of the boot that made initial writes.
+    owners: NodeSet,
     /// By writer, the last write that at least half of the nodes have. Without initial writes.
     spread: BTreeMap<NodeId, u64>,
     lagging_nodes: BTreeMap<NodeId, Behind>,
@@ -26,9 +24,9 @@ struct Behind {
 }
 
 impl CatchUp {
-    /// `has_initial` tells whether each of `residents` nodes made writes before the run.
-    pub(crate) const fn new(residents: usize, has_initial: bool) -> Self {
-        Self { residents, has_initial, spread: BTreeMap::new(), lagging_nodes: BTreeMap::new() }
+    /// `owners` are the nodes of the boot that made writes before the run.
+    pub(crate) const fn new(owners: NodeSet) -> Self {
+        Self { owners, spread: BTreeMap::new(), lagging_nodes: BTreeMap::new() }
     }
 
     /// At least half of the nodes have this write.
@@ -44,7 +42,7 @@ impl CatchUp {
 
     /// A node starts without data. Returns whether others have any.
     pub(crate) fn begin(&mut self, node: NodeId) -> bool {
-        let missing = if self.has_initial { self.residents } else { 0 };
+        let missing = self.owners.count();
         let behind = Behind { writes: self.spread.clone(), arrived_writers: NodeSet::default(), missing };
         let needs_data = !behind.is_caught_up();
         self.lagging_nodes.insert(node, behind);
@@ -63,7 +61,7 @@ impl CatchUp {
             behind.writes.remove(&dot.writer);
         }
         if has_initial
-            && dot.writer.index() < self.residents
+            && self.owners.contains(dot.writer)
             && behind.missing > 0
             && !behind.arrived_writers.contains(dot.writer)
         {

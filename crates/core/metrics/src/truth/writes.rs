@@ -24,8 +24,8 @@ const WAIT_MAX: Duration = Duration::from_secs(300);
 pub(crate) struct Writes {
     /// Writes with a scheduled time in this range count.
     counted_period: Range<Time>,
-    /// The last initial write of each writer in a warm boot. Initial writes do not count.
-    initial_writes_per_node: u64,
+    /// By node number, the planned last initial write. Initial writes do not count.
+    initial_versions: Vec<u64>,
     /// The last initial write of each writer that made its own ones.
     initial: BTreeMap<NodeId, u64>,
     /// The last write of each writer in earlier runs on the same cluster.
@@ -63,6 +63,8 @@ pub(crate) struct WriteRequest {
     /// The scheduled time.
     pub(crate) at: Time,
     pub(crate) key: Key,
+    /// `None` for a delete.
+    pub(crate) value_bytes: Option<usize>,
 }
 
 /// A write with its arrivals. Reports from receivers can arrive before the report of the writer.
@@ -104,10 +106,10 @@ pub(crate) struct WriteHistory {
 }
 
 impl Writes {
-    pub(crate) fn new(counted: Range<Time>, booted: u64) -> Self {
+    pub(crate) fn new(counted: Range<Time>, initial_versions: Vec<u64>) -> Self {
         Self {
             counted_period: counted,
-            initial_writes_per_node: booted,
+            initial_versions,
             initial: BTreeMap::new(),
             earlier_runs: BTreeMap::new(),
             last_number: 0,
@@ -166,7 +168,7 @@ impl Writes {
 
     /// The last initial write of a node.
     pub(crate) fn last_initial(&self, writer: NodeId) -> u64 {
-        self.initial.get(&writer).copied().unwrap_or(self.initial_writes_per_node)
+        self.initial.get(&writer).or(self.initial_versions.get(writer.index())).copied().unwrap_or(0)
     }
 
     /// A node made one of its initial writes.

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_protocol::{ProtocolTraits, Range, Settings, Similar, settings};
+use rumormill_protocol::{ProtocolTraits, Range, Settings, Similar, TextEncoding, settings};
 
 use super::WRITE_BYTES_MAX;
 use crate::arrivals::{Prior, Sampling};
@@ -53,6 +53,7 @@ impl Settings for ChitchatConfig {
             gossip_interval: self.gossip_interval,
             learning: self.gossip_interval * LEARNING_ROUNDS,
             write_bytes_max: Some(WRITE_BYTES_MAX),
+            text_encoding: Some(TextEncoding::Base64),
             follows: Some("chitchat 0.13"),
             ..ProtocolTraits::default()
         }

@@ -5,7 +5,7 @@ use rumormill_protocol::{DecodeError, Dot, Entry, MAX_KEY_BYTES, MAX_VALUE_BYTES
 use super::{
     identity::ChitchatId,
     stream::{StreamWriter, read_stream},
-    text::{put_text, read_text},
+    text::{put_text, read_text, to_text},
 };
 use crate::writes::written_before;
 
@@ -66,7 +66,7 @@ impl DeltaWriter {
         let Some(node) = self.nodes.last_mut() else { return false };
         let mut item = vec![WRITE];
         put_text(&mut item, write.key.as_bytes());
-        put_text(&mut item, &write.value);
+        put_text(&mut item, &to_text(&write.value));
         item.extend((write.dot.counter - written_before(node.id.generation)).to_le_bytes());
         item.push(SET);
         let has_room = self.stream.append(&item);

@@ -286,6 +286,8 @@ impl Settings for MemberlistSettings {
             // With gossip alone, the rate of writes stays too low for that.
             accumulates_writes: !self.serf && self.packets == Packets::Alertmanager,
             write_bytes_max: Some(write_bytes_max),
+            text_encoding: (self.packets == Packets::Alertmanager)
+                .then_some(rumormill_protocol::TextEncoding::Letters),
             write_limit,
             follows_moves: true,
             hides: (self.services != Services::None).then_some("services in DNS"),

@@ -7,7 +7,7 @@ use std::{
 };
 
 use rumormill_protocol::{
-    Cause, DecodeError, Dot, Event, NodeId, Reader, Sink, Value, length, put_bytes, put_varint,
+    Cause, DecodeError, Dot, Event, NodeId, Reader, Sink, Value, length, put_bytes, put_varint, to_letters,
 };
 
 use super::{
@@ -17,7 +17,7 @@ use super::{
     packet::PacketTransport,
     queue::Queue,
 };
-use crate::{letters::to_letters, roster::MAX_MEMBERS, writer_version::WriterVersion};
+use crate::{roster::MAX_MEMBERS, writer_version::WriterVersion};
 
 /// Maximum number of writes in a push/pull, and of their bytes. Nodes leave out the oldest ones.
 const RECENT_MAX: usize = 4_096;
@@ -75,11 +75,15 @@ fn read_field<'a>(reader: &mut Reader<'a>, field: u8) -> Result<&'a [u8], Decode
     }
 }
 
-/// Makes a value as compressible as the entry of a silence with this length. The part that is not shared is random text.
-fn to_silence(value: &[u8]) -> Value {
+/// Makes a binary value as compressible as the entry of a silence with this length. The part that is not shared is random text. A text stays
+/// as it is.
+fn to_silence(value: Value) -> Value {
+    if str::from_utf8(&value).is_ok() {
+        return value;
+    }
     let own = value.iter().copied().skip(SHARED_BYTES.into());
     let entry: Vec<u8> = (0..SHARED_BYTES).chain(own).take(value.len()).collect();
-    to_letters(&entry)
+    to_letters(&entry).into_bytes().into()
 }
 
 /// Writes the state of a program: its writes.
@@ -145,7 +149,7 @@ impl Memberlist {
     /// Sends a write as a user message. Returns false if gossip has to carry it, and it does not fit into a packet.
     pub(super) fn send_user_message(&mut self, dot: Dot, key: &str, value: Value) -> bool {
         let is_alertmanager = self.config.packets == Packets::Alertmanager;
-        let value = if is_alertmanager { to_silence(&value) } else { value };
+        let value = if is_alertmanager { to_silence(value) } else { value };
         let content = Arc::new(UserMessage::new(dot, key, value));
         if is_alertmanager && length(|out| content.put(out)) > GOSSIPED_BYTES_MAX {
             self.user_messages.insert(&content);

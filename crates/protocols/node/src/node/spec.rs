@@ -96,7 +96,8 @@ fn packet_rates(node: &NodeSettings, cluster: &ClusterShape) -> PacketRates {
 
 /// In each interval, each node sends the entries or the versions of all nodes.
 fn state_exchange(node: &NodeSettings, cluster: &ClusterShape) -> Option<StateExchange> {
-    let &ClusterShape { nodes, keys_per_node, value_bytes, .. } = cluster;
+    let &ClusterShape { nodes, keys_per_node, state_bytes_per_node, .. } = cluster;
+    let node_bytes = state_bytes_per_node + keys_per_node * ENTRY_OVERHEAD_BYTES as f64;
     let interval = node.full_interval;
     let interval_key = "node.full_interval";
     match node.state {
@@ -105,11 +106,10 @@ fn state_exchange(node: &NodeSettings, cluster: &ClusterShape) -> Option<StateEx
             name: "full state",
             interval,
             interval_key,
-            bytes_per_interval: (nodes as f64).powi(2)
-                * (keys_per_node * (value_bytes + ENTRY_OVERHEAD_BYTES)) as f64,
+            bytes_per_interval: (nodes as f64).powi(2) * node_bytes,
             calculation: format!(
-                "node.state is full, so each of {nodes} nodes pushes the state of all, {nodes} × {keys_per_node} keys of {value_bytes} \
-                 bytes plus {ENTRY_OVERHEAD_BYTES}"
+                "node.state is full, so each of {nodes} nodes pushes the state of all, {nodes} × {node_bytes:.0} bytes of \
+                 keys and values"
             ),
         }),
         StateMode::Digest => Some(StateExchange {

@@ -59,6 +59,11 @@ impl NodeStore {
         }
     }
 
+    /// The size of a writer's values. Sweeps do not count, because they are no data of the user.
+    pub(crate) fn value_bytes(&self, writer: NodeId) -> usize {
+        self.log(writer).iter().filter(|entry| !sweep::is_sweep(entry)).map(|entry| entry.value.len()).sum()
+    }
+
     /// Applies writes of one writer, which arrive in order. Returns for each whether it was new.
     pub(crate) fn apply(&mut self, run: &[Entry]) -> Vec<bool> {
         let Some(writer) = run.first().map(|entry| entry.dot.writer) else { return Vec::new() };

@@ -78,7 +78,7 @@ fn a_leave_is_not_awaited_at_nodes_that_never_knew_the_member() {
 #[test]
 fn a_new_node_must_get_all_writes_and_its_initial_ones_do_not_count() {
     let mut recorder = stormed();
-    recorder.intend(NodeId(0), ms(1_900), &"k0".into());
+    recorder.intend(NodeId(0), ms(1_900), &"k0".into(), Some(128));
     feed(
         &mut recorder,
         &[
@@ -110,7 +110,7 @@ fn writes_that_a_new_node_never_gets_count_from_its_join() {
     let mut recorder = stormed();
     assert_eq!(converged(&recorder).missed_by_new_nodes, Some(0));
     for (number, at) in [(1, 1_900), (2, 3_000), (3, 4_000)] {
-        recorder.intend(NodeId(0), ms(at), &"k0".into());
+        recorder.intend(NodeId(0), ms(at), &"k0".into(), Some(128));
         feed(&mut recorder, &[(at, 0, wrote(number, dot(0, number)))]);
         // A protocol without state spreads each write separately.
         feed(&mut recorder, &[(at, 1, Event::Received(dot(0, number)))]);

@@ -6,7 +6,7 @@ fn a_read_is_stale_until_the_write_arrives() {
     let mut recorder = recorder(&[]);
     assert_eq!(result(&recorder).staleness, None);
     for at in [2_000, 3_000] {
-        recorder.intend(NodeId(0), ms(at), &"k0".into());
+        recorder.intend(NodeId(0), ms(at), &"k0".into(), Some(128));
     }
     feed(
         &mut recorder,
@@ -34,7 +34,7 @@ fn a_read_is_stale_until_the_write_arrives() {
 fn a_read_is_stale_while_a_write_of_the_warm_up_is_missing() {
     let mut recorder = recorder(&[]);
     for at in [900, 5_000] {
-        recorder.intend(NodeId(0), ms(at), &"k0".into());
+        recorder.intend(NodeId(0), ms(at), &"k0".into(), Some(128));
     }
     feed(
         &mut recorder,

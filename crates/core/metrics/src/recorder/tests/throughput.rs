@@ -10,7 +10,7 @@ fn throughput(recorder: &Recorder) -> Throughput {
 fn steady_load(arrival: impl Fn(u64) -> u64) -> Recorder {
     let mut recorder = recorder(&[]);
     for at in (0..11_000).step_by(10) {
-        let number = recorder.intend(NodeId(0), ms(at), &format!("k{at}").into());
+        let number = recorder.intend(NodeId(0), ms(at), &format!("k{at}").into(), Some(128));
         feed(&mut recorder, &[(at, 0, wrote(number, dot(0, number)))]);
         if ms(arrival(at)) < END {
             feed(&mut recorder, &[1, 2].map(|node| (arrival(at), node, Event::Applied(dot(0, number)))));
@@ -58,7 +58,7 @@ fn a_latency_of_seconds_is_no_backlog() {
 fn only_a_replaced_write_that_never_arrived_is_skipped() {
     let mut recorder = recorder(&[]);
     for (at, key) in [(2_000, "k0"), (2_010, "k1"), (2_020, "k0")] {
-        let number = recorder.intend(NodeId(0), ms(at), &key.into());
+        let number = recorder.intend(NodeId(0), ms(at), &key.into(), Some(128));
         feed(&mut recorder, &[(at, 0, wrote(number, dot(0, number)))]);
     }
     feed(&mut recorder, &[1, 2, 3].map(|number| (2_100, 1, Event::Applied(dot(0, number)))));
@@ -74,11 +74,11 @@ fn a_write_is_late_unless_a_fault_explains_it() {
     let mut recorder = faulty(&[(FaultKind::Pause, 1)]);
     recorder.begin(0, ms(2_000));
     for (writer, taken) in [(0, 2_100), (0, 2_101), (1, 2_900)] {
-        let number = recorder.intend(NodeId(writer), ms(2_000), &"k0".into());
+        let number = recorder.intend(NodeId(writer), ms(2_000), &"k0".into(), Some(128));
         feed(&mut recorder, &[(taken, writer, wrote(number, dot(writer, number)))]);
     }
     assert_eq!(throughput(&recorder).late_writes, 1);
-    recorder.intend(NodeId(2), ms(3_000), &"k0".into());
+    recorder.intend(NodeId(2), ms(3_000), &"k0".into(), Some(128));
     assert_eq!(throughput(&recorder).late_writes, 2, "its node never took it");
 }
 
@@ -111,7 +111,7 @@ fn a_continued_recorder_ignores_the_writes_of_the_earlier_run() {
     let earlier = steady_load(|at| at + 5).continued_state(END).earlier_runs;
     let mut recorder = recorder(&[]);
     recorder.continue_after(&earlier);
-    let number = recorder.intend(NodeId(0), ms(2_000), &"k0".into());
+    let number = recorder.intend(NodeId(0), ms(2_000), &"k0".into(), Some(128));
     assert_eq!(number, 1_101);
     feed(
         &mut recorder,

@@ -4,7 +4,7 @@ use super::*;
 fn write_latency_counts_from_the_scheduled_time_at_each_other_node() {
     let mut recorder = recorder(&[]);
     for at in [900, 2_000, 3_000] {
-        recorder.intend(NodeId(0), ms(at), &"k0".into());
+        recorder.intend(NodeId(0), ms(at), &"k0".into(), Some(128));
     }
     assert!(!recorder.settled());
     feed(
@@ -44,8 +44,8 @@ fn write_latency_counts_from_the_scheduled_time_at_each_other_node() {
 #[test]
 fn an_overwritten_write_arrives_with_its_successor() {
     let mut recorder = recorder(&[]);
-    recorder.intend(NodeId(0), ms(2_000), &"k0".into());
-    recorder.intend(NodeId(0), ms(2_100), &"k0".into());
+    recorder.intend(NodeId(0), ms(2_000), &"k0".into(), Some(128));
+    recorder.intend(NodeId(0), ms(2_100), &"k0".into(), Some(128));
     feed(
         &mut recorder,
         &[
@@ -67,7 +67,7 @@ fn an_overwritten_write_arrives_with_its_successor() {
 fn a_write_lost_with_its_writer_is_not_unconverged() {
     for (reached, unconverged) in [(0, 0), (1, 1)] {
         let mut recorder = faulty(&[(FaultKind::Crash, 0)]);
-        recorder.intend(NodeId(0), ms(2_000), &"k0".into());
+        recorder.intend(NodeId(0), ms(2_000), &"k0".into(), Some(128));
         feed(&mut recorder, &[(2_000, 0, wrote(1, dot(0, 1)))]);
         recorder.begin(0, ms(2_001));
         inspect(&mut recorder, 1, [Status::Dead, Status::Alive, Status::Alive], reached);
@@ -81,7 +81,7 @@ fn a_write_lost_with_its_writer_is_not_unconverged() {
 fn a_node_counts_for_writes_until_it_goes_down() {
     let mut recorder = faulty(&[(FaultKind::Crash, 2)]);
     for at in [2_000, 5_000] {
-        recorder.intend(NodeId(0), ms(at), &"k0".into());
+        recorder.intend(NodeId(0), ms(at), &"k0".into(), Some(128));
     }
     let written = [(2_000, 0, wrote(1, dot(0, 1))), (2_100, 1, Event::Applied(dot(0, 1)))];
     feed(&mut recorder, &written);
@@ -97,7 +97,7 @@ fn a_node_counts_for_writes_until_it_goes_down() {
 fn each_scheduled_write_is_made_or_refused_or_counted_as_never_made() {
     let mut recorder = faulty(&[(FaultKind::Crash, 2)]);
     for (writer, at) in [(0, 900), (0, 2_000), (0, 3_000), (1, 3_000), (2, 3_500), (2, 3_600)] {
-        recorder.intend(NodeId(writer), ms(at), &"k0".into());
+        recorder.intend(NodeId(writer), ms(at), &"k0".into(), Some(128));
     }
     feed(
         &mut recorder,
@@ -120,7 +120,7 @@ fn each_scheduled_write_is_made_or_refused_or_counted_as_never_made() {
 fn without_an_ordered_log_each_write_counts_separately() {
     let mut recorder = recorder(&[]);
     for (number, at) in [(1, 2_000), (2, 3_000), (3, 4_000)] {
-        recorder.intend(NodeId(0), ms(at), &"k0".into());
+        recorder.intend(NodeId(0), ms(at), &"k0".into(), Some(128));
         feed(
             &mut recorder,
             &[(at, 0, wrote(number, dot(0, number))), (at + 100, 1, Event::Received(dot(0, number)))],
@@ -141,7 +141,7 @@ fn without_an_ordered_log_each_write_counts_separately() {
 fn a_refused_write_is_not_confused_with_the_next_one() {
     let mut recorder = recorder(&[]);
     for at in [2_000, 3_000] {
-        recorder.intend(NodeId(0), ms(at), &"k0".into());
+        recorder.intend(NodeId(0), ms(at), &"k0".into(), Some(128));
     }
     feed(
         &mut recorder,
@@ -161,7 +161,7 @@ fn a_refused_write_is_not_confused_with_the_next_one() {
 #[test]
 fn the_last_delivery_is_followed_back_to_the_writer() {
     let mut recorder = recorder(&[]);
-    recorder.intend(NodeId(0), ms(2_000), &"k0".into());
+    recorder.intend(NodeId(0), ms(2_000), &"k0".into(), Some(128));
     feed(&mut recorder, &[(2_000, 0, wrote(1, dot(0, 1)))]);
     for (at, node, from, links_us) in [(2_010, 1, 0, 0), (2_100, 2, 1, 40_000)] {
         let times = TransitTimes { distance_us: 10_000, links_us, ..TransitTimes::default() };

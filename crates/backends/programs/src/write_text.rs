@@ -1,0 +1,90 @@
+//! A write in the command of a recipe.
+
+use rumormill_protocol::{Dot, NodeId, to_letters};
+
+use crate::text::Text;
+
+/// The length of a name such as `w9999x999999999`, with a separator.
+pub(crate) const NAME_BYTES_MAX: usize = 16;
+
+/// A write as the placeholders `{value}` and `{payload}`.
+pub(crate) struct WriteText {
+    pub(crate) name: String,
+    pub(crate) payload: String,
+}
+
+impl WriteText {
+    /// The payload is the value itself if the command [`takes`] it. Otherwise letters and digits fill the name up to the length of the value.
+    pub(crate) fn new(dot: Dot, value: &[u8], command: &Text) -> Self {
+        let name = format!("w{}x{}", dot.writer.0, dot.counter);
+        let payload = match str::from_utf8(value) {
+            Ok(text) if takes(command, value) && is_tcp(command) => text.to_owned(),
+            Ok(text) if takes(command, value) => format!("'{}'", text.replace('\'', r"'\''")),
+            _ => to_letters(value.get(name.len()..).unwrap_or_default()),
+        };
+        Self { name, payload }
+    }
+}
+
+/// Whether a command can pass a value to its program unchanged. The value must be one line of text. A shell gets it in quotes, which are safe
+/// only among plain words.
+pub(crate) fn takes(command: &Text, value: &[u8]) -> bool {
+    let is_line = str::from_utf8(value).is_ok_and(|text| !text.contains(['\0', '\r', '\n']));
+    is_line && command.mentions("payload") && (is_tcp(command) || command.has_plain_words())
+}
+
+fn is_tcp(command: &Text) -> bool {
+    command.strip_prefix("tcp ").is_some()
+}
+
+/// Parses the name of a write.
+pub(crate) fn parse(name: &str) -> Option<Dot> {
+    let (writer, counter) = name.strip_prefix('w')?.split_once('x')?;
+    Some(Dot { writer: NodeId(writer.parse().ok()?), counter: counter.parse().ok()? })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use serde::{
+        Deserialize,
+        de::value::{Error, StrDeserializer},
+    };
+
+    use super::*;
+    use crate::process::shell;
+
+    const DOT: Dot = Dot { writer: NodeId(12), counter: 345 };
+
+    fn command(text: &str) -> Text {
+        Text::deserialize(StrDeserializer::<Error>::new(text)).expect("any text is a command")
+    }
+
+    #[test]
+    fn a_binary_write_is_known_by_its_name_and_as_long_as_asked() {
+        let WriteText { name, payload } =
+            WriteText::new(DOT, &[0xff; 256], &command("put {value} {payload}"));
+        assert_eq!((parse(&name), name.len() + payload.len()), (Some(DOT), 256));
+        assert_eq!([parse("w12"), parse("12x3"), parse("w-1x2")], [None; 3]);
+    }
+
+    #[test]
+    fn a_shell_passes_a_text_unchanged_or_gets_letters() {
+        let value = r#"{"it's": "$(exit 1); `exit 2` \ * {value} é"}"#;
+        let printed = |text: &str| {
+            let command = command(text);
+            let line = command.fill(&[("payload", &WriteText::new(DOT, value.as_bytes(), &command).payload)]);
+            let output = shell(&line, Path::new("."), &[]).output().expect("there is a shell");
+            String::from_utf8(output.stdout).expect("the shell prints text")
+        };
+        assert_eq!(printed("printf %s {payload}"), value);
+        for quoted in ["printf %s '{payload}'", r#"printf %s "{payload}""#] {
+            assert!(printed(quoted).bytes().all(|byte| byte.is_ascii_alphanumeric()), "{quoted}");
+        }
+        assert_eq!(
+            WriteText::new(DOT, value.as_bytes(), &command("tcp 7001 {value} {payload}")).payload,
+            value
+        );
+    }
+}

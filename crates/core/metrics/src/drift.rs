@@ -1,0 +1,121 @@
+//! Finds a state or a bandwidth that changes during the measured phase. The metrics then depend on its duration.
+
+use rumormill_protocol::NodeId;
+
+use crate::{mean, traffic::Traffic, truth::GroundTruth};
+
+/// A smaller relative change is no drift.
+const CHANGE_MIN: f64 = 0.05;
+
+/// A change must exceed this number of standard errors.
+const ERRORS_MIN: f64 = 3.0;
+
+/// A quantity that grew or shrank during the measured phase.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Drift {
+    /// The mean bytes of a node's own values changed.
+    State {
+        /// At the start of the phase.
+        from_bytes: f64,
+        /// At its end.
+        to_bytes: f64,
+    },
+    /// The bytes on the wire changed.
+    Bandwidth {
+        /// The relative change from the first half of the phase to the second.
+        change: f64,
+    },
+}
+
+/// The number, the sum and the sum of the squares of some values.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Moments {
+    count: u64,
+    sum: f64,
+    squares: f64,
+}
+
+impl Moments {
+    pub(crate) fn add(&mut self, value: f64) {
+        self.count += 1;
+        self.sum += value;
+        self.squares += value * value;
+    }
+
+    pub(crate) const fn count(&self) -> u64 {
+        self.count
+    }
+
+    pub(crate) fn mean(&self) -> Option<f64> {
+        (self.count > 0).then(|| self.sum / self.count as f64)
+    }
+
+    /// 0 without values.
+    fn variance(&self) -> f64 {
+        self.mean().map_or(0.0, |mean| (self.squares / self.count as f64 - mean * mean).max(0.0))
+    }
+}
+
+/// The change of the state of the nodes that were up all the time. `sizes` are those of the written values.
+pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, sizes: &Moments) -> Option<Drift> {
+    let mut before = Moments::default();
+    let mut after = Moments::default();
+    let pairs = traffic.before.snapshot.nodes.iter().zip(&traffic.after.snapshot.nodes);
+    for (id, (first, last)) in (0..).map(NodeId).zip(pairs) {
+        if let Some((first, last)) = first.own_bytes.zip(last.own_bytes)
+            && truth.generations.is_throughout(id)
+        {
+            before.add(first as f64);
+            after.add(last as f64);
+        }
+    }
+    let from_bytes = before.mean()?;
+    let to_bytes = after.mean()?;
+    // Each replaced value adds the difference of two random sizes.
+    let replaced = (sizes.count as f64).min(sizes.mean().map_or(0.0, |bytes| before.sum / bytes));
+    let error = (2.0 * replaced * sizes.variance()).sqrt();
+    let change = (after.sum - before.sum).abs();
+    (change > (CHANGE_MIN * before.sum).max(ERRORS_MIN * error))
+        .then_some(Drift::State { from_bytes, to_bytes })
+}
+
+/// The change of the bytes on the wire. `None` if faults, stages, joins or leaves explain one.
+pub(crate) fn of_bandwidth(traffic: &Traffic<'_>) -> Option<Drift> {
+    let scenario = traffic.scenario;
+    if !scenario.faults.is_empty() || !scenario.stages.is_empty() || crate::traffic::changes_traffic(scenario)
+    {
+        return None;
+    }
+    let parts = traffic.parts.iter().map(|part| part.traffic_counters.wire_bytes(scenario.network.ip) as f64);
+    let change = change_between_halves(&parts.collect::<Vec<_>>())?;
+    Some(Drift::Bandwidth { change })
+}
+
+/// The relative change from the first half of the parts to the second. `None` if it is small, or if the variation within the halves explains
+/// it.
+fn change_between_halves(parts: &[f64]) -> Option<f64> {
+    if parts.len() < 4 {
+        // Each half needs at least two parts for a standard error.
+        return None;
+    }
+    let (first, second) = parts.split_at(parts.len() / 2);
+    let (before, before_error) = mean(first);
+    let (after, after_error) = mean(second);
+    let change = after - before;
+    let least = (CHANGE_MIN * before).max(ERRORS_MIN * before_error.hypot(after_error));
+    (change.abs() > least && before > 0.0).then(|| change / before)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn drift_is_a_change_that_exceeds_the_noise() {
+        let change = |bytes: [u32; 8]| change_between_halves(&bytes.map(f64::from));
+        assert_eq!(change([100, 102, 98, 100, 150, 152, 148, 150]), Some(0.5));
+        assert_eq!(change([100, 400, 0, 100, 150, 0, 600, 150]), None);
+        assert_eq!(change([100, 100, 100, 100, 104, 104, 104, 104]), None);
+        assert_eq!((change([0; 8]), change_between_halves(&[])), (None, None));
+    }
+}

@@ -1,0 +1,46 @@
+//! The measured conditions of a run: their block of `result.json` and their rows of the catalogue.
+
+mod collector;
+
+use rumormill_protocol::Unit::{Bytes, Plain, Share};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Basis, Better::Neither, Family, Level::Full, Section, field::field, metric::Cases,
+    metric_spec::MetricGroup,
+};
+
+pub(crate) use collector::WorkloadCollector;
+
+/// The state and the writes that the nodes had in the measured phase. They are measured, and not copied from the scenario.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct WorkloadResult {
+    /// The content of the values: `random`, `json` or `file`.
+    pub values: String,
+    /// Bytes of a node's own values in its store, as a mean over the live nodes and the phase. Missing if nodes start without a state, or
+    /// do not show it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state_bytes_per_node: Option<f64>,
+    /// Writes and deletes that nodes made, per live node and second. Nodes that never write count too.
+    pub writes_per_node_per_second: f64,
+    /// Mean size of the written values, in bytes. Missing without writes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub write_bytes: Option<f64>,
+    /// Share of the state's bytes that get a new value in one second, from 0 to 1. A key counts once in each second. Missing without a
+    /// state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub changed_share_per_second: Option<f64>,
+}
+
+const ROW: MetricGroup = MetricGroup::new(Family::Workload, Basis::Facts, Cases::None);
+
+/// The rows of the family in the order of the tables.
+#[rustfmt::skip]
+pub(crate) fn section() -> Section {
+    Section::new("Workload")
+        .with(ROW.one(field!(workload?.state_bytes_per_node), "state", "State of a node (its own values), mean", Bytes, Neither, Full))
+        .with(ROW.one(field!(workload?.writes_per_node_per_second), "node-writes", "Writes per node and second", Plain, Neither, Full))
+        .with(ROW.one(field!(workload?.write_bytes), "write-size", "Size of a written value, mean", Bytes, Neither, Full))
+        .with(ROW.one(field!(workload?.changed_share_per_second), "state-changes", "State that changes in one second", Share, Neither, Full))
+}

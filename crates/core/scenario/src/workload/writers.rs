@@ -1,0 +1,111 @@
+//! `workload.writers`: the nodes that write, and the nodes that own keys.
+
+use rand::seq::SliceRandom;
+use rumormill_protocol::{NodeId, Purpose, generator, stream};
+use toml::Value;
+
+use super::WorkloadKey;
+use crate::{Owners, Scenario, ScenarioError, ScenarioKey, Victims};
+
+pub(crate) const KEY: WorkloadKey = WorkloadKey {
+    path: "workload.writers",
+    accept: |value| read(value).map(Value::from),
+    describe: || {
+        ScenarioKey {
+        meaning: "Number of nodes that write. The seed chooses them among the nodes of the boot. If not all nodes write, random crashes \
+                  and leaves spare one of them."
+            .to_owned(),
+        takes: "a count from 1, or a percentage above \"0%\" and up to \"100%\"".to_owned(),
+        default: Some(Writers::default().to_value().to_string()),
+        ..ScenarioKey::default()
+    }
+    },
+};
+
+/// The nodes that write.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Writers {
+    /// A count or a percentage.
+    amount: Victims,
+    nodes: Vec<NodeId>,
+}
+
+impl Default for Writers {
+    fn default() -> Self {
+        Self { amount: Victims::Percent(100.0), nodes: Vec::new() }
+    }
+}
+
+fn read(value: &Value) -> Option<Victims> {
+    match Victims::try_from(value.clone()).ok()? {
+        amount @ (Victims::Count(_) | Victims::Percent(_)) if amount.count(1) > 0 => Some(amount),
+        _ => None,
+    }
+}
+
+impl Writers {
+    /// Reads a valid value. The nodes are missing until the scenario has its plan.
+    pub(crate) fn read(value: Option<&Value>) -> Self {
+        value.and_then(read).map_or_else(Self::default, |amount| Self { amount, nodes: Vec::new() })
+    }
+
+    pub(crate) fn to_value(&self) -> Value {
+        self.amount.clone().into()
+    }
+
+    /// The number of writers in a cluster of `nodes` nodes.
+    pub(crate) fn count(&self, nodes: usize) -> usize {
+        self.amount.count(nodes)
+    }
+
+    /// The writers in ascending order.
+    pub fn nodes(&self) -> &[NodeId] {
+        &self.nodes
+    }
+}
+
+impl Scenario {
+    /// Selects the writers. The selection depends only on their number, the number of nodes and the seed.
+    pub(crate) fn select_writers(&mut self) -> Result<(), ScenarioError> {
+        let nodes = self.cluster.nodes;
+        let count = self.writers.count(nodes);
+        if count > nodes {
+            let problem = format!("is {count}, but there are only {nodes} nodes");
+            return Err(ScenarioError::conflict(KEY.path, problem, "give at most cluster.nodes"));
+        }
+        let mut writers: Vec<_> = (0..nodes as u32).map(NodeId).collect();
+        if count < nodes {
+            let mut random = generator(stream(self.run.seed, Purpose::Writers, None));
+            writers = writers.partial_shuffle(&mut random, count).0.to_vec();
+            writers.sort_unstable();
+        }
+        self.writers.nodes = writers;
+        Ok(())
+    }
+
+    /// The writer that random crashes and leaves spare, so that the writes go on. `None` if all nodes write.
+    pub(crate) fn lasting_writer(&self) -> Option<NodeId> {
+        let writers = self.writers.nodes();
+        if writers.len() < self.cluster.nodes { writers.first().copied() } else { None }
+    }
+
+    /// The position of a node among the [`owners`](Self::owners). `None` if it starts without keys.
+    pub fn owner_index(&self, node: NodeId) -> Option<usize> {
+        if self.node.traits.writes_are_events {
+            return None;
+        }
+        match self.cluster.owners {
+            Owners::All => Some(node.index()),
+            Owners::Writers => self.writers.nodes().binary_search(&node).ok(),
+        }
+    }
+
+    /// The number of nodes that start with keys, including those that join later.
+    pub fn owners(&self) -> usize {
+        match self.cluster.owners {
+            _ if self.node.traits.writes_are_events => 0,
+            Owners::All => self.nodes_ever(),
+            Owners::Writers => self.writers.nodes().len(),
+        }
+    }
+}
