@@ -28,8 +28,9 @@ WORKLOADS = sorted(path.stem for path in (ROOT / "scenarios/workloads").glob("*.
 WITH_STATE = ["", "--set node.state=full", "--set node.state=digest", "--set node.dissemination=periodic", "--protocol chitchat",
               "--protocol all-to-all", "--protocol central"]
 WITHOUT_STATE = ["--protocol memberlist", "--protocol gossipsub", "--protocol foca"]
-# A smaller relative difference is none.
-TOLERANCE = 0.05
+# Smaller relative differences do not count. New QUIC connections alone add several percent to their first 20 s.
+STATE_TOLERANCE = 0.05
+TOLERANCE = 0.1
 # The seeds that tell a difference from chance.
 SEEDS = 6
 # The most bytes that a full state needs for each key and each writer, besides the values.
@@ -97,7 +98,8 @@ def check_state(variant, load, seconds, seed):
     # Each node sends the state of all nodes once per second.
     sent = witness["bandwidth"]["by_cause_bytes_per_node_per_second"]["full-state"] / witness["nodes"]
     keys = 1 + int(option(load, "cluster.keys_per_node") or 8) + int(option(load, "workload.hot_keys") or 0)
-    if sent * (1 - TOLERANCE) - keys * KEY_BYTES <= stated <= sent * (1 + TOLERANCE):
+    # The copies of other nodes lag behind a state that drifts.
+    if has_drift(witness) or sent * (1 - STATE_TOLERANCE) - keys * KEY_BYTES <= stated <= sent * (1 + STATE_TOLERANCE):
         return []
     return [f"the result states {stated:.0f} B per node, but a full state has {sent:.0f} B"]
 

@@ -64,7 +64,9 @@ impl Backend for Sim {
         let Some(available) = Resources::here().memory_available_bytes else { return Ok(()) };
         let problem = self.check_memory(&variant.scenario, factory, available as f64 * MEMORY_SHARE);
         problem.map_err(|why| {
-            Error::BadInput(format!("{why}; lower cluster.nodes, free memory, or try it with --force"))
+            Error::BadInput(format!(
+                "{why}; lower cluster.nodes or the rate of writes, free memory, or try it with --force"
+            ))
         })
     }
 
@@ -79,6 +81,9 @@ impl Backend for Sim {
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
         let factory = variant.require_factory()?;
         let scenario = &variant.scenario;
+        if let Some(sentence) = crate::memory::long_simulation(scenario) {
+            progress.say(&format!("{}: {sentence}", variant.name));
+        }
         let links = factory.limits(scenario, self.name())?;
         let cluster = self.cluster(scenario, links, factory.nodes(scenario, self.name()))?;
         variant.drive(cluster, progress)

@@ -1,4 +1,4 @@
-//! Estimates the memory of a simulated cluster. docs/design/METHOD.md lists the constants.
+//! Estimates the memory and the CPU time of a simulated cluster. docs/design/METHOD.md lists the constants.
 
 use rumormill_harness::{Error, NodeFactory, how_many};
 use rumormill_protocol::units;
@@ -12,6 +12,30 @@ const PROCESS_BYTES: f64 = 35e6;
 /// Additional memory of a node in a cluster with writes or faults.
 const BUSY_BYTES: f64 = 35e3;
 
+/// Memory and CPU time of one delivery. Both were measured with 200 writes/s among 2,000 and 4,000 of rumormill's own nodes.
+const DELIVERY_BYTES: f64 = 80.0;
+const DELIVERY_SECONDS: f64 = 16e-6;
+
+/// A delivery needs its memory for about this time. That of a writer's last write stays.
+const DELIVERY_KEPT_SECONDS: f64 = 10.0;
+
+/// A shorter time is not worth a sentence.
+const ANNOUNCED_SECONDS_MIN: f64 = 120.0;
+
+/// The sentence for a scenario whose writes take long to simulate. With a rate for each node, their deliveries grow with the square of the
+/// nodes.
+pub(crate) fn long_simulation(scenario: &Scenario) -> Option<String> {
+    let deliveries = scenario.random_writes() * scenario.cluster.nodes as f64 * scenario.workload.subscribers;
+    let seconds = deliveries * DELIVERY_SECONDS;
+    (seconds >= ANNOUNCED_SECONDS_MIN).then(|| {
+        format!(
+            "the writes make {} deliveries, which can take {} CPU-minutes to simulate; lower --nodes, --rate or --duration if that is too long",
+            units::count(deliveries as u64),
+            units::count((seconds / 60.0).round() as u64)
+        )
+    })
+}
+
 impl Sim {
     /// The memory that a cluster of `nodes` nodes needs, in bytes.
     fn memory_bytes_with(&self, scenario: &Scenario, factory: &NodeFactory, nodes: usize) -> f64 {
@@ -24,6 +48,10 @@ impl Sim {
             own_bytes += BUSY_BYTES;
         }
         own_bytes += scenario.initial_data().bytes as f64 / scenario.nodes_ever() as f64;
+        let recent_writes = scenario.peak_writes_per_second() * DELIVERY_KEPT_SECONDS;
+        let kept_writes =
+            scenario.random_writes().min(recent_writes + scenario.writers.nodes().len().min(nodes) as f64);
+        own_bytes += kept_writes * scenario.workload.subscribers * DELIVERY_BYTES;
         PROCESS_BYTES + nodes as f64 * (own_bytes + nodes as f64 * footprint.member_bytes)
     }
 

@@ -1,8 +1,12 @@
 //! Finds a state or a bandwidth that changes during the measured phase. The metrics then depend on its duration.
 
-use rumormill_protocol::NodeId;
+use rumormill_protocol::{Cause, NodeId};
 
-use crate::{mean, traffic::Traffic, truth::GroundTruth};
+use crate::{
+    PartCounts, mean,
+    traffic::{Traffic, changes_traffic},
+    truth::GroundTruth,
+};
 
 /// A smaller relative change is no drift.
 const CHANGE_MIN: f64 = 0.05;
@@ -82,13 +86,31 @@ pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, sizes: &Momen
 /// The change of the bytes on the wire. `None` if faults, stages, joins or leaves explain one.
 pub(crate) fn of_bandwidth(traffic: &Traffic<'_>) -> Option<Drift> {
     let scenario = traffic.scenario;
-    if !scenario.faults.is_empty() || !scenario.stages.is_empty() || crate::traffic::changes_traffic(scenario)
-    {
+    if !scenario.faults.is_empty() || !scenario.stages.is_empty() || changes_traffic(scenario) {
         return None;
     }
     let parts = traffic.parts.iter().map(|part| part.traffic_counters.wire_bytes(scenario.network.ip) as f64);
-    let change = change_between_halves(&parts.collect::<Vec<_>>())?;
+    let bytes: Vec<f64> = parts.collect();
+    let first_half_bytes: f64 = bytes[..bytes.len() / 2].iter().sum();
+    let has_events = scenario.node.traits.writes_are_events && scenario.has_writes();
+    let growth = if has_events { exchange_growth_bytes(&traffic.parts) / first_half_bytes } else { 0.0 };
+    let change = change_between_halves(&bytes).or((growth > CHANGE_MIN).then_some(growth))?;
     Some(Drift::Bandwidth { change })
+}
+
+/// The bytes by which longer exchanges of member lists have increased the second half of the parts. memberlist adds earlier writes to
+/// each exchange. Its exchanges are so rare that their times hide this growth in the bandwidth.
+fn exchange_growth_bytes(parts: &[PartCounts]) -> f64 {
+    let cause = Cause::Members.index();
+    let totals = |parts: &[PartCounts]| {
+        let messages: u64 = parts.iter().map(|part| part.traffic_counters.messages[cause]).sum();
+        let bytes: u64 = parts.iter().map(|part| part.traffic_counters.compressed[cause]).sum();
+        (messages as f64, bytes as f64)
+    };
+    let (first, second) = parts.split_at(parts.len() / 2);
+    let (first_messages, first_bytes) = totals(first);
+    let (second_messages, second_bytes) = totals(second);
+    if first_messages > 0.0 { second_bytes - second_messages * first_bytes / first_messages } else { 0.0 }
 }
 
 /// The relative change from the first half of the parts to the second. `None` if it is small, or if the variation within the halves explains
