@@ -34,4 +34,5 @@ mod scenarios;
 mod support;
 mod sweep;
 mod view;
+mod workloads;
 mod zones;

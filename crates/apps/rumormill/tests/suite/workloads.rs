@@ -1,0 +1,148 @@
+//! The user's own values, writers and rates.
+
+use std::{fs, path::Path};
+
+use serde_json::Value;
+
+use crate::support::{codes, command, output, run, share_machine, words};
+
+/// Writes a file with this number of different lines of text, and returns its content.
+fn write_lines(home: &Path, name: &str, count: u64) -> String {
+    let line = |number: u64| format!("secret-{:x} {}\n", number * 0x9e37_79b9, "is ready ".repeat(number as usize % 20));
+    let text: String = (0..count).map(line).collect();
+    fs::write(home.join(name), &text).expect("writable");
+    text
+}
+
+fn result(home: &Path, arguments: &str) -> Value {
+    let printed = output(home, &format!("{arguments} --quiet --json --overwrite --out out"));
+    serde_json::from_slice(&printed.stdout).unwrap_or_else(|_| panic!("{}", String::from_utf8_lossy(&printed.stderr)))
+}
+
+fn refusal(home: &Path, arguments: &str) -> String {
+    let printed = output(home, arguments);
+    assert_eq!(printed.status.code(), Some(2), "{arguments}");
+    String::from_utf8_lossy(&printed.stderr).into_owned()
+}
+
+fn number(value: &Value) -> f64 {
+    value.as_f64().unwrap_or_else(|| panic!("a number: {value}"))
+}
+
+fn bandwidth(variant: &Value) -> f64 {
+    number(&variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"])
+}
+
+#[test]
+fn a_run_with_a_file_keeps_no_data_and_repeats_only_with_the_same_file() {
+    let home = tempfile::tempdir().expect("a directory");
+    let home = home.path();
+    write_lines(home, "private.txt", 2_000);
+    write_lines(home, "other.txt", 1_999);
+    let first = result(home, "run --on sim --nodes 20 --values private.txt --state-size 2kB --rate 30/min/node");
+    let workload = &first["variants"][0]["workload"];
+    assert!((number(&workload["state_bytes_per_node"]) / 2_000.0 - 1.0).abs() < 0.05, "{workload}");
+    assert!((number(&workload["writes_per_node_per_second"]) - 0.5).abs() < 1e-9, "{workload}");
+    assert_eq!(codes(&first), [""; 0]);
+    for entry in fs::read_dir(home.join("out")).expect("a result") {
+        let text = fs::read_to_string(entry.expect("a file").path()).unwrap_or_default();
+        assert!(!text.contains("private.txt") && !text.contains("secret-"));
+    }
+    fs::copy(home.join("out/scenario.toml"), home.join("kept.toml")).expect("a scenario");
+    assert!(refusal(home, "run kept.toml").contains("add --values"));
+    assert!(refusal(home, "explain out --write 1").contains("add --values"));
+    assert!(refusal(home, "run kept.toml --values other.txt").contains("give the same file"));
+    words(&mut command(home, "explain out --write 1 --values private.txt"), 0);
+    let again = result(home, "run kept.toml --values private.txt");
+    assert_eq!(again["variants"][0]["packet_hash"], first["variants"][0]["packet_hash"]);
+}
+
+#[test]
+fn unusable_files_are_refused_and_short_ones_get_a_warning() {
+    let home = tempfile::tempdir().expect("a directory");
+    let home = home.path();
+    fs::write(home.join("empty"), "\n\r\n").expect("writable");
+    fs::create_dir(home.join("directory")).expect("writable");
+    for (values, expected) in [
+        ("empty", "has no values"),
+        ("directory", "has no values"),
+        ("missing", "cannot read it"),
+        ("/dev/zero", "larger than 128 MiB"),
+        ("empty --value-size 1kB", "keep their own sizes"),
+    ] {
+        assert!(refusal(home, &format!("run --on sim --values {values}")).contains(expected), "{values}");
+    }
+    for number in 0..30u8 {
+        fs::write(home.join(format!("directory/{number}")), [number; 200]).expect("writable");
+    }
+    let with_keys = |keys| result(home, &format!("run --on sim --preset idle --nodes 10 --values directory --state-size {keys}"));
+    assert_eq!(codes(&with_keys(600)), [""; 0]);
+    assert_eq!(codes(&with_keys(800)), ["repeated-values"]);
+}
+
+/// An agent with other values would have the same versions. Only the size of its store shows them.
+#[test]
+fn agents_boot_with_the_values_of_the_file() {
+    let _machine = share_machine();
+    let home = tempfile::tempdir().expect("a directory");
+    let text = write_lines(home.path(), "values", 30_000);
+    assert!(text.len() > 2 << 20, "the values need several requests");
+    let state = |backend: &str| {
+        let arguments = format!("run --preset idle --nodes 6 --duration 1s --set phases.warm_up=0s --values values {backend}");
+        number(&result(home.path(), &arguments)["variants"][0]["workload"]["state_bytes_per_node"])
+    };
+    assert_eq!(state("--processes 2"), state("--on sim"));
+}
+
+#[test]
+fn a_state_that_melts_has_the_warning_drift() {
+    let home = tempfile::tempdir().expect("a directory");
+    let scenario = "node.state = 'full'\ncluster = { nodes = 30, keys_per_node = 1, value_bytes = '1kB' }\nworkload.writes_per_second = 2";
+    let steady = run(home.path(), scenario, &[]);
+    assert_eq!((number(&steady["workload"]["state_bytes_per_node"]), codes(&steady)), (1_000.0, vec![]));
+    let melting = run(home.path(), scenario, &["--set", "workload.write_bytes=128"]);
+    assert!(number(&melting["workload"]["state_bytes_per_node"]) < 600.0);
+    assert_eq!(codes(&melting), ["drift"]);
+}
+
+#[test]
+fn simulated_messages_have_the_bytes_of_quic_packets_with_json() {
+    let home = tempfile::tempdir().expect("a directory");
+    let variants = |fidelity| {
+        let arguments = format!("compare --on sim --nodes 30 --rate 30 --set fault=[] --fidelity {fidelity}");
+        result(home.path(), &arguments)["variants"].as_array().expect("a list").clone()
+    };
+    for (message, quic) in variants("message").iter().zip(&variants("quic")) {
+        assert!((bandwidth(message) / bandwidth(quic) - 1.0).abs() < 0.05, "{}", message["name"]);
+    }
+}
+
+/// Base64 has 6 bits of information in each character, so zstd brings it back to the size of the random value, and not below.
+#[test]
+fn chitchat_carries_all_information_of_a_random_value() {
+    let home = tempfile::tempdir().expect("a directory");
+    let sent = |size: &str| {
+        let scenario = "protocol = 'chitchat'\ncluster = { nodes = 2, keys_per_node = 100 }\nworkload.writes_per_second = 1";
+        let variant = run(home.path(), scenario, &["--value-size", size]);
+        number(&variant["bandwidth"]["layers_bytes_per_node_per_second"]["payload"]) * 2.0
+    };
+    let per_byte = (sent("9kB") - sent("3kB")) / 6_000.0;
+    assert!((0.95..1.2).contains(&per_byte), "{per_byte}");
+}
+
+#[test]
+fn run_has_no_faults_without_a_scenario() {
+    let home = tempfile::tempdir().expect("a directory");
+    let text = words(&mut command(home.path(), "run --on sim --nodes 10 --rate 17 --quiet"), 0);
+    assert!(text.ends_with("--preset crash") && !text.contains("Dead nodes"), "{text}");
+}
+
+#[test]
+fn nodes_that_restart_or_join_catch_up_if_only_the_writers_own_keys() {
+    let home = tempfile::tempdir().expect("a directory");
+    let scenario = "workload.name = 'config'\ncluster.nodes = 12\n\
+                    fault = [{ at = '1s', kind = 'restart', for = '5s', nodes = 2 }, { at = '9s', kind = 'join_storm', nodes = 2 }]";
+    let variant = run(home.path(), scenario, &[]);
+    assert_eq!(codes(&variant), [""; 0]);
+    assert!(number(&variant["workload"]["state_bytes_per_node"]) < 64_000.0 / 10.0);
+}
