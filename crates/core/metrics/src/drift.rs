@@ -1,6 +1,7 @@
 //! Finds a state or a bandwidth that changes during the measured phase. The metrics then depend on its duration.
 
 use rumormill_protocol::{Cause, NodeId};
+use rumormill_scenario::{Scenario, ValueFile};
 
 use crate::{
     PartCounts, mean,
@@ -13,6 +14,9 @@ const CHANGE_MIN: f64 = 0.05;
 
 /// A change must exceed this number of standard errors.
 const ERRORS_MIN: f64 = 3.0;
+
+/// The same for the error that the sizes of a file cause in the bandwidth. That error assumes that values are all of the traffic.
+const SIZE_ERRORS_MIN: f64 = 2.0;
 
 /// A quantity that grew or shrank during the measured phase.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -60,8 +64,12 @@ impl Moments {
     }
 }
 
-/// The change of the state of the nodes that were up all the time. `sizes` are those of the written values.
-pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, sizes: &Moments) -> Option<Drift> {
+/// The change of the state of the nodes that were up all the time. The phase had this number of writes.
+pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) -> Option<Drift> {
+    let scenario = traffic.scenario;
+    if scenario.owners() == 0 {
+        return None;
+    }
     let mut before = Moments::default();
     let mut after = Moments::default();
     let pairs = traffic.before.snapshot.nodes.iter().zip(&traffic.after.snapshot.nodes);
@@ -76,15 +84,15 @@ pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, sizes: &Momen
     let from_bytes = before.mean()?;
     let to_bytes = after.mean()?;
     // Each replaced value adds the difference of two random sizes.
-    let replaced = (sizes.count as f64).min(sizes.mean().map_or(0.0, |bytes| before.sum / bytes));
-    let error = (2.0 * replaced * sizes.variance()).sqrt();
+    let replaced = (writes as f64).min(scenario.initial_data().keys as f64);
+    let error = (2.0 * replaced * file_sizes(scenario).variance()).sqrt();
     let change = (after.sum - before.sum).abs();
     (change > (CHANGE_MIN * before.sum).max(ERRORS_MIN * error))
         .then_some(Drift::State { from_bytes, to_bytes })
 }
 
 /// The change of the bytes on the wire. `None` if faults, stages, joins or leaves explain one.
-pub(crate) fn of_bandwidth(traffic: &Traffic<'_>) -> Option<Drift> {
+pub(crate) fn of_bandwidth(traffic: &Traffic<'_>, writes: u64) -> Option<Drift> {
     let scenario = traffic.scenario;
     if !scenario.faults.is_empty() || !scenario.stages.is_empty() || changes_traffic(scenario) {
         return None;
@@ -95,7 +103,20 @@ pub(crate) fn of_bandwidth(traffic: &Traffic<'_>) -> Option<Drift> {
     let has_events = scenario.node.traits.writes_are_events && scenario.has_writes();
     let growth = if has_events { exchange_growth_bytes(&traffic.parts) / first_half_bytes } else { 0.0 };
     let change = change_between_halves(&bytes).or((growth > CHANGE_MIN).then_some(growth))?;
-    Some(Drift::Bandwidth { change })
+    // Each half has other values of a file. A large one stays in several parts, so their variation does not show this error.
+    let sizes = file_sizes(scenario);
+    let error =
+        sizes.mean().map_or(0.0, |mean| (4.0 * sizes.variance() / writes.max(1) as f64).sqrt() / mean);
+    (change.abs() > SIZE_ERRORS_MIN * error).then_some(Drift::Bandwidth { change })
+}
+
+/// The sizes of the values of the user's file, in bytes. Empty without a file, because other values have one size.
+fn file_sizes(scenario: &Scenario) -> Moments {
+    let mut sizes = Moments::default();
+    for value in scenario.values.file().and_then(ValueFile::content).unwrap_or_default() {
+        sizes.add(value.len() as f64);
+    }
+    sizes
 }
 
 /// The bytes by which longer exchanges of member lists have increased the second half of the parts. memberlist adds earlier writes to

@@ -18,6 +18,9 @@ pub(crate) use collector::WorkloadCollector;
 pub struct WorkloadResult {
     /// The content of the values: `random`, `json` or `file`.
     pub values: String,
+    /// The number of nodes that may write. Missing if all may.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub writers: Option<u64>,
     /// Bytes of a node's own values in its store, as a mean over the live nodes and the phase. Missing if nodes start without a state, or
     /// do not show it.
     #[serde(default, skip_serializing_if = "Option::is_none")]

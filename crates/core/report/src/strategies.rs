@@ -7,7 +7,7 @@ use rumormill_metrics::{
 };
 use rumormill_protocol::{text::list, units};
 
-use crate::{chart::time, metrics::format_metric};
+use crate::{chart::time, metrics::format_metric, workload};
 
 /// Two bandwidths count as the same if they differ by less than this share, even if the run shows less noise. Seeds differ by as much.
 const BANDWIDTH_NOISE_SHARE: f64 = 0.05;
@@ -148,7 +148,10 @@ fn conditions(Column { variant, replication }: Column<'_>) -> String {
         0 => "no writes".to_owned(),
         writes => {
             let per_second = units::significant(writes as f64 / variant.measured_seconds);
-            format!("{per_second} writes/s of {}", units::bytes(replication.write_bytes as f64))
+            let writers = variant.workload.as_ref().and_then(|workload| workload.writers);
+            let origin =
+                writers.map(|writers| format!(" from {}", workload::nodes(writers))).unwrap_or_default();
+            format!("{per_second} writes/s of {}{origin}", units::bytes(replication.write_bytes as f64))
         }
     };
     let state = units::bytes(replication.state_bytes_per_node as f64);

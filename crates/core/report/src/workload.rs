@@ -9,6 +9,9 @@ pub(crate) fn sentence(result: &RunResult) -> Option<String> {
     let with_state = measured().find(|workload| workload.state_bytes_per_node.is_some());
     let mut text =
         format!("Measured workload: {}.", facts(with_state.or_else(|| measured().next())?).join(", "));
+    if let Some(writers) = measured().find_map(|workload| workload.writers) {
+        text += &format!(" These are means over all nodes, and the writes come from {}.", nodes(writers));
+    }
     let mut stateless = Vec::new();
     for variant in &result.variants {
         if variant.workload.as_ref().is_none_or(|workload| workload.state_bytes_per_node.is_none()) {
@@ -21,6 +24,11 @@ pub(crate) fn sentence(result: &RunResult) -> Option<String> {
         text += &format!(" Nodes get only the writes with {}, and no initial state.", list(&stateless));
     }
     Some(text)
+}
+
+/// A number of nodes with its noun.
+pub(crate) fn nodes(count: u64) -> String {
+    format!("{} node{}", units::count(count), if count == 1 { "" } else { "s" })
 }
 
 fn facts(workload: &WorkloadResult) -> Vec<String> {

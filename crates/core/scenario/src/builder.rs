@@ -108,11 +108,14 @@ impl ScenarioBuilder {
 
     /// Warnings about settings that the protocols accept, but that users rarely want.
     pub fn warnings(&self) -> Vec<String> {
-        let Some(node) = self.explicit.get("node").and_then(Value::as_table) else { return Vec::new() };
+        let Some(node) = self.explicit.get("node").and_then(Value::as_table) else {
+            return Vec::from_iter(self.size_warning());
+        };
         let names = self.protocol_names();
         let settings = names.iter().filter_map(|name| self.protocols.find(name).ok()?.settings(node).ok());
         let mut warnings: Vec<_> = settings.filter_map(|settings| settings.warning()).collect();
         warnings.dedup();
+        warnings.extend(self.size_warning());
         warnings
     }
 

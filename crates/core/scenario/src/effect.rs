@@ -4,11 +4,8 @@ use rumormill_protocol::{Declared, Range};
 use toml::{Table, Value};
 
 use crate::{
-    Boot, DeclaredProtocol, Fault, FaultKind, ProtocolSettings, Protocols, Scenario,
-    builder::join,
-    protocols::PRESET,
-    settings::{DAY, SIMULATED_LATENCY},
-    values,
+    Boot, DeclaredProtocol, Fault, FaultKind, ProtocolSettings, Protocols, Scenario, builder::join,
+    protocols::PRESET, settings::SIMULATED_LATENCY, values, workload::named,
 };
 
 /// The keys that the scenario changes without effect. `behaves_the_same` compares the behaviour of nodes with
@@ -90,6 +87,9 @@ fn changed_without_effect<S: Declared>(table: &str, settings: &S, scenario: &Sce
     let changed =
         S::SETTINGS.iter().zip(settings.values()).filter(|(setting, value)| (setting.default)() != *value);
     let idle = changed.filter(|(setting, _)| !has_use(scenario, table, setting.name));
+    // A named workload describes its state for all protocols. The result says which of them start without one.
+    let idle =
+        idle.filter(|(setting, value)| table != "cluster" || !named::has_cluster_setting(setting, *value));
     idle.map(|(setting, _)| join(table, setting.name)).collect()
 }
 
@@ -114,8 +114,6 @@ fn has_use(scenario: &Scenario, table: &str, key: &str) -> bool {
         ("cluster", "keys_per_node") if scenario.name == "join" => true,
         ("cluster", "keys_per_node" | "constant_bytes" | "owners") => has_state,
         ("cluster", "value_bytes") => has_values || has_one_size && scenario.uses_write_bytes(),
-        // The named workloads set this age for all protocols.
-        ("cluster", "age") if scenario.cluster.age == DAY => true,
         ("cluster", "age") => traits.boots_with_history && scenario.cluster.boot == Boot::Warm,
         ("cluster", "connections") => traits.dials_random_members,
         // The scenario of a simulation always has a latency.

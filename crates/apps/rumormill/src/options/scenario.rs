@@ -86,7 +86,7 @@ pub(crate) struct ScenarioOptions {
 }
 
 impl ScenarioOptions {
-    /// Applies first the named options, then the configuration files, then `--set` in the given order. Returns the keys that the files have.
+    /// Applies first the workload and the named options, then the configuration files, then `--set` in the given order. Returns the keys that the files have.
     pub(crate) fn apply(&self, builder: &mut ScenarioBuilder) -> Result<UserConfig, Error> {
         if let Some(rate) = self.rate.as_deref().filter(|rate| parse_bytes_per_second(rate).is_ok()) {
             return Err(Error::BadInput(format!(
@@ -94,6 +94,12 @@ impl ScenarioOptions {
             )));
         }
         set_if_given(builder, "--workload", "workload.name", self.workload.as_deref())?;
+        // A named workload replaces the earlier one, so it comes before everything that changes it.
+        let (workloads, settings): (Vec<_>, Vec<_>) =
+            self.set.iter().partition(|setting| has_key(setting, &["workload.name"]));
+        for setting in workloads {
+            set(builder, &format!("--set {setting}"), setting)?;
+        }
         self.apply_values(builder)?;
         for NamedOption { option, key, value } in self.named_options() {
             set_if_given(builder, option, key, value.as_deref())?;
@@ -102,16 +108,13 @@ impl ScenarioOptions {
         if !self.config.is_empty() {
             // The product and its preset decide which keys of the files count.
             for setting in &self.set {
-                if setting
-                    .split_once('=')
-                    .is_some_and(|(key, _)| ["protocol", "node.preset"].contains(&key.trim()))
-                {
+                if has_key(setting, &["protocol", "node.preset"]) {
                     set(builder, &format!("--set {setting}"), setting)?;
                 }
             }
             user_config = config::apply(builder, &self.config)?;
         }
-        for setting in &self.set {
+        for setting in settings {
             set(builder, &format!("--set {setting}"), setting)?;
         }
         for warning in builder.warnings() {
@@ -179,6 +182,11 @@ impl ScenarioOptions {
             NamedOption { option: "--writers", key: "workload.writers", value: self.writers.clone() },
         ]
     }
+}
+
+/// Whether a setting such as `seed=3` has one of these keys.
+fn has_key(setting: &str, keys: &[&str]) -> bool {
+    setting.split_once('=').is_some_and(|(key, _)| keys.contains(&key.trim()))
 }
 
 /// An option that sets one key of the scenario.

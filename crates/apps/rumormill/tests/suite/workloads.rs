@@ -8,7 +8,9 @@ use crate::support::{codes, command, output, run, share_machine, words};
 
 /// Writes a file with this number of different lines of text, and returns its content.
 fn write_lines(home: &Path, name: &str, count: u64) -> String {
-    let line = |number: u64| format!("secret-{:x} {}\n", number * 0x9e37_79b9, "is ready ".repeat(number as usize % 20));
+    let line = |number: u64| {
+        format!("secret-{:x} {}\n", number * 0x9e37_79b9, "is ready ".repeat(number as usize % 20))
+    };
     let text: String = (0..count).map(line).collect();
     fs::write(home.join(name), &text).expect("writable");
     text
@@ -16,7 +18,8 @@ fn write_lines(home: &Path, name: &str, count: u64) -> String {
 
 fn result(home: &Path, arguments: &str) -> Value {
     let printed = output(home, &format!("{arguments} --quiet --json --overwrite --out out"));
-    serde_json::from_slice(&printed.stdout).unwrap_or_else(|_| panic!("{}", String::from_utf8_lossy(&printed.stderr)))
+    serde_json::from_slice(&printed.stdout)
+        .unwrap_or_else(|_| panic!("{}", String::from_utf8_lossy(&printed.stderr)))
 }
 
 fn refusal(home: &Path, arguments: &str) -> String {
@@ -39,7 +42,8 @@ fn a_run_with_a_file_keeps_no_data_and_repeats_only_with_the_same_file() {
     let home = home.path();
     write_lines(home, "private.txt", 2_000);
     write_lines(home, "other.txt", 1_999);
-    let first = result(home, "run --on sim --nodes 20 --values private.txt --state-size 2kB --rate 30/min/node");
+    let first =
+        result(home, "run --on sim --nodes 20 --values private.txt --state-size 2kB --rate 30/min/node");
     let workload = &first["variants"][0]["workload"];
     assert!((number(&workload["state_bytes_per_node"]) / 2_000.0 - 1.0).abs() < 0.05, "{workload}");
     assert!((number(&workload["writes_per_node_per_second"]) - 0.5).abs() < 1e-9, "{workload}");
@@ -75,7 +79,9 @@ fn unusable_files_are_refused_and_short_ones_get_a_warning() {
     for number in 0..30u8 {
         fs::write(home.join(format!("directory/{number}")), [number; 200]).expect("writable");
     }
-    let with_keys = |keys| result(home, &format!("run --on sim --preset idle --nodes 10 --values directory --state-size {keys}"));
+    let with_keys = |keys| {
+        result(home, &format!("run --on sim --preset idle --nodes 10 --values directory --state-size {keys}"))
+    };
     assert_eq!(codes(&with_keys(600)), [""; 0]);
     assert_eq!(codes(&with_keys(800)), ["repeated-values"]);
 }
@@ -88,7 +94,9 @@ fn agents_boot_with_the_values_of_the_file() {
     let text = write_lines(home.path(), "values", 30_000);
     assert!(text.len() > 2 << 20, "the values need several requests");
     let state = |backend: &str| {
-        let arguments = format!("run --preset idle --nodes 6 --duration 1s --set phases.warm_up=0s --values values {backend}");
+        let arguments = format!(
+            "run --preset idle --nodes 6 --duration 1s --set phases.warm_up=0s --values values {backend}"
+        );
         number(&result(home.path(), &arguments)["variants"][0]["workload"]["state_bytes_per_node"])
     };
     assert_eq!(state("--processes 2"), state("--on sim"));
@@ -128,6 +136,25 @@ fn chitchat_carries_all_information_of_a_random_value() {
     };
     let per_byte = (sent("9kB") - sent("3kB")) / 6_000.0;
     assert!((0.95..1.2).contains(&per_byte), "{per_byte}");
+}
+
+#[test]
+fn a_named_workload_suits_protocols_without_a_state_and_keeps_other_options() {
+    let home = tempfile::tempdir().expect("a directory");
+    let both = result(
+        home.path(),
+        "compare --on sim --nodes 10 --protocols foca,rumormill --rate 4 --set workload.name=heartbeats --set fault=[]",
+    );
+    let [foca, own] = [0, 1].map(|index| &both["variants"][index]["workload"]);
+    assert!(foca["state_bytes_per_node"].is_null(), "{foca}");
+    assert_eq!(
+        [number(&own["state_bytes_per_node"]), number(&own["writes_per_node_per_second"])],
+        [544.0, 0.4]
+    );
+    assert_eq!(
+        codes(&result(home.path(), "run --on sim --nodes 10 --protocol gossipsub --workload config")),
+        [""; 0]
+    );
 }
 
 #[test]

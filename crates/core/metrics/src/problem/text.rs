@@ -80,10 +80,10 @@ impl fmt::Display for Problem {
                 if to_bytes < from_bytes { "shrinks" } else { "grows" }, bytes(*from_bytes), bytes(*to_bytes)),
             Self::Drift(Drift::Bandwidth { change }) => write!(out,
                 "The bandwidth {} by {} from the first half of the measured phase to the second, so it depends on the duration. \
-                 Make phases.warm_up longer.",
+                 Make phases.warm_up longer, unless overload or writes at fixed times are the cause.",
                 if *change < 0.0 { "shrinks" } else { "grows" }, percent(change.abs())),
             Self::RepeatedValues { repeats, values } => write!(out,
-                "Up to {} of the {} values in the state repeat another one, so compression can save too much. Give --values a file with \
+                "The state had repeats: up to {} among {} values. So compression can save too much. Give --values a file with \
                  a different value for each key and each write.",
                 count(*repeats), count(*values)),
             Self::ReplacedValues => write!(out,

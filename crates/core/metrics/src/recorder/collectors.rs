@@ -37,7 +37,7 @@ pub(super) struct Collectors {
     pub(super) detection: DetectionCollector,
     staleness: StalenessCollector,
     throughput: ThroughputCollector,
-    pub(super) workload: WorkloadCollector,
+    workload: WorkloadCollector,
     pub(super) convergence: ConvergenceCollector,
     /// These are stored beside the result.
     pub(super) opinions: Opinions,

@@ -66,8 +66,8 @@ impl Recorder<'_> {
             // Agreement on values does not depend on clocks, so clock skew cannot explain it.
             acted_on_two: Split { skewed: false, ..split_causes(began, &variant.churn, Duration::MAX) },
             steady: ending.is_steady,
-            state_drift: drift::of_state(traffic, &self.truth, &self.collectors.workload.sizes),
-            bandwidth_drift: drift::of_bandwidth(traffic),
+            state_drift: drift::of_state(traffic, &self.truth, variant.convergence.writes),
+            bandwidth_drift: drift::of_bandwidth(traffic, variant.convergence.writes),
             has_letters: scenario.node.traits.text_encoding == Some(TextEncoding::Letters)
                 && !scenario.values.are_text(),
             handshakes: handshake_cause(traffic, &variant.transport, variant.detection.failures),

@@ -16,7 +16,7 @@ pub(crate) struct WorkloadCollector {
     /// The bytes of one node's own values, for each node in each snapshot.
     stores: Moments,
     /// The sizes of the written values in bytes.
-    pub(crate) sizes: Moments,
+    sizes: Moments,
     deletes: u64,
     /// The present second of the measured phase.
     second: u64,
@@ -67,7 +67,8 @@ impl Collector for WorkloadCollector {
 
     fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<WorkloadResult> {
         let node_seconds: f64 = end.traffic.live_seconds.iter().sum();
-        let state_bytes = self.stores.mean().filter(|bytes| *bytes > 0.0);
+        let state_bytes = self.stores.mean().filter(|bytes| *bytes > 0.0 && end.scenario.owners() > 0);
+        let writers = end.scenario.writers.nodes().len();
         let writes = self.sizes.count() + self.deletes;
         if node_seconds <= 0.0 || state_bytes.is_none() && writes == 0 {
             return None;
@@ -75,6 +76,7 @@ impl Collector for WorkloadCollector {
         let changed_bytes = self.changed_bytes + self.changed_keys.values().sum::<usize>();
         Some(WorkloadResult {
             values: end.scenario.values.name().to_owned(),
+            writers: (writers < end.scenario.cluster.nodes).then_some(writers as u64),
             state_bytes_per_node: state_bytes,
             writes_per_node_per_second: writes as f64 / node_seconds,
             write_bytes: self.sizes.mean(),

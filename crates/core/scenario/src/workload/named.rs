@@ -1,6 +1,7 @@
 //! `workload.name`: short files that describe the data and the writes of a real application.
 
-use toml::Value;
+use rumormill_protocol::{Setting, SettingValue};
+use toml::{Table, Value};
 
 use super::{WorkloadKey, rate, sizes, values, writers};
 use crate::{ScenarioBuilder, ScenarioError, ScenarioKey, keys};
@@ -49,6 +50,15 @@ pub(crate) const KEY: WorkloadKey = WorkloadKey {
 
 fn text(name: &Value) -> Option<&'static str> {
     WORKLOADS.into_iter().find(|(own, _)| name.as_str() == Some(own)).map(|(_, text)| text)
+}
+
+/// Whether a workload gives this value to a setting of `[cluster]`.
+pub(crate) fn has_cluster_setting(setting: &Setting, value: SettingValue) -> bool {
+    WORKLOADS.iter().any(|(_, text)| {
+        let file: Table = toml::from_str(text).expect("a built-in workload is valid");
+        let own = file.get("cluster").and_then(|cluster| cluster.get(setting.name));
+        own.and_then(|own| crate::values::read(&setting.range, own)) == Some(value)
+    })
 }
 
 fn summary(text: &str) -> String {

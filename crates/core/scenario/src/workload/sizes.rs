@@ -17,6 +17,9 @@ pub(crate) const KEYS_PER_NODE: &str = "cluster.keys_per_node";
 
 const STATE_BYTES: Range = Range::whole(0, 1 << 30);
 
+/// A state must have room for this share of one value.
+const FIRST_VALUE_SHARE: f64 = 0.75;
+
 pub(crate) const STATE_KEY: WorkloadKey = WorkloadKey {
     path: "cluster.state_bytes",
     accept: |value| read(&STATE_BYTES, value).map(to_toml_value),
@@ -85,11 +88,22 @@ impl ScenarioBuilder {
 
     /// Shortens the values of a preset or a named workload, so that all protocols of the builder accept them.
     pub(crate) fn shorten_usual_size(&mut self) -> Result<(), ScenarioError> {
-        let Some(bytes) = self.size(WRITE_BYTES).filter(|_| self.has_usual_size) else { return Ok(()) };
-        match self.size_limit(|_| true) {
-            Some(limit) if limit.bytes < bytes => self.set_usual_size(limit.bytes),
-            _ => Ok(()),
-        }
+        self.limit_of_usual_size().map_or(Ok(()), |limit| self.set_usual_size(limit.bytes))
+    }
+
+    /// The warning that [`shorten_usual_size`](Self::shorten_usual_size) will change the size.
+    pub(crate) fn size_warning(&self) -> Option<String> {
+        let SizeLimit { protocol, bytes, .. } = self.limit_of_usual_size()?;
+        let usual = self.size(WRITE_BYTES)?;
+        Some(format!(
+            "Values have {bytes} B instead of {usual} B, because {protocol} accepts no longer ones."
+        ))
+    }
+
+    /// The limit that the size of a preset or a named workload exceeds.
+    fn limit_of_usual_size(&self) -> Option<SizeLimit> {
+        let bytes = self.size(WRITE_BYTES).filter(|_| self.has_usual_size)?;
+        self.size_limit(|_| true).filter(|limit| limit.bytes < bytes)
     }
 
     /// Gives a scenario the sizes that follow from others, and checks them.
@@ -156,7 +170,7 @@ impl ScenarioBuilder {
             let Some(traits) = settings.ok().map(|settings| settings.traits).filter(counts) else { continue };
             let bytes = traits.write_bytes_max.unwrap_or(MAX_VALUE_BYTES);
             limits.push(if traits.text_encoding == Some(TextEncoding::Base64) && !self.values().are_text() {
-                SizeLimit { protocol, bytes: bytes / 4 * 3, cause: " that it has to encode as Base64" }
+                SizeLimit { protocol, bytes: bytes / 4 * 3, cause: " bytes that it has to encode as Base64" }
             } else {
                 SizeLimit { protocol, bytes, cause: traits.write_limit }
             });
@@ -176,7 +190,9 @@ fn keys(state_bytes: usize, constant_bytes: usize, mean_bytes: f64) -> Result<us
         )
     } else if state_bytes < constant_bytes {
         (format!("but cluster.constant_bytes is {constant_bytes}"), "raise it")
-    } else if keys == 0 && state_bytes > constant_bytes {
+    } else if state_bytes > constant_bytes
+        && ((state_bytes - constant_bytes) as f64) < FIRST_VALUE_SHARE * mean_bytes
+    {
         (format!("which has no room for a value of {size}"), "raise it, or use smaller values")
     } else {
         return Ok(keys);
