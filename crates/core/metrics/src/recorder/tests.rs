@@ -12,7 +12,7 @@ use std::{sync::LazyLock, time::Duration};
 
 use rumormill_net::{Inspection, NodeSnapshot};
 use rumormill_node::NodeSettings;
-use rumormill_protocol::{Event, Refusal, Status};
+use rumormill_protocol::{Dot, Event, Refusal, Status};
 use rumormill_scenario::{FaultSettings, PlannedFault, Protocols, RUMORMILL, ScenarioBuilder};
 
 use super::*;
