@@ -156,7 +156,7 @@ mod tests {
         let scenario = full(1_000, "1s");
         let sentence = refusal(&exchange(&scenario), &reduced(&scenario, 2).expect("too much"));
         for part in [
-            "1000 × 8 keys of 128 bytes",
+            "1000 × 1216 bytes",
             "every 1s",
             "1.22 GB/s",
             "46.1 MB/s",

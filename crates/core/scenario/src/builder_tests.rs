@@ -83,9 +83,10 @@ fn the_list_of_keys_equals_the_keys_of_a_printed_scenario() {
     let mut known = keys::paths(&testing::protocols());
     let is_own_node_key = |key: &String| !key.starts_with("node.") || paths.contains(key);
     known.retain(is_own_node_key);
-    // A topology or a table of regions is printed as its zones. The keys of pairs are those of [network]. One run has no matrix.
+    // A topology or a table of regions is printed as its zones, and a named workload or a size of the state as other keys.
+    // The keys of pairs are those of [network]. One run has no matrix.
     let is_left_out = |key: &String| {
-        ["topology", "matrix", regions::KEY].contains(&key.as_str())
+        ["topology", "matrix", regions::KEY, "workload.name", "cluster.state_bytes"].contains(&key.as_str())
             || ["network.between.", "group."].iter().any(|table| key.starts_with(table))
     };
     known.retain(|key| !is_left_out(key));
@@ -258,8 +259,8 @@ fn a_wrong_value_is_reported_with_the_allowed_values() {
         ("cluster.nodes=many", "cluster.nodes is \"many\", but must be a whole number from 2 to 10,000,000"),
         ("cluster.nodes=10.0", "cluster.nodes is 10.0, but must be a whole number from 2 to 10,000,000"),
         (
-            "cluster.value_bytes=65537",
-            "cluster.value_bytes is 65537, but must be a whole number from 1 to 65,536",
+            "cluster.value_bytes=0",
+            "cluster.value_bytes is 0, but must be a whole number from 1 to 10,485,760",
         ),
         (
             "cluster.keys_per_node=1025",

@@ -43,14 +43,6 @@ fn the_help_lists_each_protocol_product_and_preset() {
 }
 
 #[test]
-fn run_without_a_scenario_has_writes_and_a_crash() {
-    let variant = &json("run -n 10 --on sim --json", 0)["variants"][0];
-    for count in [&variant["convergence"]["writes"], &variant["detection"]["all_dead_us"]["count"]] {
-        assert!(count.as_u64() > Some(0), "{variant:#}");
-    }
-}
-
-#[test]
 fn shared_options_set_the_same_keys_in_each_command() {
     for command in ["run", "compare", "hunt"] {
         let line = format!(

@@ -103,8 +103,9 @@ fn deltas_converge_like_full_state_because_they_have_its_schedule() {
     // Push needs log2 n + ln n rounds if all nodes send together (Pittel, 1987), and a little less if they do not.
     assert!((8e6..12e6).contains(&convergence_us(delta)), "{}", convergence_us(delta));
     assert!(convergence_us(tree) < 20e3);
-    // 100 nodes have 8 values of 128 B each.
-    assert!(is_near(bandwidth(full), 102_400.0, 0.15), "{}", bandwidth(full));
+    // 100 nodes have 8 values of 128 B each, and zstd shortens them.
+    let uncompressed = bandwidth(full) / (1.0 - number(&full["bandwidth"]["zstd_saved_share"]));
+    assert!(is_near(uncompressed, 102_400.0, 0.15), "{uncompressed}");
     // A write crosses each of the 4 links per node about once, unless a later write replaces it first.
     let copies = 1.0 + number(&delta["bandwidth"]["duplicates_per_write"]);
     assert!((3.25..4.5).contains(&copies), "{copies}");
@@ -128,7 +129,7 @@ fn the_ratio_depends_neither_on_the_seed_nor_on_a_longer_warm_up() {
 #[test]
 fn a_digest_after_a_warm_boot_has_the_entropy_of_an_hour_of_writes() {
     let [digest] = &simulated(
-        "--variants digest --nodes 1000 --set workload.writes_per_second=0 --set fault=[] --seconds 3",
+        "--variants digest --nodes 1000 --set workload.writes_per_second=0 --set fault=[] --seconds 3 --set cluster.age=1h",
     )[..] else {
         panic!("one variant")
     };

@@ -75,6 +75,7 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
         conflicts: Some(Conflicts::default()),
         election: Some(ElectionResult::default()),
         consensus: Some(ConsensusResult::default()),
+        workload: Some(rumormill_metrics::WorkloadResult::default()),
         queues: Some(QueueDepths::default()),
         shards: Some(Shards::default()),
         throughput: Some(Throughput::default()),
