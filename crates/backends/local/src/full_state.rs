@@ -155,14 +155,9 @@ mod tests {
     fn a_refusal_shows_the_calculation_and_alternatives() {
         let scenario = full(1_000, "1s");
         let sentence = refusal(&exchange(&scenario), &reduced(&scenario, 2).expect("too much"));
-        for part in [
-            "1000 × 1216 bytes",
-            "every 1s",
-            "1.22 GB/s",
-            "46.1 MB/s",
-            "node.full_interval=27s",
-            "--force",
-        ] {
+        for part in
+            ["1000 × 1216 bytes", "every 1s", "1.22 GB/s", "46.1 MB/s", "node.full_interval=27s", "--force"]
+        {
             assert!(sentence.contains(part), "{sentence} lacks {part}");
         }
     }

@@ -113,7 +113,8 @@ fn writes_reach_all_nodes_in_a_few_rounds() {
 #[test]
 fn the_longest_writes_fit_into_a_datagram() {
     let mut world = joined(3, &ChitchatConfig::default());
-    let value = |bytes: usize| (0..bytes).map(|index| (index * index / 7) as u8 & 0x7f).collect::<Arc<[u8]>>();
+    let value =
+        |bytes: usize| (0..bytes).map(|index| (index * index / 7) as u8 & 0x7f).collect::<Arc<[u8]>>();
     for bytes in [65_000, 65_000, 65_001] {
         world.command(1, Command::Put { number: 1, key: format!("k{bytes}").into(), value: value(bytes) });
         world.run(seconds(5));
