@@ -28,7 +28,7 @@ WORKLOADS = sorted(path.stem for path in (ROOT / "scenarios/workloads").glob("*.
 WITH_STATE = ["", "--set node.state=full", "--set node.state=digest", "--set node.dissemination=periodic", "--protocol chitchat",
               "--protocol all-to-all", "--protocol central"]
 WITHOUT_STATE = ["--protocol memberlist", "--protocol gossipsub", "--protocol foca"]
-# Smaller relative differences do not count. New QUIC connections alone add several percent to their first 20 s.
+# Smaller relative differences do not count.
 STATE_TOLERANCE = 0.05
 TOLERANCE = 0.1
 # The seeds that tell a difference from chance.
@@ -94,9 +94,9 @@ def check_random(seed, values):
 
 def check_state(variant, load, seconds, seed):
     stated = variant["workload"]["state_bytes_per_node"]
-    witness = measure("run", f"{load} --set node.state=full --set node.compression=none", seconds, seed)[0]
-    # Each node sends the state of all nodes once per second.
-    sent = witness["bandwidth"]["by_cause_bytes_per_node_per_second"]["full-state"] / witness["nodes"]
+    witness = measure("run", f"{load} --set node.state=full --set node.compression=none --set node.full_interval=200ms", seconds, seed)[0]
+    # Each node sends the state of all nodes five times per second, so the copies of other nodes are recent.
+    sent = witness["bandwidth"]["by_cause_bytes_per_node_per_second"]["full-state"] / witness["nodes"] / 5
     keys = 1 + int(option(load, "cluster.keys_per_node") or 8) + int(option(load, "workload.hot_keys") or 0)
     # The copies of other nodes lag behind a state that drifts.
     if has_drift(witness) or sent * (1 - STATE_TOLERANCE) - keys * KEY_BYTES <= stated <= sent * (1 + STATE_TOLERANCE):
@@ -136,7 +136,9 @@ def option(options, key):
 
 
 def bandwidth(variant):
-    return variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"]
+    """Without handshakes. Nodes replace their partners at the same times with each seed, so seeds do not show the chance in these bytes."""
+    handshakes = variant["bandwidth"]["by_cause_bytes_per_node_per_second"].get("quic-handshake", 0)
+    return variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"] - handshakes
 
 
 def has_drift(variant):

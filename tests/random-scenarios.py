@@ -71,6 +71,10 @@ NETWORK = {
 WORKLOAD = {
     "writes_per_second": (0.7, [0.5, 2.0, 10.0, 100.0]),
     "write_bytes": (0.3, [1, 128, 4000]),
+    "values": (0.3, ["json"]),
+    "writers": (0.2, [1, "50%"]),
+    "burst_interval": (0.15, ["2s"]),
+    "in_turn": (0.15, [True]),
     "hot_keys": (0.4, [1, 5]),
     "shared": (0.3, [0.1, 0.5, 1.0]),
     "deletes": (0.3, [0.1, 0.5]),
@@ -123,8 +127,8 @@ def fault_kinds():
     drawn_keys = {
         # The keys matrix and trace have tables as values.
         "network": {*NETWORK, *HARD_NETWORK, "matrix"},
-        # With counted = "healthy", the number of writes depends on the faults.
-        "workload": {*WORKLOAD, *TOPICS, "counted", "trace"},
+        # With counted = "healthy", the number of writes depends on the faults. A name only sets other keys.
+        "workload": {*WORKLOAD, *TOPICS, "counted", "trace", "name"},
         "fault": {*fault_keys, "at", "kind", "nodes", "during", "timing"},
     }
     for path in keys:

@@ -268,15 +268,15 @@ fn a_wrong_value_is_reported_with_the_allowed_values() {
         ),
         (
             "workload.writes_per_second=nan",
-            "workload.writes_per_second is nan, but must be a number from 0 to 100000",
+            "workload.writes_per_second is nan, but must be a number from 0 to 100000, or a rate such as \"0.1/node\", \"1/min/node\" or \"600/min\"",
         ),
         (
             "workload.writes_per_second=inf",
-            "workload.writes_per_second is inf, but must be a number from 0 to 100000",
+            "workload.writes_per_second is inf, but must be a number from 0 to 100000, or a rate such as \"0.1/node\", \"1/min/node\" or \"600/min\"",
         ),
         (
             "workload.writes_per_second=-1",
-            "workload.writes_per_second is -1, but must be a number from 0 to 100000",
+            "workload.writes_per_second is -1, but must be a number from 0 to 100000, or a rate such as \"0.1/node\", \"1/min/node\" or \"600/min\"",
         ),
         ("phases.measure=30", "phases.measure is 30, but must be a duration from \"1ms\" to \"1day\""),
         ("phases.measure=0s", "phases.measure is \"0s\", but must be a duration from \"1ms\" to \"1day\""),
