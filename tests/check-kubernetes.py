@@ -61,7 +61,7 @@ def run_check(check, program):
 
 def cluster(fleet):
     """Runs one cluster with writes and crashes in two pods."""
-    variant = fleet.measure("--agents", "2", "--pod-cpu", "700m", "--nodes", "20", "--duration", "5s")
+    variant = fleet.measure("--preset", "compare", "--set", "phases.warm_up=5s", "--agents", "2", "--pod-cpu", "700m", "--nodes", "20", "--duration", "5s")
     agents, verdict = variant["fleet"]["agents"], variant["verdict"]
     expect(verdict["status"] in ("valid", "saturated"), f"the verdict is {verdict}")
     expect(len({agent["address"] for agent in agents}) == 2, f"the pods share an address: {agents}")
