@@ -98,8 +98,7 @@ def check_state(variant, load, seconds, seed):
     # Each node sends the state of all nodes five times per second, so the copies of other nodes are recent.
     sent = witness["bandwidth"]["by_cause_bytes_per_node_per_second"]["full-state"] / witness["nodes"] / 5
     keys = 1 + int(option(load, "cluster.keys_per_node") or 8) + int(option(load, "workload.hot_keys") or 0)
-    # The copies of other nodes lag behind a state that drifts.
-    if has_drift(witness) or sent * (1 - STATE_TOLERANCE) - keys * KEY_BYTES <= stated <= sent * (1 + STATE_TOLERANCE):
+    if sent * (1 - STATE_TOLERANCE) - keys * KEY_BYTES <= stated <= sent * (1 + STATE_TOLERANCE):
         return []
     return [f"the result states {stated:.0f} B per node, but a full state has {sent:.0f} B"]
 
