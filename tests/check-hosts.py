@@ -426,21 +426,27 @@ class Run:
         raise Wrong(f"the run ended before it printed '{text}': {self.stderr_lines[-3:]}")
 
     def ended(self):
-        """Waits for the end of the run. Returns its exit code, and the variant of its result if there is one."""
+        """Waits for the end of the run. Returns its exit code, and the first variant of its result if there is one."""
         self.stderr_lines += [line.rstrip() for line in self.child.stderr]
         code = self.child.wait(timeout=10)
-        result = pathlib.Path("result/result.json")
-        variant = json.loads(result.read_text(encoding="utf-8"))["variants"][0] if result.exists() else None
-        return code, variant
+        return code, next(iter(variants()), None)
 
     def measured(self):
-        """Waits for the end of the run, and returns its variant. The result must be valid or saturated."""
-        code, variant = self.ended()
-        expect(variant is not None, f"exit code {code}: {self.stderr_lines[-3:]}")
-        verdict = variant["verdict"]
-        expect({"valid": 0, "saturated": 3}.get(verdict["status"]) == code, f"exit code {code}, {verdict}")
-        print(f"{variant['nodes']} nodes on {len(variant['fleet']['agents'])} hosts: {verdict['status']} {verdict['reasons'] or ''}")
-        return variant
+        """Waits for the end of the run, and returns its first variant. Each variant must be valid or saturated."""
+        code, first = self.ended()
+        expect(first is not None, f"exit code {code}: {self.stderr_lines[-3:]}")
+        for variant in variants():
+            verdict = variant["verdict"]
+            print(f"{variant['nodes']} nodes on {len(variant['fleet']['agents'])} hosts: {verdict['status']} {verdict['reasons'] or ''}")
+            expect(verdict["status"] in ("valid", "saturated"), f"{variant['name']} has the verdict {verdict}")
+        expect(code == (0 if all(map(is_valid, variants())) else 3), f"exit code {code} does not fit the verdicts")
+        return first
+
+
+def variants():
+    """The variants of the last result. There are none if the run has left no result."""
+    result = pathlib.Path("result/result.json")
+    return json.loads(result.read_text(encoding="utf-8"))["variants"] if result.exists() else []
 
 
 def is_valid(variant):
