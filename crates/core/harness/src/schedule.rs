@@ -15,7 +15,7 @@ const DISCOVERS_EVERY: Duration = Duration::from_secs(2);
 /// ones.
 ///
 /// Writes come at random times, from the start of the warm-up to the end of the measured phase. Each write
-/// comes from a writer of the scenario that has not crashed or left. It sets or deletes a random
+/// comes from a writer of the scenario that is up. It sets or deletes a random
 /// key of this node, or a shared key. The scenario can add writes at fixed times. Nodes join and leave during the
 /// measured phase. Faults begin in the measured phase or its head start, and may end after it.
 pub(crate) struct Schedule {
@@ -69,17 +69,20 @@ impl Schedule {
             events.extend(periods(fault, number, faults_from));
             let ends = if fault.kind == FaultKind::Rekey { &mut key_changes } else { &mut events };
             ends.extend(fault.ends_after().map(|lasts| (at + lasts, ScheduledStep::End(number))));
-            if fault.kind.stops_nodes() {
-                let until = fault.lasts.map_or(Time(u64::MAX), |lasts| at + lasts);
-                for &node in &fault.nodes {
-                    down.entry(node).or_default().push(at..until);
-                }
+            let absence = match fault.kind {
+                FaultKind::JoinStorm => Time::ZERO..at,
+                kind if kind.stops_nodes() => at..fault.lasts.map_or(Time(u64::MAX), |lasts| at + lasts),
+                _ => continue,
+            };
+            for &node in &fault.nodes {
+                down.entry(node).or_default().push(absence.clone());
             }
         }
         events.append(&mut key_changes);
-        events.extend(
-            plan.joins.iter().map(|&(at, node)| (measured + at, ScheduledStep::Join(node, head_start + at))),
-        );
+        for &(at, node) in &plan.joins {
+            events.push((measured + at, ScheduledStep::Join(node, head_start + at)));
+            down.entry(node).or_default().push(Time::ZERO..measured + at);
+        }
         for &(at, node) in &plan.leaves {
             events.push((measured + at, ScheduledStep::Leave(node)));
             down.entry(node).or_default().push(measured + at..Time(u64::MAX));
@@ -238,6 +241,33 @@ mod tests {
         // The measured phase begins at 5 s, so all nodes are down from 45 s to 55 s.
         assert!(seconds.contains(&44) && seconds.contains(&55));
         assert!(!seconds.iter().any(|second| (45..55).contains(second)));
+    }
+
+    #[test]
+    fn restarted_and_new_nodes_write_from_their_start_on() {
+        for (writers, expected_new) in [("100%", 4), ("50%", 2), ("4", 0)] {
+            let mut builder = crate::testing::builder();
+            for setting in [
+                "cluster.nodes=4",
+                "workload.writes_per_second=100",
+                &format!("workload.writers={writers}"),
+                r#"fault=[{at = "0s", kind = "restart", for = "5s", nodes = [3]}, {at = "5s", kind = "join_storm", nodes = 4}]"#,
+            ] {
+                builder.set(setting).expect("a valid setting");
+            }
+            let scenario = builder.finish().expect("a valid scenario");
+            let start = Time::ZERO + scenario.phases.warm_up + Duration::from_secs(5);
+            let mut early = BTreeSet::new();
+            let mut late = BTreeSet::new();
+            for (at, step) in steps_of(&scenario, &scenario.plan, Time::ZERO) {
+                if let ScheduledStep::Write { writer, .. } = step {
+                    let seen = if at < start { &mut early } else { &mut late };
+                    seen.insert(writer);
+                }
+            }
+            assert!(early.iter().all(|writer| writer.0 < 4) && early.is_subset(&late), "{early:?} {late:?}");
+            assert_eq!(late.len() - early.len(), expected_new);
+        }
     }
 
     #[test]

@@ -185,6 +185,9 @@ impl<'a> Recorder<'a> {
         let planned = self.truth.faults.begin(fault, at).clone();
         self.observe(at, Observation::FaultBegan(fault));
         for node in planned.nodes {
+            if planned.kind == FaultKind::Leave {
+                self.record_goodbye(node, at);
+            }
             match planned.kind {
                 FaultKind::JoinStorm => self.join(node, at),
                 FaultKind::Leave if planned.lasts.is_none() => {
@@ -218,6 +221,7 @@ impl<'a> Recorder<'a> {
 
     /// A node leaves now.
     pub fn left(&mut self, node: NodeId, at: Time) {
+        self.record_goodbye(node, at);
         self.record_node_down(node, at, DepartureKind::Leave);
         self.check_recovery(at);
     }
@@ -249,6 +253,11 @@ impl<'a> Recorder<'a> {
     fn join(&mut self, node: NodeId, at: Time) {
         self.record_node_up(node, at);
         self.truth.joins.record_join(at, node, &self.truth.generations);
+    }
+
+    fn record_goodbye(&mut self, node: NodeId, at: Time) {
+        self.truth.writes.record_goodbye(node, at);
+        self.truth.catch_up.record_goodbye(node);
     }
 
     fn record_node_up(&mut self, node: NodeId, at: Time) {

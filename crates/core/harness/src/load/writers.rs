@@ -4,30 +4,26 @@ use rand::{RngExt, seq::SliceRandom};
 use rumormill_protocol::{NodeId, Purpose, Random, Time, generator, stream};
 use rumormill_scenario::Scenario;
 
-/// The nodes that write. A node stops writing when a fault ends it. In a rolling restart of all writers,
-/// restarted nodes write again.
+/// The nodes that write. Each one writes while it is up, also after a restart or a late join.
 pub(crate) struct Writers {
     /// The writers of the scenario. If they take turns, this is their order.
     nodes: Vec<NodeId>,
     /// The index of the writer whose turn comes next. `None` if each write has a random writer.
     turn: Option<usize>,
-    /// By node, the time ranges in which it is down, in order.
+    /// By node, the time ranges in which it is down or has not joined yet.
     down: BTreeMap<NodeId, Vec<Range<Time>>>,
-    /// The first time at which every writer has been down at least once. The end of time if some writer never goes down.
-    all_hit: Time,
 }
 
 impl Writers {
     pub(crate) fn new(scenario: &Scenario, down: BTreeMap<NodeId, Vec<Range<Time>>>) -> Self {
-        let mut nodes = scenario.writers.nodes().to_vec();
+        let mut nodes: Vec<_> = (0..scenario.nodes_ever() as u32).map(NodeId).collect();
+        nodes.retain(|&node| scenario.writer_index(node).is_some());
         let mut turn = None;
         if scenario.workload.in_turn {
             nodes.shuffle(&mut generator(stream(scenario.run.seed, Purpose::Turns, None)));
             turn = Some(0);
         }
-        let first_down = |node| down.get(node).map_or(Time(u64::MAX), |down| down[0].start);
-        let all_hit = nodes.iter().map(first_down).max().unwrap_or(Time(u64::MAX));
-        Self { nodes, turn, down, all_hit }
+        Self { nodes, turn, down }
     }
 
     /// Whether any node writes at this time.
@@ -56,9 +52,8 @@ impl Writers {
         self.draw(random, at)
     }
 
-    /// Whether a node of the boot takes commands at this time.
+    /// Whether a node takes commands at this time.
     pub(super) fn is_active(&self, node: NodeId, at: Time) -> bool {
-        let latest = self.down.get(&node).and_then(|down| down.iter().rfind(|down| down.start <= at));
-        latest.is_none_or(|down| at >= self.all_hit && at >= down.end)
+        self.down.get(&node).is_none_or(|down| !down.iter().any(|down| down.contains(&at)))
     }
 }

@@ -77,7 +77,9 @@ impl Recorder<'_> {
         if !has_earlier {
             return self.truth.writes.spread_separately();
         }
-        if 2 * progress.count >= self.truth.generations.count_up() {
+        if 2 * progress.count >= self.truth.generations.count_up()
+            && !self.truth.writes.may_expire(dot.writer, progress.intended_at.unwrap_or(Time::ZERO))
+        {
             self.truth.catch_up.mark_spread(dot);
         }
         self.has_writes_until(node, dot);

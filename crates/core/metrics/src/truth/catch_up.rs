@@ -54,6 +54,18 @@ impl CatchUp {
         self.lagging_nodes.remove(&node);
     }
 
+    /// A writer leaves the cluster. Its data may expire, so no node needs it from now on.
+    pub(crate) fn record_goodbye(&mut self, writer: NodeId) {
+        self.spread.remove(&writer);
+        for behind in self.lagging_nodes.values_mut() {
+            behind.writes.remove(&writer);
+            if self.owners.contains(writer) && !behind.arrived_writers.contains(writer) {
+                behind.missing -= 1;
+            }
+        }
+        self.owners.remove(writer);
+    }
+
     /// A node has a write and all earlier writes of the same writer. `has_initial` tells whether these include all of its initial ones.
     pub(crate) fn record_applied(&mut self, node: NodeId, dot: Dot, has_initial: bool) {
         let Some(behind) = self.lagging_nodes.get_mut(&node) else { return };

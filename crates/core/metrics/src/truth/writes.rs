@@ -40,6 +40,8 @@ pub(crate) struct Writes {
     /// The latest open write to each key, by the owner of the key. Shared keys have no owner.
     latest_by_key: BTreeMap<(Option<NodeId>, Key), Dot>,
     forgotten: BTreeMap<NodeId, ForgottenWrites>,
+    /// The time of each node's last goodbye.
+    goodbyes: BTreeMap<NodeId, Time>,
     /// Writes that count but were refused, by reason.
     refusals: BTreeMap<Refusal, u64>,
     /// Writes that count but were never made, because the node went down first.
@@ -118,6 +120,7 @@ impl Writes {
             open: BTreeMap::new(),
             latest_by_key: BTreeMap::new(),
             forgotten: BTreeMap::new(),
+            goodbyes: BTreeMap::new(),
             refusals: BTreeMap::new(),
             unmade: 0,
             from_origin: false,
@@ -237,6 +240,16 @@ impl Writes {
         self.pending.retain(|_, request| request.writer != node);
     }
 
+    /// A node leaves the cluster.
+    pub(crate) fn record_goodbye(&mut self, node: NodeId, at: Time) {
+        self.goodbyes.insert(node, at);
+    }
+
+    /// Whether a writer has left since the scheduled time of a write. Nodes may drop such a write, so later nodes need not get it.
+    pub(crate) fn may_expire(&self, writer: NodeId, intended_at: Time) -> bool {
+        self.goodbyes.get(&writer).is_some_and(|&at| intended_at <= at)
+    }
+
     /// The time in which writes count.
     pub(crate) const fn counted_period(&self) -> &Range<Time> {
         &self.counted_period
@@ -345,7 +358,7 @@ impl Writes {
 
     /// The number of counted writes of ordered logs that are forgotten, but that a live node lacked in the final inspection.
     pub(crate) fn count_forgotten_and_lacked(&self, receivers: &Receivers) -> u64 {
-        let writers = self.forgotten.iter();
+        let writers = self.forgotten.iter().filter(|(writer, _)| !self.goodbyes.contains_key(writer));
         writers.map(|(&writer, writes)| writes.count_lacked(receivers.is_throughout(writer))).sum()
     }
 
@@ -398,12 +411,19 @@ impl Writes {
         let mut had = vec![None; receivers.all().len()];
         let mut reported = vec![None; receivers.all().len()];
         let mut writer = None;
+        // The earliest generation of a writer of which a visited write has arrived anywhere.
+        let mut heard_generation = None;
         let topics: Vec<_> =
             receivers.all().iter().map(|receiver| self.topics.node_topics(receiver.node)).collect();
         let writes = self.open.iter().rev();
         for (&dot, write) in writes.filter(|(_, write)| write.intended_at.is_none_or(|at| at >= start)) {
             if writer.replace(dot.writer) != Some(dot.writer) || self.is_unordered {
                 had.fill(None);
+                heard_generation = None;
+            }
+            let generation = write.intended_at.and_then(|at| receivers.index(dot.writer, at));
+            if write.count > 0 {
+                heard_generation = generation.or(heard_generation);
             }
             // No node restarts during the warm-up, so each number is also the index of the receiver.
             for index in write.early_receivers.iter() {
@@ -425,6 +445,8 @@ impl Writes {
             let reach = Reach {
                 dot,
                 intended_at: intended,
+                is_writer_up: generation.is_some_and(|index| receivers.all()[index].is_up_at_end()),
+                has_left_writer: heard_generation == generation,
                 write,
                 writes: self,
                 received_at: &had,

@@ -12,8 +12,8 @@ pub(crate) const KEY: WorkloadKey = WorkloadKey {
     accept: |value| read(value).map(Value::from),
     describe: || {
         ScenarioKey {
-        meaning: "Number of nodes that write. The seed chooses them among the nodes of the boot. If not all nodes write, random crashes \
-                  and leaves spare one of them."
+        meaning: "Number of nodes that write. The seed chooses them among the nodes of the boot. A percentage also holds for the nodes \
+                  that join later. If not all nodes write, random crashes and leaves spare one of them."
             .to_owned(),
         takes: "a count from 1, or a percentage above \"0%\" and up to \"100%\"".to_owned(),
         default: Some(Writers::default().to_value().to_string()),
@@ -58,7 +58,7 @@ impl Writers {
         self.amount.count(nodes)
     }
 
-    /// The writers in ascending order.
+    /// The writers among the nodes of the boot, in ascending order.
     pub fn nodes(&self) -> &[NodeId] {
         &self.nodes
     }
@@ -89,6 +89,15 @@ impl Scenario {
         if writers.len() < self.cluster.nodes { writers.first().copied() } else { None }
     }
 
+    /// The position of a node among all writers, including those that join later. `None` if it does not write.
+    pub fn writer_index(&self, node: NodeId) -> Option<usize> {
+        if node.index() < self.cluster.nodes {
+            return self.writers.nodes().binary_search(&node).ok();
+        }
+        let earlier = self.writers.count(node.index());
+        (self.writers.count(node.index() + 1) > earlier).then_some(earlier)
+    }
+
     /// The position of a node among the [`owners`](Self::owners). `None` if it starts without keys.
     pub fn owner_index(&self, node: NodeId) -> Option<usize> {
         if self.node.traits.writes_are_events {
@@ -96,7 +105,7 @@ impl Scenario {
         }
         match self.cluster.owners {
             Owners::All => Some(node.index()),
-            Owners::Writers => self.writers.nodes().binary_search(&node).ok(),
+            Owners::Writers => self.writer_index(node),
         }
     }
 
@@ -105,7 +114,7 @@ impl Scenario {
         match self.cluster.owners {
             _ if self.node.traits.writes_are_events => 0,
             Owners::All => self.nodes_ever(),
-            Owners::Writers => self.writers.nodes().len(),
+            Owners::Writers => self.writers.count(self.nodes_ever()),
         }
     }
 }

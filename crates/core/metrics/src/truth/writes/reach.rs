@@ -13,6 +13,10 @@ const WAIT_MIN: Duration = Duration::from_secs(1);
 pub(crate) struct Reach<'a> {
     pub(crate) dot: Dot,
     pub(crate) intended_at: Time,
+    /// Whether the writer has been up since the write.
+    pub(super) is_writer_up: bool,
+    /// Whether another node has reported this write, or a later one from before the writer's next restart.
+    pub(super) has_left_writer: bool,
     pub(super) write: &'a OpenWrite,
     pub(super) writes: &'a Writes,
     /// By receiver index, the time at which the receiver got the write.
@@ -81,7 +85,7 @@ impl Reach<'_> {
 
     /// Whether the writer went down, and no live node has reported the write.
     pub(crate) fn cannot_spread(&self) -> bool {
-        !self.receivers.is_throughout(self.dot.writer) && self.is_lost()
+        !self.is_writer_up && (!self.has_left_writer || self.is_lost())
     }
 
     /// Whether no later event can change the times of the write, or the recorder stops waiting for it.
@@ -100,28 +104,38 @@ impl Reach<'_> {
         }
     }
 
-    /// For each node that is up at the end, the time at which it got the write. Without an ordered log, new
-    /// nodes do not get old writes and are excluded.
+    /// For each node that is up at the end, the time at which it got the write. New nodes are excluded if they need not get old writes:
+    /// without an ordered log, or after the writer's goodbye.
     fn live(&self) -> impl Iterator<Item = Option<Time>> {
+        let is_kept = !self.writes.is_unordered && !self.may_expire();
         let live = self.others().filter(|(receiver, _)| receiver.is_up_at_end());
-        live.filter(|(receiver, _)| !self.writes.is_unordered || receiver.must_receive(self.intended_at))
+        live.filter(move |(receiver, _)| is_kept || receiver.must_receive(self.intended_at))
             .map(|(_, had)| had)
     }
 
-    /// Whether no live node has the write.
+    fn may_expire(&self) -> bool {
+        self.writes.may_expire(self.dot.writer, self.intended_at)
+    }
+
+    /// Whether live nodes need the write, and none of them has it.
     fn is_lost(&self) -> bool {
-        self.live().all(|had| had.is_none())
+        self.live().next().is_some() && self.live().all(|had| had.is_none())
+    }
+
+    /// Whether the final versions of the nodes show which of them got the write.
+    fn is_inspected(&self) -> bool {
+        self.writes.is_inspected && !self.may_expire()
     }
 
     /// Whether a live node lacked the write at the end.
     pub(crate) fn was_lacked(&self) -> bool {
-        if self.writes.is_inspected { self.write.is_lacked } else { self.live().any(|had| had.is_none()) }
+        if self.is_inspected() { self.write.is_lacked } else { self.live().any(|had| had.is_none()) }
     }
 
     /// Whether the writer went down before another node had the write.
     pub(crate) fn was_lost_with_writer(&self) -> bool {
-        if self.writes.is_inspected {
-            !self.receivers.is_throughout(self.dot.writer) && !self.write.is_held
+        if self.is_inspected() {
+            !(self.is_writer_up || self.has_left_writer && self.write.is_held)
         } else {
             self.cannot_spread()
         }
