@@ -84,7 +84,7 @@ fn settled() -> (BenchNode, NodeId) {
 
 fn about(number: u32, incarnation: u32) -> Body {
     let state = MemberState::alive(incarnation);
-    Body::Updates(vec![Update { member: NodeId(number), state, accuser: None, address: None }])
+    Body::Updates(vec![Update::new(NodeId(number), state)])
 }
 
 criterion_group!(node, tick, answer, updates, table, delta, digest);

@@ -23,6 +23,7 @@ pub fn updates(updates: u32) -> Body {
         state: MemberState::alive(1 + number % 5),
         accuser: None,
         address: None,
+        age_ms: 0,
     };
     Body::Updates((0..updates).map(update).collect())
 }

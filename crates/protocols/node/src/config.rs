@@ -39,6 +39,8 @@ pub struct Config {
     pub children: usize,
     /// After a short burst, writes leave over a link of the tree at most once in this time.
     pub batch_interval: Duration,
+    /// The time from the goodbye of a member until all nodes drop its name and its keys.
+    pub expire_after: Duration,
     /// The choice of peers.
     pub peers: Peers,
     /// The way in which writes spread.

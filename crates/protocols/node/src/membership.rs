@@ -2,6 +2,7 @@
 
 mod addresses;
 pub(crate) mod detector;
+mod goodbyes;
 mod members;
 pub(crate) mod overlay;
 mod reconnect;
@@ -10,6 +11,8 @@ mod table;
 #[cfg(test)]
 mod tests;
 mod updates;
+
+use std::time::Duration;
 
 use rand::RngExt;
 use rumormill_protocol::{Event, NodeId, Output, Status, Time};
@@ -151,7 +154,11 @@ impl Membership {
         if let Some(accuser) = accuser.filter(|_| is_among_partners(cx, state)) {
             return self.handle_accusation(cx, member, state, accuser);
         }
-        let Some(before) = cx.members.merge(member, state) else {
+        let merged = cx.members.merge(member, state);
+        if cx.members.status(member) == Status::Left {
+            time_goodbye(cx, source, update, merged.is_some());
+        }
+        let Some(before) = merged else {
             self.link_queue.record_duplicate(member, state, source.link);
             if accuser.is_some_and(|by| self.suspicions.confirm(cx.now, member, state, by)) {
                 self.pass_on(cx, update, source);
@@ -254,9 +261,28 @@ impl Membership {
         }
     }
 
+    /// Removes the members whose goodbye has expired from the table, and returns them.
+    pub(crate) fn expire_goodbyes(&self, cx: &mut Context) -> Vec<NodeId> {
+        cx.members_divergence.record_change(cx.now);
+        cx.members.expire(cx.now)
+    }
+
     /// Takes one member from the list of those that left or restarted.
     pub(crate) fn pop_ended(&mut self) -> Option<NodeId> {
         self.ended.pop()
+    }
+}
+
+/// An update names a member that has left. This node and the sender agree on the expiry of the goodbye.
+fn time_goodbye(cx: &mut Context, source: Source, update: Update, is_new: bool) {
+    let member = update.member;
+    let remaining = cx.config.expire_after.saturating_sub(Duration::from_millis(update.age_ms.into()));
+    if is_new || update.state == cx.members.state(member) && remaining.is_zero() {
+        cx.members.set_expiry(member, cx.now, remaining);
+    } else if let Some(from) = source.from
+        && cx.members.has_expired(member)
+    {
+        cx.repeat_goodbye(from, member);
     }
 }
 

@@ -111,7 +111,7 @@ impl Protocol for Node {
                     self.finish_members(from);
                 }
             }
-            Body::Names { known, answer } => self.handle_names(from, known, answer),
+            Body::Names { known, ranked, answer } => self.handle_names(from, known, ranked, answer),
             Body::AskDigest => self.replication.handle_digest_request(cx, from),
             Body::Digest(digest) => self.replication.handle_digest(cx, from, &digest),
             Body::Versions(digest) => self.replication.handle_versions(cx, from, &digest),
@@ -122,6 +122,8 @@ impl Protocol for Node {
             Body::AskReceipt => send_receipt(cx, from),
             Body::Receipt { arrived_at_us } => self.replication.handle_receipt(cx, from, arrived_at_us),
             Body::Have(dots) => self.replication.handle_have(cx, from, &dots),
+            Body::Closed { hash } => self.replication.handle_closed_hash(cx, from, hash),
+            Body::Inventory { answer, dots } => self.replication.handle_inventory(cx, from, answer, dots),
             Body::Graft => self.replication.handle_graft(cx, from),
             Body::Prune => self.replication.leave_tree(cx, from),
             Body::Wave(wave) => self.replication.handle_wave(cx, from, wave),

@@ -4,6 +4,7 @@ mod applied_log;
 mod batches;
 mod catch_up;
 mod cursor;
+mod gaps;
 mod local_writes;
 mod missing;
 mod outbox;
@@ -14,7 +15,7 @@ pub(crate) mod store;
 mod tree;
 mod waves;
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{borrow::Cow, collections::BTreeSet, sync::Arc, time::Duration};
 
 use rumormill_protocol::{Cause, Channel, Dot, Entry, Event, NodeId, Time};
 
@@ -27,7 +28,7 @@ use self::{
     missing::Missing,
     outbox::Outbox,
     recent::RumorWindow,
-    store::{BootState, NodeStore, StatePage},
+    store::{BootState, NodeStore, StatePage, expires},
     tree::Tree,
 };
 pub(crate) use self::{local_writes::LocalWrite, outbox::send_receipt};
@@ -41,8 +42,8 @@ use crate::{
 
 /// The part of a node that holds the state and sends writes to others.
 ///
-/// A writer's writes arrive in the order of their counters, and the node never applies a write after a gap. So one version per writer
-/// describes the whole state.
+/// A writer's writes arrive in the order of their counters, and only replaced ones are skipped. So one version per writer
+/// tells which writes a node needs. The module `gaps` repairs the logs of writers that have ended.
 #[derive(Debug, Default)]
 pub(crate) struct Replication {
     store: NodeStore,
@@ -61,6 +62,8 @@ pub(crate) struct Replication {
     peers_awaiting_writes: BTreeSet<NodeId>,
     missing: Missing,
     catch_up: CatchUp,
+    /// The earliest time for the next comparison of closed writes.
+    next_gap_check: Time,
     /// The tree along which writes travel. `None` before the first wave built it.
     tree: Option<Box<Tree>>,
     /// The number of received writes, including known ones.
@@ -118,37 +121,49 @@ impl Replication {
         self.log.forget(link);
     }
 
-    /// Applies writes. They leave no gap after the last write that this node has of each writer.
-    fn apply(&mut self, cx: &mut Context, from: NodeId, entries: &[Entry]) {
+    /// Drops the keys of a member whose goodbye has expired.
+    pub(crate) fn expire(&mut self, cx: &mut Context, writer: NodeId) {
+        self.store.expire(writer, cx.members.state(writer).generation());
+        cx.state_divergence.record_change(cx.now);
+        self.summarize(cx);
+    }
+
+    /// Applies writes. They skip only replaced ones after the last write that this node has of each writer. Returns whether any filled a gap.
+    fn apply(&mut self, cx: &mut Context, from: NodeId, entries: &[Entry]) -> bool {
         self.mark_recent(cx);
         self.received += entries.len() as u64;
+        let mut has_filled = false;
         for run in entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer) {
+            self.unqueue(from, &[run[run.len() - 1].dot]);
+            let run = &*reject_expired(cx, from, run);
+            has_filled |= self.fill_gaps(cx, run);
             let applied = self.store.apply(run);
             if let Some(newest) = applied.iter().rposition(|new| *new) {
                 self.missing.record_arrival(cx.now, run[newest].dot, from);
             }
-            self.unqueue(from, &[run[run.len() - 1].dot]);
             for (entry, new) in run.iter().zip(applied) {
                 self.record_arrival(cx, from, entry.dot, new);
             }
         }
         self.summarize(cx);
+        has_filled
+    }
+
+    /// Reports a new write of the store, and its effects on shared keys.
+    fn report_applied(&mut self, cx: &mut Context, dot: Dot) {
+        let Some(outcome) = self.store.resolve_write(dot) else { return cx.emit(Event::Applied(dot)) };
+        for dot in outcome.applied {
+            cx.emit(Event::Applied(dot));
+        }
+        for (first, second) in outcome.conflicts {
+            cx.emit(Event::Conflict(first, second));
+        }
     }
 
     /// A write arrived, which may be new.
     fn record_arrival(&mut self, cx: &mut Context, from: NodeId, dot: Dot, new: bool) {
         if new {
-            match self.store.resolve_write(dot) {
-                None => cx.emit(Event::Applied(dot)),
-                Some(outcome) => {
-                    for dot in outcome.applied {
-                        cx.emit(Event::Applied(dot));
-                    }
-                    for (first, second) in outcome.conflicts {
-                        cx.emit(Event::Conflict(first, second));
-                    }
-                }
-            }
+            self.report_applied(cx, dot);
         }
         if cx.config.carries_deltas() {
             let link = cx.links.bit(from);
@@ -186,15 +201,21 @@ impl Replication {
 
     /// A part of a peer's whole state arrived.
     pub(crate) fn handle_full_state(&mut self, cx: &mut Context, from: NodeId, page: &StatePage) {
-        // With deltas, even a known write shows that its sender has it.
-        if !page.began_as(self.store.state()) || cx.config.carries_deltas() {
+        // With deltas, even a known write shows that its sender has it. After an expiry, the logs of the warm boot matter too.
+        if !page.began_as(self.store.state()) || cx.config.carries_deltas() || self.store.has_expired_writes()
+        {
             for run in page.runs() {
                 self.apply(cx, from, run);
+            }
+            if self.store.version(cx.start.me) > 0 {
+                self.end_recall(cx);
             }
             return;
         }
         // Conflicts are checked log by log. Otherwise a write that is merged but not yet checked would already count as known.
         for (log, run) in page.changed_logs() {
+            let run = &*reject_expired(cx, from, run);
+            self.fill_gaps(cx, run);
             for dot in self.store.merge(log, run) {
                 self.record_arrival(cx, from, dot, true);
             }
@@ -228,6 +249,19 @@ impl Replication {
             self.end_recall(cx);
         }
     }
+}
+
+/// The writes of a run without the expired ones. A peer that still has those gets the goodbye of their writer.
+fn reject_expired<'a>(cx: &mut Context, from: NodeId, run: &'a [Entry]) -> Cow<'a, [Entry]> {
+    let Some(first) = run.first().filter(|first| cx.members.has_expired(first.dot.writer)) else {
+        return Cow::Borrowed(run);
+    };
+    let generation = cx.members.state(first.dot.writer).generation();
+    let kept: Vec<Entry> = run.iter().filter(|entry| !expires(entry, generation)).cloned().collect();
+    if kept.len() < run.len() {
+        cx.repeat_goodbye(from, first.dot.writer);
+    }
+    Cow::Owned(kept)
 }
 
 /// The time that a peer has to answer a request for writes, and to send the next ones. After it, the node asks another peer.

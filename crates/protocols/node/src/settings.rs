@@ -48,6 +48,11 @@ settings! {
         zone_aware: bool = false, Range::Flag;
         /// Average time after which a node dials one new partner, in place of an old one.
         rotate_every: Duration = Duration::from_secs(180), Range::INTERVAL;
+        /// Time from the goodbye of a node until the others drop its name and its keys. Crashed nodes and hot keys do not expire.
+        expire_after: Duration = Duration::from_secs(60), Range::Duration {
+            least: Duration::from_secs(1),
+            most: Duration::from_secs(86_400),
+        }, Cluster;
         /// With state = "full" or "digest", or dissemination = "periodic": time between two exchanges with a random peer.
         full_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
         /// Compression of large messages.
@@ -180,6 +185,7 @@ impl From<&NodeSettings> for Config {
             fanout: node.fanout,
             partners: node.partners,
             rotate_every: node.rotate_every,
+            expire_after: node.expire_after,
             children: node.children,
             batch_interval: node.batch_interval,
             peers: node.kind_of_peers(),

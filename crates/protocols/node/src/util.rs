@@ -10,7 +10,7 @@ mod token_bucket;
 
 pub(crate) use earliest::earliest;
 pub(crate) use grow::extend_to;
-pub(crate) use hash::{mix_bytes, mix2, version_hash};
+pub(crate) use hash::{mix_bytes, mix2, writes_hash};
 pub(crate) use member_map::MemberMap;
 pub(crate) use peer_map::PeerMap;
 pub(crate) use token_bucket::TokenBucket;

@@ -1,9 +1,10 @@
-use std::{collections::BTreeMap, net::SocketAddr, ops::Range, sync::Arc};
+use std::{collections::BTreeMap, net::SocketAddr, ops::Range, sync::Arc, time::Duration};
 
-use rumormill_protocol::{NodeId, Status, mix};
+use rumormill_protocol::{NodeId, Status, Time};
 
 use super::{
     addresses::{Addresses, index_after_roster},
+    goodbyes::Goodbyes,
     state::{MemberState, state_hash},
     table::MemberTable,
 };
@@ -12,10 +13,11 @@ use crate::{
     util::{limits::MAX_MEMBERS, mix2},
 };
 
-/// The states of all members, as this node knows them.
+/// The states of all members, as this node knows them. A known member is *listed* until its goodbye expires. Hashes have only listed members.
 #[derive(Debug, Default)]
 pub(crate) struct Members {
     table: MemberTable,
+    goodbyes: Goodbyes,
     /// Addresses of members outside the roster.
     addresses: Addresses,
     /// New addresses of roster members that restarted elsewhere.
@@ -28,10 +30,10 @@ pub(crate) struct Members {
     hash: u64,
     /// Hash of the generations of all members that ever restarted. 0 if there are none.
     generations: u64,
-    /// All nodes with a smaller number are known.
+    /// All nodes with a smaller number are known, or have expired at a peer.
     known_prefix: u32,
-    /// Hash of the known nodes after these.
-    known_rest: u64,
+    /// Hash of the set of listed members.
+    known_hash: u64,
 }
 
 impl Members {
@@ -48,6 +50,7 @@ impl Members {
             self.count = roster;
             self.electorate = roster;
             self.hash = boot.members_hash;
+            self.known_hash = boot.members_hash;
             self.known_prefix = roster as u32;
         } else {
             for contact in &boot.warm.roster {
@@ -80,31 +83,85 @@ impl Members {
     }
 
     fn replace(&mut self, member: NodeId, before: MemberState, after: MemberState) {
+        if self.is_listed(member) {
+            self.update_hashes(member, before, u64::wrapping_sub);
+        }
+        self.update_hashes(member, after, u64::wrapping_add);
         self.table.set(member, after);
+        match after.status() {
+            Status::Left => self.goodbyes.insert(member),
+            _ => self.goodbyes.remove(member),
+        }
         if before == MemberState::UNKNOWN {
-            self.record_new(member);
+            self.rank_at_least(0);
         }
         self.count = self.count + usize::from(after.is_member()) - usize::from(before.is_member());
         self.electorate = self.electorate + usize::from(may_vote(after)) - usize::from(may_vote(before));
-        self.generations = self
-            .generations
-            .wrapping_sub(generation_hash(member, before))
-            .wrapping_add(generation_hash(member, after));
-        self.hash =
-            self.hash.wrapping_sub(state_hash(member, before)).wrapping_add(state_hash(member, after));
     }
 
-    fn record_new(&mut self, member: NodeId) {
-        self.known_rest = self.known_rest.wrapping_add(mix(u64::from(member.0)));
+    /// Adds the share of a member to all hashes, or subtracts it.
+    fn update_hashes(&mut self, member: NodeId, state: MemberState, operation: impl Fn(u64, u64) -> u64) {
+        self.hash = operation(self.hash, state_hash(member, state));
+        self.generations = operation(self.generations, generation_hash(member, state));
+        self.known_hash = operation(self.known_hash, state_hash(member, MemberState::first_of_generation(0)));
+    }
+
+    /// Sets the remaining time of a member that has left, unless it has expired.
+    pub(in crate::membership) fn set_expiry(&mut self, member: NodeId, now: Time, remaining: Duration) {
+        self.goodbyes.set_expiry(member, now, remaining);
+    }
+
+    /// The remaining time of a member that has left.
+    pub(crate) fn until_expiry(&self, member: NodeId, now: Time) -> Duration {
+        self.goodbyes.expiry(member).map_or(Duration::ZERO, |at| at.since(now))
+    }
+
+    /// The next time for [`expire`](Self::expire). It can be in the past.
+    #[inline]
+    pub(crate) fn next_expiry(&self) -> Option<Time> {
+        self.goodbyes.next_expiry()
+    }
+
+    /// Stops listing the members whose goodbye has expired, and returns them.
+    pub(in crate::membership) fn expire(&mut self, now: Time) -> Vec<NodeId> {
+        let expired = self.goodbyes.take_expired(now);
+        for &member in &expired {
+            self.update_hashes(member, self.state(member), u64::wrapping_sub);
+        }
+        expired
+    }
+
+    pub(crate) fn has_expired(&self, member: NodeId) -> bool {
+        self.status(member) == Status::Left && self.goodbyes.expiry(member).is_none()
+    }
+
+    pub(crate) fn is_listed(&self, member: NodeId) -> bool {
+        self.state(member) != MemberState::UNKNOWN && !self.has_expired(member)
+    }
+
+    /// The listed members that have left, ascending.
+    pub(crate) fn recently_left(&self) -> impl Iterator<Item = NodeId> {
+        self.goodbyes.members()
+    }
+
+    /// The listed members that are dead, have left or have restarted, ascending.
+    pub(crate) fn ended(&self) -> Vec<NodeId> {
+        let mut ended = self.table.find_exceptions(|state| !state.is_member() || state.generation() > 0);
+        ended.retain(|member| self.is_listed(*member));
+        ended
+    }
+
+    /// A peer that lists the same members has ranked this number of nodes. Those that this node lacks expired before it joined.
+    pub(crate) fn rank_at_least(&mut self, ranked: u32) {
+        self.known_prefix = self.known_prefix.max(ranked.min(MAX_MEMBERS as u32));
         while self.state(NodeId(self.known_prefix)) != MemberState::UNKNOWN {
-            self.known_rest = self.known_rest.wrapping_sub(mix(u64::from(self.known_prefix)));
             self.known_prefix += 1;
         }
     }
 
-    /// A hash of the set of all nodes that were ever members. Two nodes with equal hashes can name these members by their ranks.
+    /// A hash of the set of listed members. Two nodes with equal hashes can name these members by their ranks.
     pub(crate) const fn known_hash(&self) -> u64 {
-        mix2(self.known_prefix as u64, self.known_rest)
+        self.known_hash
     }
 
     /// The number of known nodes whose rank is their number.

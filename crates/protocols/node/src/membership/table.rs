@@ -95,6 +95,15 @@ impl MemberTable {
         })
     }
 
+    /// The members whose state passes a test, ascending. The state of the roster must not pass it.
+    pub(crate) fn find_exceptions(&self, passes: impl Fn(MemberState) -> bool) -> Vec<NodeId> {
+        let found = |(member, state)| passes(state).then_some(member);
+        match self {
+            Self::Dense(states) => (0..).map(NodeId).zip(states.iter().copied()).filter_map(found).collect(),
+            Self::Sparse { exceptions, .. } => exceptions.iter().copied().filter_map(found).collect(),
+        }
+    }
+
     #[cfg(test)]
     const fn is_dense(&self) -> bool {
         matches!(self, Self::Dense(_))

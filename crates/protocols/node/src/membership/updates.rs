@@ -108,9 +108,9 @@ impl Membership {
     }
 }
 
-/// Adds the addresses that the receiver may not know.
+/// Adds the addresses that the receiver may not know, and the ages of goodbyes.
 pub(super) fn add_addresses(cx: &Context, to: NodeId, updates: &mut [Update]) {
     for update in updates {
-        update.address = cx.update(to, update.member, update.state).address;
+        *update = Update { accuser: update.accuser, ..cx.update(to, update.member, update.state) };
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use rumormill_protocol::{NodeId, Status};
 
 use crate::{
-    config::Peers,
+    config::{Peers, StateTransfer},
     node::{Context, Node},
     wire::StateChecksum,
 };
@@ -40,6 +40,16 @@ impl Node {
         }
         if !state_differs {
             cx.state_divergence.record_match(cx.now);
+        }
+        let may_have_gaps = match cx.config.state {
+            StateTransfer::Delta => state_differs,
+            // The checksum has no writes.
+            StateTransfer::Digest { .. } => true,
+            // Each exchange fills all gaps.
+            StateTransfer::Full { .. } => false,
+        };
+        if may_have_gaps && !members_differ {
+            self.replication.compare_closed_writes(cx, from);
         }
         if !(members_differ || state_differs) || !cx.links.has_greeted(from) {
             return;

@@ -8,7 +8,7 @@ use std::{
 };
 
 use rand::{RngExt, seq::IndexedRandom};
-use rumormill_protocol::{Cause, Channel, Event, NodeId, Output, Random, Start, Time, generator};
+use rumormill_protocol::{Cause, Channel, Event, NodeId, Output, Random, Start, Status, Time, generator};
 
 use crate::{
     config::{Compression, Config},
@@ -103,7 +103,7 @@ pub(crate) enum Stage {
 /// Hashes that a node compares with its peers, besides that of the member table. `replication` and `quorum` each write their fields.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct StateSummary {
-    /// Hash of the versions of all writers. 0 if this node does not send deltas.
+    /// Hash of all writes. 0 if this node does not send deltas.
     pub(crate) state: u64,
     /// Length of the log of applied writes.
     pub(crate) log_end: u64,
@@ -209,7 +209,18 @@ impl Context {
             _ if member == self.start.me => Some(self.start.address),
             _ => self.members.address(member),
         };
-        Update { address, ..Update::new(member, state) }
+        let mut update = Update { address, ..Update::new(member, state) };
+        if state.status() == Status::Left && state == self.members.state(member) {
+            let age = self.config.expire_after.saturating_sub(self.members.until_expiry(member, self.now));
+            update.age_ms = u32::try_from(age.as_nanos().div_ceil(1_000_000)).unwrap_or(u32::MAX);
+        }
+        update
+    }
+
+    /// Sends the goodbye of an expired member to a peer that still has its name or its keys.
+    pub(crate) fn repeat_goodbye(&mut self, to: NodeId, member: NodeId) {
+        let goodbye = self.update(to, member, self.members.state(member));
+        self.send(to, Channel::Stream, Cause::News, Body::Updates(vec![goodbye]));
     }
 
     /// Learns the address in an update, unless the update is from an earlier generation of the member.

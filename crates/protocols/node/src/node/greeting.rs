@@ -2,7 +2,7 @@
 
 use std::iter::repeat;
 
-use rumormill_protocol::{Cause, Channel, NodeId, Output};
+use rumormill_protocol::{Cause, Channel, NodeId, Output, Status};
 
 use crate::{
     membership::MemberState,
@@ -45,13 +45,20 @@ impl Node {
         let members = &self.cx.members;
         let end = common.min(members.numbers());
         let dense = (0..end).step_by(MEMBERS_PER_MESSAGE).map(|first| {
-            let dense = members.states(first..end.min(first + MEMBERS_PER_MESSAGE as u32));
+            let mut dense = members.states(first..end.min(first + MEMBERS_PER_MESSAGE as u32));
+            // A goodbye needs its age, so it is among the updates.
+            for state in dense.iter_mut().filter(|state| state.status() == Status::Left) {
+                *state = MemberState::UNKNOWN;
+            }
             Body::Members { first, more: true, dense, updates: Vec::new() }
         });
-        let moved = members.moved_members().filter(|member| member.0 < common);
+        let moved = members.moved_members().chain(members.recently_left()).filter(|member| member.0 < common);
         let others =
             moved.map(|member| (member, members.state(member))).chain(members.known_from(NodeId(common)));
-        let others: Vec<Update> = others.map(|(member, state)| self.cx.update(to, member, state)).collect();
+        let others: Vec<Update> = others
+            .filter(|(member, _)| members.is_listed(*member))
+            .map(|(member, state)| self.cx.update(to, member, state))
+            .collect();
         let named = others.chunks(MEMBERS_PER_MESSAGE).map(|updates| {
             let updates = updates.to_vec();
             Body::Members { first: 0, more: true, dense: Vec::new(), updates }
@@ -77,14 +84,15 @@ impl Node {
         let end = first.saturating_add(u32::try_from(dense.len()).unwrap_or(u32::MAX));
         let known = cx.members.states(first..end).into_iter().chain(repeat(MemberState::UNKNOWN));
         for ((member, reported), known) in (first..end).map(NodeId).zip(dense).zip(known) {
-            // Most states are known already. This node always looks at its own state.
-            if *reported > known || member == cx.start.me && *reported != MemberState::UNKNOWN {
-                self.membership.apply_table(cx, from, member, *reported);
+            // Most states are known already. This node always looks at its own state, and at members that may have expired.
+            let needs_answer = member == cx.start.me || known.status() == Status::Left;
+            if *reported > known || needs_answer && *reported != MemberState::UNKNOWN {
+                self.membership.apply_table(cx, from, Update::new(member, *reported));
             }
         }
         for update in updates {
             cx.learn_address(update);
-            self.membership.apply_table(cx, from, update.member, update.state);
+            self.membership.apply_table(cx, from, *update);
         }
     }
 

@@ -19,19 +19,22 @@ impl Node {
             && cx.links.has_greeted(peer)
         {
             let known = cx.members.known_hash();
-            cx.send(peer, Channel::Stream, Cause::Meet, Body::Names { known, answer: false });
+            let ranked = cx.members.ranked();
+            cx.send(peer, Channel::Stream, Cause::Meet, Body::Names { known, ranked, answer: false });
         }
     }
 
     /// A peer offers short names, or accepts this node's offer.
-    pub(super) fn handle_names(&mut self, from: NodeId, known: u64, answer: bool) {
+    pub(super) fn handle_names(&mut self, from: NodeId, known: u64, their_ranked: u32, answer: bool) {
         let cx = &mut self.cx;
         if known != cx.members.known_hash() {
             return;
         }
+        cx.members.rank_at_least(their_ranked);
+        let ranked = cx.members.ranked();
         if !answer {
-            cx.send(from, Channel::Stream, Cause::Meet, Body::Names { known, answer: true });
+            cx.send(from, Channel::Stream, Cause::Meet, Body::Names { known, ranked, answer: true });
         }
-        cx.links.set_named(from, cx.members.ranked());
+        cx.links.set_named(from, ranked);
     }
 }

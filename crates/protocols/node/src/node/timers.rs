@@ -26,6 +26,8 @@ enum Timer {
     Seeds,
     /// Stop waiting for the writes of earlier generations.
     LocalWrites,
+    /// Drop the names and keys of members that have left.
+    Expiry,
     /// Request announced writes that did not arrive.
     Missing,
     /// Stop waiting for a parent, or for the tree of a new wave.
@@ -38,7 +40,7 @@ enum Timer {
 }
 
 impl Timer {
-    const ALL: [Self; 16] = [
+    const ALL: [Self; 17] = [
         Self::Partners,
         Self::Suspicion,
         Self::Probe,
@@ -49,6 +51,7 @@ impl Timer {
         Self::CatchUp,
         Self::Seeds,
         Self::LocalWrites,
+        Self::Expiry,
         Self::Missing,
         Self::Tree,
         Self::Pull,
@@ -82,6 +85,7 @@ impl Node {
             Timer::CatchUp => self.replication.next_source(),
             Timer::Seeds => self.release_seeds,
             Timer::LocalWrites => self.replication.next_recall(),
+            Timer::Expiry => self.cx.members.next_expiry().map(|at| at.max(self.cx.now)),
             Timer::Missing => self.replication.next_request(),
             Timer::Tree => self.replication.next_tree(),
             Timer::Pull => self.next_pull,
@@ -131,6 +135,11 @@ impl Node {
             Timer::CatchUp => self.replication.request_next(cx),
             Timer::Seeds => self.release_seeds(),
             Timer::LocalWrites => self.replication.end_recall(cx),
+            Timer::Expiry => {
+                for member in self.membership.expire_goodbyes(cx) {
+                    self.replication.expire(cx, member);
+                }
+            }
             Timer::Missing => self.replication.request_missing(cx),
             Timer::Tree => self.replication.advance_tree(cx),
             Timer::Pull => self.pull(),

@@ -93,7 +93,10 @@ impl Replication {
     /// Missing writes arrived. With `complete`, this node now has all that the peer has.
     pub(crate) fn handle_delta(&mut self, cx: &mut Context, from: NodeId, complete: bool, entries: &[Entry]) {
         let end_before = self.log.end();
-        self.apply(cx, from, entries);
+        let has_filled_gap = self.apply(cx, from, entries);
+        if has_filled_gap {
+            self.send_closed_hash(cx, from);
+        }
         self.catch_up.last = self.log.end();
         if let Some(cursor) = self.cursors.get_mut(from).filter(|_| self.log.end() > end_before) {
             cursor.repaired_at = Some(cx.now);

@@ -1,11 +1,8 @@
 //! The writes and deletes of this node.
 //!
-//! A restarted node has forgotten its earlier writes, but other nodes have not. One version per writer describes what a node has. So a
-//! first new write would make all nodes reject the earlier ones, and first of all this node. Therefore new writes wait until a peer has sent
-//! everything. Before the first one, the node announces which earlier writes it knows (a sweep), and all nodes drop the others.
-//!
-//! With digests, the wait ends when a peer's digest names earlier writes of this node, and none of them is missing. With full state it always
-//! lasts [`RECALL`], because no message shows where a peer's state ends.
+//! A restarted node has forgotten its earlier writes, but other nodes have not. Deletes and writes to shared keys depend on them, so new
+//! writes wait until a peer has sent them. After [`RECALL`], the node writes without them. No key is lost then: the earlier writes are
+//! [gaps](super::gaps) in its log, which peers fill later.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -62,7 +59,7 @@ impl Replication {
         }
     }
 
-    /// Ends the wait for earlier writes: the node knows them now, or will never know them.
+    /// Ends the wait for earlier writes.
     pub(crate) fn end_recall(&mut self, cx: &mut Context) {
         if self.local.recalls.take().is_some() {
             for write in std::mem::take(&mut self.local.waiting) {
@@ -83,9 +80,6 @@ impl Replication {
         if value.is_none() && !self.store.has(me, &key) {
             return cx.emit(refused(Refusal::Absent));
         }
-        if generation > 0 && self.store.version(me) <= floor {
-            self.sweep(cx, floor);
-        }
         let deletes = value.is_none();
         let entry = match value {
             Some(value) => self.store.write(me, floor, key, value),
@@ -94,15 +88,13 @@ impl Replication {
         let Some(entry) = entry else { return cx.emit(refused(Refusal::TooManyKeys)) };
         cx.emit(Event::Wrote { number, dot: entry.dot });
         self.record_local_write(cx, entry.dot);
-        if deletes && sweep::is_due(self.store.log(me)) {
-            self.sweep(cx, floor);
-        }
-    }
-
-    /// Writes a sweep. Nobody asked for it, so there is no event.
-    fn sweep(&mut self, cx: &mut Context, floor: u64) {
-        if let Some(entry) = self.store.sweep(cx.start.me, floor) {
-            self.record_local_write(cx, entry.dot);
+        // Nobody asked for the sweep, so it has no event.
+        if deletes
+            && generation == 0
+            && sweep::is_due(self.store.log(me))
+            && let Some(sweep) = self.store.sweep(me)
+        {
+            self.record_local_write(cx, sweep.dot);
         }
     }
 

@@ -9,7 +9,7 @@ pub(super) mod sweep;
 mod version_list;
 mod writer_log;
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use rumormill_protocol::{Dot, Entry, Key, NodeId, Tag, Value, is_shared};
 
@@ -18,13 +18,16 @@ pub(crate) use self::{
     writer_log::WriterLog,
 };
 use self::{
-    siblings::{ApplyResult, SharedKeys, StateAfter},
+    siblings::{ApplyResult, SharedKeys, StateAfter, loses_context},
     writer_log::LogBuilder,
 };
 pub use self::{state_page::StatePage, version_list::VersionList};
 use crate::{
     pool::Pool,
-    util::{limits::MAX_MEMBERS, version_hash},
+    util::{
+        limits::{COUNTER_BITS, MAX_MEMBERS},
+        writes_hash,
+    },
 };
 
 /// The greatest number of keys of one writer. The node ignores writes to further keys.
@@ -41,8 +44,9 @@ pub(crate) struct NodeStore {
     pool: Option<Arc<Pool>>,
     hash: u64,
     shared: SharedKeys,
-    /// Shared keys with writes that the last sweep dropped.
-    swept: Vec<Key>,
+    /// New writes to shared keys that lack a part of the context of the writes that they replaced.
+    lost_contexts: Vec<Dot>,
+    has_expired_writes: bool,
 }
 
 impl NodeStore {
@@ -71,10 +75,7 @@ impl NodeStore {
         if writer.index() >= MAX_MEMBERS || run.iter().all(|entry| entry.dot.counter <= before) {
             return vec![false; run.len()];
         }
-        // A sweep changes more than the log.
-        let is_shared_step =
-            self.pool.is_some() && run.len() <= SHARED_STEPS_MAX && !run.iter().any(sweep::is_sweep);
-        if is_shared_step {
+        if self.pool.is_some() && run.len() <= SHARED_STEPS_MAX && !run.iter().any(sweep::is_sweep) {
             return run.iter().map(|write| self.apply_shared(write)).collect();
         }
         self.apply_by_copy(writer, run)
@@ -87,7 +88,7 @@ impl NodeStore {
         if let Some(old) = &old
             && let Some(next) = old.after(write)
         {
-            self.replace(writer, old.version(), next);
+            self.replace(writer, next);
             return true;
         }
         let is_new = write.dot.counter > self.version(writer)
@@ -114,25 +115,61 @@ impl NodeStore {
                 continue;
             }
             if sweeps {
-                log.change(|log| {
-                    sweep::apply(log, entry, |gone| {
-                        self.swept.extend(is_shared(&gone.key).then(|| gone.key.clone()));
-                    });
-                });
+                log.change(|log| log.retain(|earlier| sweep::keeps(entry, earlier)));
             }
             log.push(entry.clone());
             version = entry.dot.counter;
             *new = true;
         }
         if version > before {
-            let log = log.finish();
-            let log = match &self.pool {
-                Some(pool) => pool.log(log),
-                None => Arc::new(WriterLog::new(log)),
-            };
-            self.replace(writer, before, log);
+            self.replace_entries(writer, log.finish());
         }
         new
+    }
+
+    /// Adds the writes of one writer that this node has skipped: they are older than its version, but the newest ones of their keys.
+    /// Returns them, ascending. The order of the calls does not change the final log.
+    pub(crate) fn fill_gaps(&mut self, writer: NodeId, run: &[Entry]) -> Vec<Dot> {
+        let version = self.version(writer);
+        let is_skipped = |entry: &&Entry| entry.dot.counter < version && self.entry(entry.dot).is_none();
+        let skipped: BTreeMap<Dot, &Entry> =
+            run.iter().filter(is_skipped).map(|entry| (entry.dot, entry)).collect();
+        if skipped.is_empty() {
+            return Vec::new();
+        }
+        let mut by_key: BTreeMap<&str, &Entry> =
+            self.log(writer).iter().map(|entry| (&*entry.key, entry)).collect();
+        for &entry in skipped.values() {
+            if by_key.get(&*entry.key).map_or(by_key.len() < MAX_KEYS, |held| held.dot < entry.dot) {
+                by_key.insert(&entry.key, entry);
+            }
+        }
+        if let Some(&last_sweep) = by_key.get(sweep::KEY) {
+            by_key.retain(|_, entry| sweep::keeps(last_sweep, entry));
+        }
+        let mut log: Vec<Entry> = by_key.into_values().cloned().collect();
+        log.sort_unstable_by_key(|entry| entry.dot);
+        let added: Vec<Dot> =
+            log.iter().map(|entry| entry.dot).filter(|dot| skipped.contains_key(dot)).collect();
+        if !added.is_empty() {
+            self.replace_entries(writer, log);
+        }
+        added
+    }
+
+    /// Drops the keys of a writer that has left in this generation, unless it has written again since.
+    pub(crate) fn expire(&mut self, writer: NodeId, generation: u32) {
+        let log = self.log(writer);
+        let kept: Vec<Entry> = log.iter().filter(|entry| !expires(entry, generation)).cloned().collect();
+        if kept.len() < log.len() && self.version(writer) >> COUNTER_BITS <= u64::from(generation) {
+            self.has_expired_writes = true;
+            self.replace_entries(writer, kept);
+        }
+    }
+
+    /// Whether [`expire`](Self::expire) has ever dropped a write.
+    pub(crate) const fn has_expired_writes(&self) -> bool {
+        self.has_expired_writes
     }
 
     /// Applies one writer's log from another node that began with the same warm boot. `run` is the part of the log in one message. Returns
@@ -144,7 +181,7 @@ impl NodeStore {
             return Vec::new();
         }
         if run.len() == log.len() && is_extended_by(self.log(last.dot.writer), log) {
-            self.replace(last.dot.writer, before, Arc::clone(log));
+            self.replace(last.dot.writer, Arc::clone(log));
             return log.iter().map(|entry| entry.dot).filter(|dot| dot.counter > before).collect();
         }
         let applied = self.apply(run);
@@ -162,10 +199,10 @@ impl NodeStore {
         self.append(writer, floor, key, Arc::from([]), true)
     }
 
-    /// Writes a sweep, which lists the writes that all nodes keep. Returns `None` if the list would be too long.
-    pub(crate) fn sweep(&mut self, writer: NodeId, floor: u64) -> Option<Entry> {
+    /// Writes a sweep, which lists the keys that all nodes keep. Returns `None` if the list would be too long.
+    pub(crate) fn sweep(&mut self, writer: NodeId) -> Option<Entry> {
         let value = sweep::value(self.log(writer))?;
-        self.append(writer, floor, Arc::from(sweep::KEY), value, false)
+        self.append(writer, 0, Arc::from(sweep::KEY), value, false)
     }
 
     fn append(&mut self, writer: NodeId, floor: u64, key: Key, value: Value, deletes: bool) -> Option<Entry> {
@@ -194,6 +231,9 @@ impl NodeStore {
 
     /// Updates the shared keys after a write of this node. Returns `None` if the key is not shared.
     pub(crate) fn resolve_local_write(&mut self, dot: Dot) -> Option<ApplyResult> {
+        if self.lost_contexts.contains(&dot) {
+            return self.resolve_write(dot);
+        }
         let entry = self.state.entry(dot)?;
         is_shared(&entry.key).then(|| self.shared.handle_local_write(entry, &self.state))
     }
@@ -201,17 +241,13 @@ impl NodeStore {
     /// Updates the shared keys after a new write. Returns `None` if it does not affect any. The caller passes each new write, in the order
     /// in which they were applied.
     pub(crate) fn resolve_write(&mut self, dot: Dot) -> Option<ApplyResult> {
-        let entry = self.state.entry(dot)?;
+        let lost_context = self.lost_contexts.extract_if(.., |lost| *lost == dot).count() > 0;
+        let entry = self.state.entry(dot).filter(|entry| is_shared(&entry.key))?;
         let state = StateAfter::until(dot, &self.state);
-        if is_shared(&entry.key) {
-            return Some(self.shared.handle_remote_write(entry, state));
+        let mut outcome = self.shared.handle_remote_write(entry, state);
+        if lost_context {
+            outcome.add(self.shared.recompute(&entry.key, state));
         }
-        if !sweep::is_sweep(entry) {
-            return None;
-        }
-        let mut outcome = ApplyResult { applied: vec![dot], conflicts: Vec::new() };
-        outcome.add(self.shared.handle_sweep(std::mem::take(&mut self.swept), state));
-        outcome.add(self.shared.retry_waiting(state));
         Some(outcome)
     }
 
@@ -250,17 +286,38 @@ impl NodeStore {
         &self.state
     }
 
-    /// A sum over the versions of all writers. Equal states have equal hashes.
+    /// A sum over all writes. Equal states have equal hashes.
     pub(crate) const fn hash(&self) -> u64 {
         self.hash
     }
 
-    fn replace(&mut self, writer: NodeId, before: u64, log: Arc<WriterLog>) {
-        let old = if before == 0 { 0 } else { version_hash(Dot { writer, counter: before }) };
-        let new = version_hash(Dot { writer, counter: log.version() });
-        self.hash = self.hash.wrapping_sub(old).wrapping_add(new);
+    fn replace_entries(&mut self, writer: NodeId, entries: Vec<Entry>) {
+        let log = match &self.pool {
+            Some(pool) => pool.log(entries),
+            None => Arc::new(WriterLog::new(entries)),
+        };
+        self.replace(writer, log);
+    }
+
+    fn replace(&mut self, writer: NodeId, log: Arc<WriterLog>) {
+        if log.version() >> COUNTER_BITS > 0 {
+            let new_shared =
+                log.iter().filter(|entry| is_shared(&entry.key) && self.state.entry(entry.dot).is_none());
+            self.lost_contexts
+                .extend(new_shared.filter(|entry| loses_context(&self.state, entry)).map(|entry| entry.dot));
+        }
+        let old = match self.state.changed_log(writer) {
+            Some(old) => old.state_hash(),
+            None => writes_hash(self.state.boot_log(writer)),
+        };
+        self.hash = self.hash.wrapping_sub(old).wrapping_add(log.state_hash());
         self.state.replace(writer, log);
     }
+}
+
+/// Whether a write expires after its writer has left in this generation. Shared keys belong to all nodes, so they stay.
+pub(crate) fn expires(entry: &Entry, generation: u32) -> bool {
+    !is_shared(&entry.key) && entry.dot.counter >> COUNTER_BITS <= u64::from(generation)
 }
 
 /// Whether `mine` becomes `theirs` by applying the later writes of `theirs` one by one.
@@ -343,6 +400,39 @@ mod tests {
     }
 
     proptest! {
+        /// Two nodes each receive a random part of a writer's writes, deletes and sweeps. Then they exchange their logs.
+        #[test]
+        fn nodes_with_different_gaps_end_with_equal_logs(
+            steps in proptest::collection::vec((0usize..5, 0u8..8, any::<[bool; 2]>()), 1..40),
+        ) {
+            let writer = NodeId(1);
+            let mut source = NodeStore::default();
+            let mut stores = [0, 1].map(|_| NodeStore::default());
+            let mut arrived = Vec::new();
+            for (key, kind, receives) in steps {
+                let key = Arc::from(["a", "b", "c", "d", "e"][key]);
+                let write = match kind {
+                    0 => source.sweep(writer),
+                    1 | 2 => source.delete(writer, 0, key),
+                    _ => source.write(writer, 0, key, Arc::from([kind])),
+                };
+                for (store, _) in stores.iter_mut().zip(receives).filter(|(_, receives)| *receives) {
+                    store.apply(write.as_slice());
+                    arrived.extend(write.clone());
+                }
+            }
+            for (from, to) in [(0, 1), (1, 0)] {
+                let log = all(&stores[from]);
+                stores[to].fill_gaps(writer, &log);
+                stores[to].apply(&log);
+            }
+            prop_assert_eq!(all(&stores[0]), all(&stores[1]));
+            prop_assert_eq!(stores[0].hash(), stores[1].hash());
+            for present in all(&source).iter().filter(|write| arrived.contains(write)) {
+                prop_assert_eq!(stores[0].entry(present.dot), Some(present));
+            }
+        }
+
         /// Each step writes at the source. Sometimes the receiver applies a single write, or the whole state of the source.
         #[test]
         fn merging_a_shared_page_equals_applying_all_its_entries(

@@ -25,7 +25,7 @@ pub(crate) const ROOT_CANDIDATES: usize = 8;
 /// in 802.1D, but no node sends a write more than a few times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wave {
-    /// Counts the waves. After the greatest number it starts again at 0.
+    /// Counts the waves. It stays at the greatest number, which only a forged wave reaches.
     pub epoch: u64,
     /// The member that started the wave. If two waves have the same epoch, the lower root wins.
     pub root: NodeId,
@@ -40,9 +40,9 @@ impl Wave {
         self.epoch == other.epoch && self.root.0 == other.root.0
     }
 
+    /// The order is total, so no waves can replace each other in a circle.
     const fn replaces(&self, other: &Self) -> bool {
-        let ahead = self.epoch.wrapping_sub(other.epoch);
-        ahead != 0 && ahead < 1 << 63 || ahead == 0 && self.root.0 < other.root.0
+        self.epoch > other.epoch || self.epoch == other.epoch && self.root.0 < other.root.0
     }
 }
 
@@ -115,7 +115,7 @@ impl Tree {
 
     /// Starts a wave, which builds a new tree with this node as its root. `writes` is the present number of writes.
     pub(crate) fn begin(&mut self, now: Time, settles: Duration, writes: u64, me: NodeId) {
-        let epoch = self.wave.map_or(0, |last| last.epoch.wrapping_add(1));
+        let epoch = self.wave.map_or(0, |last| last.epoch.saturating_add(1));
         self.enter(now, settles, writes, Wave { epoch, root: me, distance: 0, offers: false }, None);
     }
 
@@ -414,11 +414,11 @@ mod tests {
     }
 
     #[test]
-    fn epochs_wrap() {
+    fn no_wave_returns_after_it_was_replaced() {
         let mut tree = Tree::default();
-        receive(&mut tree, 5, wave(u64::MAX, 1, u32::MAX));
+        let epochs = [0, u64::MAX / 3, u64::MAX / 3 * 2, u64::MAX];
+        assert!(epochs.iter().all(|&epoch| receive(&mut tree, 5, wave(epoch, 1, u32::MAX)).is_some()));
         tree.begin(at(0), SETTLES, 0, NodeId(1));
-        assert_eq!(tree.wave(), Some(wave(0, 1, 0)));
-        assert_eq!(receive(&mut tree, 5, wave(u64::MAX, 0, 0)), None, "an earlier wave");
+        assert!(epochs.iter().all(|&epoch| receive(&mut tree, 5, wave(epoch, 1, 0)).is_none()));
     }
 }

@@ -1,4 +1,4 @@
-use rumormill_protocol::{Dot, mix};
+use rumormill_protocol::{Entry, mix};
 
 /// A hash of two words.
 pub(crate) const fn mix2(first: u64, second: u64) -> u64 {
@@ -10,7 +10,9 @@ pub(crate) fn mix_bytes(bytes: &[u8]) -> u64 {
     bytes.iter().fold(bytes.len() as u64, |hash, byte| mix2(hash, u64::from(*byte)))
 }
 
-/// The number that one writer adds to the hash of a state. `last` is its last write.
-pub(crate) const fn version_hash(last: Dot) -> u64 {
-    mix2(last.writer.0 as u64 | (1 << 40), last.counter)
+/// The number that these writes add to the hash of a state. A dot determines its key and value.
+pub(crate) fn writes_hash(writes: &[Entry]) -> u64 {
+    let hashes =
+        writes.iter().map(|write| mix2(u64::from(write.dot.writer.0) | (1 << 40), write.dot.counter));
+    hashes.fold(0, u64::wrapping_add)
 }

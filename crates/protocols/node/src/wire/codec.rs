@@ -116,6 +116,8 @@ mod kind {
     pub(super) const RUN: u8 = 22;
     pub(super) const ASK_RECEIPT: u8 = 23;
     pub(super) const RECEIPT: u8 = 24;
+    pub(super) const CLOSED: u8 = 25;
+    pub(super) const INVENTORY: u8 = 26;
 }
 
 const fn kind_of(body: &Body) -> u8 {
@@ -145,6 +147,8 @@ const fn kind_of(body: &Body) -> u8 {
         Body::Run { .. } => kind::RUN,
         Body::AskReceipt => kind::ASK_RECEIPT,
         Body::Receipt { .. } => kind::RECEIPT,
+        Body::Closed { .. } => kind::CLOSED,
+        Body::Inventory { .. } => kind::INVENTORY,
     }
 }
 
@@ -180,13 +184,21 @@ mod tests {
     fn bodies() -> Vec<Body> {
         let address = Some("127.0.0.1:4000".parse().expect("a literal address"));
         let updates = vec![
-            Update { member: NodeId(3), state: MemberState::alive(1), accuser: None, address: None },
-            Update { member: NodeId(70_000), state: MemberState::alive(9), accuser: None, address },
+            Update::new(NodeId(3), MemberState::alive(1)),
+            Update { age_ms: u32::MAX, ..Update::new(NodeId(4), MemberState::alive(1).with(Status::Left)) },
+            Update {
+                member: NodeId(70_000),
+                state: MemberState::alive(9),
+                accuser: None,
+                address,
+                age_ms: 0,
+            },
             Update {
                 member: NodeId(5),
                 state: MemberState::alive(u32::MAX >> 2).with(Status::Suspect),
                 accuser: Some(NodeId(200)),
                 address,
+                age_ms: 0,
             },
         ];
         vec![
@@ -235,7 +247,9 @@ mod tests {
             Body::Want { eager: true, after: vec![(NodeId(1), 0), (NodeId(700), u64::MAX)] },
             Body::Prune,
             Body::Wave(Wave { epoch: 1 << 40, root: NodeId(700), distance: u32::MAX, offers: true }),
-            Body::Names { known: u64::MAX, answer: true },
+            Body::Names { known: u64::MAX, ranked: u32::MAX, answer: true },
+            Body::Closed { hash: u64::MAX },
+            Body::Inventory { answer: true, dots: vec![entry(1, 0, b"").dot, entry(700, 1 << 40, b"").dot] },
             Body::Versions(Digest { first: 0, end: 9, versions: vec![(NodeId(2), 8)].into() }),
             Body::Run { after: 1 << 40, entries: vec![entry(1, 9, b"one"), entry(1, 12, b"two")] },
             Body::AskReceipt,
@@ -294,12 +308,7 @@ mod tests {
     #[test]
     fn a_member_without_a_common_roster_is_named_by_sixteen_bytes() {
         let named = |names| {
-            let updates = vec![Update {
-                member: NodeId(3),
-                state: MemberState::alive(1),
-                accuser: None,
-                address: None,
-            }];
+            let updates = vec![Update::new(NodeId(3), MemberState::alive(1))];
             encoded(&Message { names, compression: Compression::None, body: Body::Updates(updates) }).len()
         };
         assert_eq!(named(Names::Full) - named(Names::Roster(10)), 16);

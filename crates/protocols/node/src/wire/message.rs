@@ -86,6 +86,8 @@ pub enum Body {
     Names {
         /// Hash of the set of members that the sender knows. The receiver ignores the message unless it knows the same set.
         known: u64,
+        /// The number of short names that the sender has given, including those of expired members.
+        ranked: u32,
         /// Whether this accepts an offer.
         answer: bool,
     },
@@ -120,6 +122,18 @@ pub enum Body {
     },
     /// Announces writes, ascending. The receiver requests those that it lacks.
     Have(Vec<Dot>),
+    /// Begins a comparison of the closed writes, which are those of generations that have ended.
+    Closed {
+        /// The hash of the sender's closed writes.
+        hash: u64,
+    },
+    /// Asks for the closed writes that the sender lacks.
+    Inventory {
+        /// Whether this answers the receiver's inventory. Otherwise the receiver also lists its writes of the same writers.
+        answer: bool,
+        /// For some writers, the sender's closed writes and its version, ascending.
+        dots: Vec<Dot>,
+    },
     /// Makes the receiver the sender's parent in the tree: it sends new writes immediately from now on.
     Graft,
     /// Requests writes.
@@ -163,12 +177,14 @@ pub struct Update {
     pub accuser: Option<NodeId>,
     /// The address of a member that is alive or suspect, if the receiver may not know it.
     pub address: Option<SocketAddr>,
+    /// For a member that has left: the time since its goodbye, in milliseconds. Otherwise 0.
+    pub age_ms: u32,
 }
 
 impl Update {
-    /// An update without accuser and address.
+    /// An update without accuser, address and age.
     pub const fn new(member: NodeId, state: MemberState) -> Self {
-        Self { member, state, accuser: None, address: None }
+        Self { member, state, accuser: None, address: None, age_ms: 0 }
     }
 }
 
@@ -177,7 +193,7 @@ impl Update {
 pub struct StateChecksum {
     /// Of the member table.
     pub members: u16,
-    /// Of the versions of all writers.
+    /// Of all writes.
     pub state: u16,
 }
 
@@ -192,7 +208,7 @@ pub struct Hello {
     pub roster: u64,
     /// Hash of the member table.
     pub members: u64,
-    /// Hash of the versions of all writers.
+    /// Hash of all writes.
     pub state: u64,
     /// Counts the restarts of the sender.
     pub generation: u32,

@@ -103,7 +103,8 @@ impl Rig {
                 let body = match body {
                     Body::Hello(meet) => Body::Hello(Hello { answer: true, ..meet }),
                     Body::Ping { seq, .. } => Body::Ack { seq, updates: Vec::new() },
-                    Body::Names { known, .. } => Body::Names { known, answer: true },
+                    Body::Closed { hash } => Body::Closed { hash: !hash },
+                    Body::Names { known, ranked, .. } => Body::Names { known, ranked, answer: true },
                     Body::AskReceipt => Body::Receipt { arrived_at_us: peer.0 << 20 },
                     Body::Wave(wave) => Body::Wave(Wave { epoch: wave.epoch.wrapping_add(1), ..wave }),
                     other => other,
@@ -191,7 +192,7 @@ fn things(body: &Body) -> usize {
         Body::Digest(digest) | Body::Versions(digest) => digest.versions.iter().count(),
         Body::Delta { entries, .. } | Body::Rumors(entries) | Body::Run { entries, .. } => entries.len(),
         Body::FullState(part) => part.entries().count(),
-        Body::Have(dots) => dots.len(),
+        Body::Have(dots) | Body::Inventory { dots, .. } => dots.len(),
         Body::Want { after, .. } => after.len(),
         _ => 0,
     }

@@ -84,6 +84,7 @@ fn learned(count: u32, status: Status) -> Node {
             state: standing,
             accuser: None,
             address: standing.is_member().then(|| address(number)),
+            age_ms: 0,
         }
     };
     let body =

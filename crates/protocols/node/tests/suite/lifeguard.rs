@@ -107,7 +107,7 @@ fn a_node_without_acks_and_nacks_probes_less_often() {
 #[test]
 fn a_suspect_learns_of_the_suspicion_with_the_next_ack() {
     let suspected = MemberState::first_of_generation(0).with(Status::Suspect);
-    let record = |accuser| Update { member: NodeId(1), state: suspected, accuser, address: None };
+    let record = |accuser| Update { accuser, ..Update::new(NodeId(1), suspected) };
     let without = Lifeguard { buddy: false, ..Lifeguard::ALL };
     for (peers, lifeguard, is_expected) in [
         (Peers::Uniform, Lifeguard::ALL, true),
@@ -166,7 +166,7 @@ fn partners_that_change_faster_than_a_suspicion_lasts_still_find_a_death() {
 #[test]
 fn all_nodes_learn_of_a_suspicion_if_the_suspect_has_no_connection() {
     let suspected = MemberState::first_of_generation(0).with(Status::Suspect);
-    let record = |accuser| Update { member: NodeId(1), state: suspected, accuser, address: None };
+    let record = |accuser| Update { accuser, ..Update::new(NodeId(1), suspected) };
     for (link, is_expected) in [(None, false), (Some(LinkEvent::Down), true)] {
         let mut node = node(Lifeguard::ALL);
         (2..8).for_each(|peer| node.handle_link(Time::ZERO, NodeId(peer), LinkEvent::Up));
@@ -188,7 +188,7 @@ fn a_suspicion_lasts_until_enough_others_confirm_it() {
         let suspected = MemberState::first_of_generation(0).with(Status::Suspect);
         for &accuser in accusers {
             let accuser = Some(NodeId(accuser));
-            let record = Update { member: NodeId(1), state: suspected, accuser, address: None };
+            let record = Update { accuser, ..Update::new(NodeId(1), suspected) };
             hear(&mut node, ms(0), 2, Body::Updates(vec![record]));
         }
         // Nobody answers its own probes either, so it suspects the member itself later.

@@ -5,6 +5,7 @@ mod cluster;
 mod consensus;
 mod corpus;
 mod election;
+mod ended_writers;
 mod faults;
 mod law;
 mod lifeguard;

@@ -150,7 +150,7 @@ fn a_node_that_writes_immediately_after_a_restart_keeps_its_earlier_writes() {
                 world.command(NodeId(7), put(key));
             }
             world.run(seconds(40));
-            let version = (1 << 32) + 3;
+            let version = (1 << 32) + 2;
             for node in world.live() {
                 assert_eq!(node.view().version(NodeId(7)), version, "{config:?}");
                 for key in ["new", "k1", "k2", "k3"] {

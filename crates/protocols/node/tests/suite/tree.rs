@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use crate::world::{World, put};
-use rumormill_node::{Config, Dissemination, Peers};
-use rumormill_protocol::{Event, NodeId};
+use rumormill_node::{Body, Config, Dissemination, Peers, Wave};
+use rumormill_protocol::{Cause, Event, NodeId};
 
 const NODES: u32 = 100;
 
@@ -136,4 +136,26 @@ fn with_push_pull_each_node_receives_a_write_once() {
     let (took, copies) = spread(&mut world, 20, Duration::from_secs(4));
     assert!(copies < 1.01, "{copies}");
     assert!(took.iter().all(|took| *took < Duration::from_millis(3_500)), "{took:?}");
+}
+
+#[test]
+fn forged_waves_cause_no_storm_and_writes_still_arrive() {
+    for epochs in [[0, u64::MAX / 3, u64::MAX / 3 * 2], [5, u64::MAX / 2, u64::MAX]] {
+        let mut world = World::warm(10, &Config { dissemination: Dissemination::Tree, ..Config::default() });
+        world.run(Duration::from_secs(5));
+        for (to, epoch) in (0..9).map(NodeId).zip(epochs.into_iter().cycle()) {
+            world.forge(
+                NodeId(9),
+                to,
+                Body::Wave(Wave { epoch, root: NodeId(0), distance: 1, offers: true }),
+            );
+        }
+        world.run(Duration::from_secs(5));
+        let announcements = world.bytes[&Cause::Announce];
+        world.run(Duration::from_secs(5));
+        assert_eq!(world.bytes[&Cause::Announce], announcements);
+        world.command(NodeId(4), put("later"));
+        world.run(Duration::from_secs(10));
+        assert!(world.live().all(|node| node.holds(NodeId(4), "later")));
+    }
 }

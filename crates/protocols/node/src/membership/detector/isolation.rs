@@ -12,7 +12,7 @@ use rand::RngExt;
 use rumormill_protocol::{Event, NodeId, Status, Time};
 
 use crate::{
-    membership::{MemberState, Membership, follow},
+    membership::{Membership, follow},
     node::{Context, NodePart},
     wire::Update,
 };
@@ -121,15 +121,8 @@ impl Membership {
     }
 
     /// Applies what a member table says. After a cut, each side has declared the other one dead. So this node doubts each death.
-    pub(crate) fn apply_table(
-        &mut self,
-        cx: &mut Context,
-        from: NodeId,
-        member: NodeId,
-        reported: MemberState,
-    ) {
-        let update = Update::new(member, reported);
-        if cx.members.state(member).is_member() && reported.status() == Status::Dead {
+    pub(crate) fn apply_table(&mut self, cx: &mut Context, from: NodeId, update: Update) {
+        if cx.members.state(update.member).is_member() && update.state.status() == Status::Dead {
             self.apply_doubted_death(cx, from, update, cx.refutation_timeout());
         } else {
             self.apply(cx, Some(from), update);

@@ -8,7 +8,7 @@ use rumormill_protocol::{WarmBoot, is_shared};
 use super::{state_page::BootPage, version_list::BootVersions};
 use crate::{
     membership::{MemberState, state_hash},
-    util::{mix2, version_hash},
+    util::{mix2, writes_hash},
 };
 
 /// A warm boot, and what nodes compute from it. The result is the same at all nodes.
@@ -19,7 +19,7 @@ pub(crate) struct BootState {
     pub(crate) roster_hash: u64,
     /// Hash of a member table in which all members of the roster are alive in their first incarnation.
     pub(crate) members_hash: u64,
-    /// Hash of the versions of all writers.
+    /// Hash of all writes.
     pub(crate) state_hash: u64,
     /// Whether any key is shared.
     pub(crate) shares: bool,
@@ -33,11 +33,7 @@ impl BootState {
     pub(crate) fn new(warm: &Arc<WarmBoot>) -> Self {
         let alive = MemberState::first_of_generation(0);
         let members = warm.roster.iter().map(|contact| state_hash(contact.id, alive));
-        let lasts = warm
-            .entries
-            .chunk_by(|previous, next| previous.dot.writer == next.dot.writer)
-            .map(|log| version_hash(log[log.len() - 1].dot));
-        let state_hash = lasts.fold(0, u64::wrapping_add);
+        let state_hash = writes_hash(&warm.entries);
         Self {
             warm: Arc::clone(warm),
             roster_hash: mix2(roster_hash(warm), state_hash),

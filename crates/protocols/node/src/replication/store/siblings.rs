@@ -13,7 +13,8 @@ use std::collections::BTreeMap;
 
 use rumormill_protocol::{Dot, Entry, Key, NodeId, is_shared};
 
-use super::{Snapshot, sweep};
+use super::Snapshot;
+use crate::util::limits::COUNTER_BITS;
 
 /// Writes in one context. If there are more conflicting writes, a new write supersedes the first ones. The others stay in conflict with it
 /// until the next write.
@@ -113,42 +114,17 @@ impl SharedKeys {
         outcome
     }
 
-    /// Computes the present writes of keys again, after a sweep dropped some of their writes.
-    pub(crate) fn handle_sweep(&mut self, keys: Vec<Key>, state: StateAfter<'_>) -> ApplyResult {
-        let mut all = ApplyResult::default();
-        if keys.is_empty() {
-            return all;
+    /// Computes the present writes of a key again, after a restarted writer has replaced a write that it did not know.
+    pub(crate) fn recompute(&mut self, key: &Key, state: StateAfter<'_>) -> ApplyResult {
+        let mut siblings = Siblings::default();
+        for entry in state.entries().filter(|entry| entry.key == *key) {
+            siblings.wait(entry.dot);
         }
-        let mut swept: BTreeMap<Key, Siblings> =
-            keys.into_iter().map(|key| (key, Siblings::default())).collect();
-        for entry in state.entries() {
-            if let Some(siblings) = swept.get_mut(&entry.key) {
-                siblings.wait(entry.dot);
-            }
-        }
-        for (key, mut siblings) in swept {
-            let mut outcome = siblings.apply_waiting(&key, state);
-            let before = self.keys.remove(&key);
-            // Only a write that waited is new for the caller. The others were reported as applied before.
-            outcome
-                .applied
-                .retain(|dot| before.as_ref().is_some_and(|before| before.waits(dot.writer).is_some()));
-            all.add(outcome);
-            // A key without writes takes no memory. Otherwise a peer could fill the table with such keys.
-            if !siblings.current.is_empty() || !siblings.waiting.is_empty() {
-                self.keys.insert(key, siblings);
-            }
-        }
-        all
-    }
-
-    /// Takes in the writes that waited for writes that a sweep dropped.
-    pub(crate) fn retry_waiting(&mut self, state: StateAfter<'_>) -> ApplyResult {
-        let mut all = ApplyResult::default();
-        for (key, siblings) in self.keys.iter_mut().filter(|(_, siblings)| !siblings.waiting.is_empty()) {
-            all.add(siblings.apply_waiting(key, state));
-        }
-        all
+        let mut outcome = siblings.apply_waiting(key, state);
+        let before = self.keys.insert(key.clone(), siblings).unwrap_or_default();
+        // Only a write that waited is new for the caller. The others were reported as applied before.
+        outcome.applied.retain(|dot| before.waits(dot.writer).is_some());
+        outcome
     }
 
     /// Loads the shared keys of a warm boot.
@@ -248,11 +224,18 @@ fn supersedes(entry: &Entry, dot: Dot) -> bool {
     entry.dot != dot && seen.any(|seen| seen.writer == dot.writer && seen.counter >= dot.counter)
 }
 
-/// Whether the log of a writer contains a write to a key, a later one that replaced it, or a sweep that dropped it. Other later writes mean
+/// Whether `entry` lacks a part of the context of the write that it will replace in `state`. The writes of this part then count again.
+pub(super) fn loses_context(state: &Snapshot, entry: &Entry) -> bool {
+    let Some(replaced) = latest(state, entry.dot.writer, &entry.key) else { return false };
+    replaced.dot.counter >> COUNTER_BITS < entry.dot.counter >> COUNTER_BITS
+        && replaced.tag.context().iter().any(|dot| !supersedes(entry, *dot) && state.entry(*dot).is_some())
+}
+
+/// Whether the log of a writer contains a write to a key, or a later one that replaced it. Other later writes mean
 /// nothing: the write that replaced it may still be under way.
 fn is_there(state: StateAfter<'_>, dot: Dot, key: &str) -> bool {
     let mut later = state.log(dot.writer).iter().rev().take_while(|entry| entry.dot.counter >= dot.counter);
-    later.any(|entry| *entry.key == *key || sweep::is_sweep(entry) && sweep::drops(entry, dot.counter, key))
+    later.any(|entry| *entry.key == *key)
 }
 
 /// The latest write of a writer to a key.
@@ -315,7 +298,7 @@ mod tests {
         }
 
         fn sweep(&mut self, node: usize) {
-            self.stores[node].sweep(NodeId(node as u32), 0).expect("there is room");
+            self.stores[node].sweep(NodeId(node as u32)).expect("there is room");
         }
 
         /// Sends a node at most `most` writes of a writer that another node has and it lacks.
@@ -442,36 +425,21 @@ mod tests {
         assert_eq!(model.reported[2], BTreeSet::new());
     }
 
-    /// Node 1 replaces a write of node 0. Node 2 has only the later write, which waits. Then node 0 restarts without its write, and its
-    /// sweep ends the wait.
+    /// Node 1 replaces a write of node 0, restarts, and writes again without knowing either. Node 3 never sees its first write.
     #[test]
-    fn what_a_new_life_has_forgotten_is_waited_for_no_longer() {
+    fn nodes_agree_on_a_key_whose_restarted_writer_forgot_its_context() {
         let mut model = Model::new();
         model.write(0, KEY, false);
-        model.tell(0, 1, 0, 1);
+        (1..4).for_each(|node| model.tell(0, node, 0, 1));
         model.write(1, KEY, false);
         model.tell(1, 2, 1, 1);
-        assert_eq!(model.stores[2].current_siblings(KEY), []);
-        let mut again = NodeStore::default();
-        let sweep = again.sweep(NodeId(0), 1 << 32).expect("it is short");
-        for node in [1, 2] {
-            assert_eq!(model.stores[node].apply(std::slice::from_ref(&sweep)), [true]);
-            model.take_in(node, sweep.dot);
-            let stands = Dot { writer: NodeId(1), counter: 1 };
-            assert_eq!(model.stores[node].current_siblings(KEY), [stands]);
-            assert!(model.applied[node].contains(&stands), "what waited counts from now on");
+        let again =
+            NodeStore::default().write(NodeId(1), 1 << 32, KEY.into(), [7].into()).expect("there is room");
+        for store in &mut model.stores[2..4] {
+            store.apply(std::slice::from_ref(&again));
+            store.resolve_write(again.dot);
+            assert_eq!(store.current_siblings(KEY), [Dot { writer: NodeId(0), counter: 1 }, again.dot]);
         }
-    }
-
-    #[test]
-    fn a_key_takes_no_memory_after_a_sweep_dropped_its_last_write() {
-        let mut model = Model::new();
-        model.write(0, KEY, false);
-        model.tell(0, 1, 0, 1);
-        let sweep = NodeStore::default().sweep(NodeId(0), 1 << 32).expect("it is short");
-        assert_eq!(model.stores[1].apply(std::slice::from_ref(&sweep)), [true]);
-        model.take_in(1, sweep.dot);
-        assert!(model.stores[1].shared.keys.is_empty());
     }
 
     #[test]

@@ -9,7 +9,7 @@ use super::{BootState, WriterLog};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Snapshot {
     boot: Option<Arc<BootState>>,
-    /// Ascending by writer.
+    /// Ascending by writer. An empty log hides an expired one of the warm boot.
     changed: Arc<Vec<(NodeId, Arc<WriterLog>)>>,
 }
 
@@ -34,8 +34,13 @@ impl Snapshot {
     pub(crate) fn log(&self, writer: NodeId) -> &[Entry] {
         match self.index(writer) {
             Ok(index) => &self.changed[index].1,
-            Err(_) => self.boot.as_ref().map_or(&[], |boot| boot.warm.log(writer)),
+            Err(_) => self.boot_log(writer),
         }
+    }
+
+    /// The log that a writer had in the warm boot.
+    pub(super) fn boot_log(&self, writer: NodeId) -> &[Entry] {
+        self.boot.as_ref().map_or(&[], |boot| boot.warm.log(writer))
     }
 
     /// The log of a writer, if it has changed since the warm boot.
@@ -61,13 +66,16 @@ impl Snapshot {
     pub(crate) fn versions(&self) -> impl Iterator<Item = (NodeId, u64)> + '_ {
         let boot = self.boot.as_ref().map_or(&[][..], |boot| boot.digest().versions());
         overlay(boot.iter().copied(), self.changed.iter().map(|(writer, log)| (*writer, log.version())))
+            .filter(|(_, version)| *version > 0)
     }
 
     /// Replaces the log of a writer. Earlier copies of this state keep the old one.
     pub(crate) fn replace(&mut self, writer: NodeId, log: Arc<WriterLog>) {
         let lookup = self.index(writer);
+        let is_gone = log.is_empty() && self.boot_log(writer).is_empty();
         let changed = Arc::make_mut(&mut self.changed);
         match lookup {
+            Ok(index) if is_gone => drop(changed.remove(index)),
             Ok(index) => changed[index].1 = log,
             Err(index) => changed.insert(index, (writer, log)),
         }
@@ -84,7 +92,7 @@ impl Snapshot {
         let changed = self.changed_logs(first, end).iter().map(|(writer, log)| (*writer, &log[..]));
         let boot = self.boot.as_ref().map_or(&[][..], |boot| boot.warm.logs(first, end));
         let boot_logs = boot.chunk_by(|previous, next| previous.dot.writer == next.dot.writer);
-        overlay(boot_logs.map(|log| (log[0].dot.writer, log)), changed)
+        overlay(boot_logs.map(|log| (log[0].dot.writer, log)), changed).filter(|(_, log)| !log.is_empty())
     }
 
     fn index(&self, writer: NodeId) -> Result<usize, usize> {

@@ -11,7 +11,7 @@ use std::{
 use rumormill_protocol::{Dot, Entry, NodeId, WarmBoot};
 
 use super::{
-    BootState, Snapshot, WriterLog,
+    Snapshot, WriterLog,
     page_estimate::{PageEstimate, PageRange},
     writer_log::{fingerprint, mentioned_bytes, run_bytes, run_bytes_max},
 };
@@ -101,10 +101,6 @@ impl Snapshot {
         let changed_logs = self.changed_logs(from.writer, end_of(to)).len();
         PageRange { from, to, bytes_max, changed_logs, changed_bytes: None }
     }
-
-    fn boot_log(&self, writer: NodeId) -> &[Entry] {
-        self.boot().map_or(&[], |boot| boot.warm.log(writer))
-    }
 }
 
 impl StatePage {
@@ -152,10 +148,14 @@ impl StatePage {
     pub(crate) fn bytes(&self, names: Names) -> usize {
         let Some(unchanged) = self.boot_page() else { return self.bytes_one_by_one(names) };
         let Some(named) = unchanged.name_bytes(names) else { return self.bytes_one_by_one(names) };
-        self.replaced_logs().fold(unchanged.bytes + named, |bytes, (old, new)| {
-            let named = newcomer_bytes(old, names, new.writer()) + new.mentioned_bytes(names);
-            bytes + new.bytes() + named - run_bytes(old) - mentioned_bytes(names, old)
-        })
+        let Source::Shared { state, .. } = &self.0 else { return self.bytes_one_by_one(names) };
+        let mut bytes = unchanged.bytes + named;
+        for (writer, new) in state.changed_logs(unchanged.first, unchanged.end) {
+            let old = state.boot_log(*writer);
+            bytes += writer_bytes(names, new) + new.mentioned_bytes(names) + new.bytes();
+            bytes -= writer_bytes(names, old) + mentioned_bytes(names, old) + run_bytes(old);
+        }
+        bytes
     }
 
     fn bytes_one_by_one(&self, names: Names) -> usize {
@@ -172,13 +172,6 @@ impl StatePage {
         let index = pages.binary_search_by_key(&from.writer, |page| page.first).ok()?;
         let page = &pages[index];
         ((start_of(page.first), start_of(page.end)) == (*from, *to)).then_some(page)
-    }
-
-    /// The changed logs, and what each was in the warm boot.
-    fn replaced_logs(&self) -> impl Iterator<Item = (&[Entry], &Arc<WriterLog>)> {
-        let boot = self.boot();
-        self.changed_logs()
-            .map(move |(log, _)| (boot.map_or(&[][..], |boot| boot.warm.log(log.writer())), log))
     }
 
     /// The estimate for the compressed length. Returns `None` if the page needs none.
@@ -205,16 +198,11 @@ impl StatePage {
             pages[pages.partition_point(|page| page.first <= from.writer) - 1].fingerprint(&boot.warm)
         });
         let changed = state.changed_logs(from.writer, end_of(*to)).iter();
-        let changed = changed.map(|(_, log)| log.fingerprint()).fold(0, u64::wrapping_add);
+        let changed = changed
+            .map(|(writer, log)| mix2(u64::from(writer.0), log.fingerprint()))
+            .fold(0, u64::wrapping_add);
         let parts = [u64::from(from.writer.0), from.counter, u64::from(to.writer.0), to.counter, changed];
         Some(parts.into_iter().fold(boot, mix2))
-    }
-
-    fn boot(&self) -> Option<&Arc<BootState>> {
-        match &self.0 {
-            Source::Shared { state, .. } => state.boot(),
-            Source::Read(_) => None,
-        }
     }
 }
 
@@ -313,9 +301,9 @@ impl fmt::Debug for StatePage {
     }
 }
 
-/// The length of a writer's name, if the writer is not in the warm boot.
-fn newcomer_bytes(old: &[Entry], names: Names, writer: NodeId) -> usize {
-    if old.is_empty() { name_bytes(names, writer) } else { 0 }
+/// The length of the writer's name before a log. An empty log needs none.
+fn writer_bytes(names: Names, log: &[Entry]) -> usize {
+    log.first().map_or(0, |entry| name_bytes(names, entry.dot.writer))
 }
 
 const fn start_of(writer: NodeId) -> Dot {

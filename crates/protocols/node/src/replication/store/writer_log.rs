@@ -5,9 +5,12 @@ use std::{
     sync::{Arc, Mutex, OnceLock, PoisonError, Weak},
 };
 
-use rumormill_protocol::{Entry, Key, NodeId, varint_len};
+use rumormill_protocol::{Entry, Key, varint_len};
 
-use crate::wire::{FULL_NAME_BYTES, Names, key_field, name_bytes};
+use crate::{
+    util::writes_hash,
+    wire::{FULL_NAME_BYTES, Names, key_field, name_bytes},
+};
 
 /// The writes of one writer that no later write has replaced, ascending. A log never changes, so all nodes can share it.
 #[derive(Debug)]
@@ -17,6 +20,8 @@ pub(crate) struct WriterLog {
     bytes: usize,
     /// The number of members in the contexts of its writes.
     mentions: usize,
+    /// The result of [`writes_hash`].
+    hash: u64,
     fingerprint: OnceLock<u64>,
     /// This log after one more write, if a node of this process holds that. The next node with the same write then copies nothing.
     next: Mutex<Weak<Self>>,
@@ -29,6 +34,7 @@ impl WriterLog {
         Self {
             bytes,
             mentions,
+            hash: writes_hash(&entries),
             entries: entries.into(),
             fingerprint: OnceLock::new(),
             next: Mutex::default(),
@@ -61,9 +67,9 @@ impl WriterLog {
         if self.mentions == 0 { 0 } else { mentioned_bytes(names, &self.entries) }
     }
 
-    /// The writer.
-    pub(crate) fn writer(&self) -> NodeId {
-        self.entries.first().map_or(NodeId(u32::MAX), |entry| entry.dot.writer)
+    /// The share of this log in the hash of a state.
+    pub(crate) const fn state_hash(&self) -> u64 {
+        self.hash
     }
 
     /// The counter of the last write.

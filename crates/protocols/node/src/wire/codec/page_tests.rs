@@ -79,6 +79,7 @@ fn the_examples_are_what_is_written() {
         Body::Updates(vec![Update {
             accuser: Some(NodeId(1)),
             address: Some(([10, 0, 0, 9], 7946).into()),
+            age_ms: 0,
             ..Update::new(NodeId(3), alive.with(Status::Suspect))
         }]),
         Body::Hello(Hello {
@@ -138,11 +139,13 @@ fn the_examples_are_what_is_written() {
             },
         }),
         Body::Wave(Wave { epoch: 7, root: NodeId(1), distance: 3, offers: true }),
-        Body::Names { known: 300, answer: true },
+        Body::Names { known: 300, ranked: 9, answer: true },
         Body::Versions(Digest { first: 0, end: 9, versions: vec![(NodeId(2), 8)].into() }),
         Body::Run { after: 6, entries: vec![entry(9)] },
         Body::AskReceipt,
         Body::Receipt { arrived_at_us: 300 },
+        Body::Closed { hash: 300 },
+        Body::Inventory { answer: false, dots: vec![entry(9).dot, entry(10).dot] },
     ];
     let mut written: BTreeMap<u8, Vec<Vec<u8>>> = BTreeMap::new();
     for body in bodies {

@@ -66,8 +66,13 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
         kind::PRUNE => Body::Prune,
         kind::WAVE => Body::Wave(wave(&mut reader)?),
         kind::NAMES => {
-            Body::Names { known: u64::from_le_bytes(reader.array()?), answer: reader.varint()? & 1 == 1 }
+            let known = u64::from_le_bytes(reader.array()?);
+            let number = reader.varint()?;
+            let ranked = u32::try_from(number >> 1).map_err(|_| DecodeError::Range)?;
+            Body::Names { known, ranked, answer: number & 1 == 1 }
         }
+        kind::CLOSED => Body::Closed { hash: u64::from_le_bytes(reader.array()?) },
+        kind::INVENTORY => Body::Inventory { answer: reader.varint()? & 1 == 1, dots: dots(&mut reader)? },
         kind::VERSIONS => Body::Versions(digest(&mut reader)?),
         kind::RUN => Body::Run { after: reader.varint()?, entries: entries(&mut reader)? },
         kind::ASK_RECEIPT => Body::AskReceipt,
@@ -118,8 +123,9 @@ fn updates(reader: &mut Reader<'_>) -> Result<Vec<Update>, DecodeError> {
         }
         let accuser = if bits & 2 == 2 { Some(name(reader)?) } else { None };
         let address = if bits & 1 == 1 { Some(reader.address()?) } else { None };
+        let age_ms = if state.status() == Status::Left { reader.varint_u32()? } else { 0 };
         at_most(MEMBERS_PER_MESSAGE, updates.len() + 1)?;
-        updates.push(Update { member, state, accuser, address });
+        updates.push(Update { member, state, accuser, address, age_ms });
     }
     Ok(updates)
 }

@@ -189,7 +189,7 @@ mod tests {
         let update = (0u32..300, 1u32..5000, accuser, address).prop_map(|parts| {
             let (member, state, accuser, address) = parts;
             let state = MemberState::alive(state).with(Status::Suspect);
-            Update { member: NodeId(member), state, accuser, address }
+            Update { accuser, address, ..Update::new(NodeId(member), state) }
         });
         proptest::collection::vec(update, 0..60)
     }

@@ -1,4 +1,4 @@
-use rumormill_protocol::{Dot, Entry, NodeId, Sink, put_address, put_bytes, put_varint};
+use rumormill_protocol::{Dot, Entry, NodeId, Sink, Status, put_address, put_bytes, put_varint};
 
 use crate::wire::{Body, Digest, Names, StateChecksum, Update, names::key_field};
 
@@ -48,9 +48,9 @@ impl<S: Sink> Writer<'_, S> {
                 }
                 self.put_updates(updates);
             }
-            Body::Names { known, answer } => {
+            Body::Names { known, ranked, answer } => {
                 self.out.put(&known.to_le_bytes());
-                self.put_number(u64::from(*answer));
+                self.put_number((u64::from(*ranked) << 1) | u64::from(*answer));
             }
             Body::Digest(digest) | Body::Versions(digest) => self.put_digest(digest),
             Body::Delta { complete, entries } => {
@@ -62,12 +62,11 @@ impl<S: Sink> Writer<'_, S> {
                 self.put_number(*after);
                 self.put_entries(entries);
             }
-            Body::Have(dots) => {
-                for run in dots.chunk_by(|previous, next| {
-                    previous.writer == next.writer && previous.counter <= next.counter
-                }) {
-                    self.put_dots(run);
-                }
+            Body::Have(dots) => self.put_dot_runs(dots),
+            Body::Closed { hash } => self.out.put(&hash.to_le_bytes()),
+            Body::Inventory { answer, dots } => {
+                self.put_number(u64::from(*answer));
+                self.put_dot_runs(dots);
             }
             Body::Want { eager, after } => {
                 self.put_number(u64::from(*eager));
@@ -90,6 +89,14 @@ impl<S: Sink> Writer<'_, S> {
             }
             Body::Election(election) => self.put_election(election),
             Body::Proposal(proposal) => self.put_proposal(proposal),
+        }
+    }
+
+    fn put_dot_runs(&mut self, dots: &[Dot]) {
+        for run in
+            dots.chunk_by(|previous, next| previous.writer == next.writer && previous.counter <= next.counter)
+        {
+            self.put_dots(run);
         }
     }
 
@@ -124,6 +131,9 @@ impl<S: Sink> Writer<'_, S> {
             }
             if let Some(address) = update.address {
                 put_address(self.out, address);
+            }
+            if update.state.status() == Status::Left {
+                self.put_number(u64::from(update.age_ms));
             }
         }
     }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use rand::RngExt;
-use rumormill_node::{Body, Config, Message, Node};
+use rumormill_node::{Body, Compression, Config, Message, Names, Node};
 use rumormill_protocol::{
     Cause, Channel, Command, Contact, Dot, Entry, Event, LinkEvent, NodeId, Output, Protocol, Purpose,
     Random, Start, Tag, Time, WarmBoot, Wire, generator, mix, stream,
@@ -195,6 +195,12 @@ impl World {
             self.tell(left, right, LinkEvent::Down);
             self.tell(right, left, LinkEvent::Down);
         }
+    }
+
+    /// Delivers a message that `from` has not sent.
+    pub(crate) fn forge(&mut self, from: NodeId, to: NodeId, body: Body) {
+        let message = Message { names: Names::Full, compression: Compression::None, body };
+        self.post(to, DELAY, Parcel::Message(from, Err(message)));
     }
 
     /// Reports a connection event to one end, whatever the real state is.
