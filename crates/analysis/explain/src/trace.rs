@@ -159,6 +159,8 @@ impl Observer for Trace {
     fn acted(&self, at: Time, node: NodeId, action: &Action) {
         let mut recorded = self.lock();
         let kind = match action {
+            // A node that has left ends a few seconds later.
+            Action::Crash if !recorded.up.contains(node) => return,
             Action::Crash | Action::Kill => StartKind::Crashes,
             Action::Command(Command::Leave) => StartKind::Leaves,
             Action::Command(Command::Warm(_)) => {

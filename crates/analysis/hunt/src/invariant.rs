@@ -1,6 +1,6 @@
 use std::{fmt, mem::discriminant};
 
-use rumormill_metrics::{Anomaly, AnomalyKind, Limit, VariantResult};
+use rumormill_metrics::{Anomaly, AnomalyKind, Limit, NotChecked, VariantResult};
 use rumormill_protocol::{LIBRARY, Unreported};
 
 use crate::{
@@ -28,6 +28,8 @@ pub enum Invariant {
     Writes,
     /// Nodes that no fault hits never lose a write of each other.
     Values,
+    /// In the end, all live nodes have the same keys and values, and no key is lost.
+    Content,
     /// Nodes that no fault hits never declare each other dead.
     NoFalseDeaths,
     /// A metric of the run keeps a limit of the user.
@@ -36,13 +38,14 @@ pub enum Invariant {
 
 impl Invariant {
     /// The invariants that users expect from each protocol, and their names. The most important ones come first.
-    pub const USUAL: [(&str, Self); 7] = [
+    pub const USUAL: [(&str, Self); 8] = [
         ("messages", Self::Messages),
         ("shards", Self::Shards),
         ("crashes", Self::Crashes),
         ("agreement", Self::Agreement),
         ("writes", Self::Writes),
         ("values", Self::Values),
+        ("content", Self::Content),
         ("false-deaths", Self::NoFalseDeaths),
     ];
 
@@ -69,6 +72,7 @@ impl Invariant {
             Self::Shards => run.shards.is_some(),
             Self::Writes => !run.lacks(Unreported::Writes),
             Self::Values => run.convergence.disappeared.is_some(),
+            Self::Content => run.content.not_checked != Some(NotChecked::NotShown),
             Self::Library | Self::Limit(_) => true,
         }
     }
@@ -93,6 +97,7 @@ impl Invariant {
                     parts.any(|part| later(part.from_us) && part.reliability < 1.0)
                         || is_late && run.convergence.missed_by_new_nodes > Some(0)
                 }
+                Self::Content => run.content.is_damaged(),
                 Self::Crashes => run.detection.undetected > 0,
                 Self::Shards => {
                     run.shards.as_ref().is_some_and(|shards| shards.unserved_at_end > shards.without_nodes)
@@ -107,7 +112,7 @@ impl Invariant {
             }
     }
 
-    /// The anomaly that shows how a run with these writes has broken the invariant. `None` for a limit, which no single event breaks.
+    /// The anomaly that shows how a run with these writes has broken the invariant. `None` for the content and for a limit, which no single event breaks.
     pub(crate) fn anomaly<'a>(&self, run: &'a VariantResult, written: Written) -> Option<&'a Anomaly> {
         let kinds: &[AnomalyKind] = match self {
             Self::Messages => &[AnomalyKind::Silence],
@@ -118,7 +123,7 @@ impl Invariant {
             Self::Values => &[AnomalyKind::LostWrite],
             // A result lists healthy nodes first.
             Self::NoFalseDeaths => &[AnomalyKind::FalseDeath],
-            Self::Library | Self::Limit(_) => &[],
+            Self::Library | Self::Content | Self::Limit(_) => &[],
         };
         let from_us =
             if matches!(self, Self::Writes) { written.first_at.as_micros() as i64 } else { i64::MIN };
@@ -129,6 +134,7 @@ impl Invariant {
     pub(crate) const fn checks(&self) -> [Checks; 3] {
         match self {
             Self::Writes => [Checks::WRITE_AFTER, Checks::WRITE_DURING, Checks::ALL],
+            Self::Content => [Checks::NONE, Checks::WRITE_AFTER, Checks::ALL],
             Self::Crashes => [Checks::CRASH, Checks::CRASH, Checks::ALL],
             _ => [Checks::NONE, Checks::CRASH, Checks::ALL],
         }
@@ -137,7 +143,7 @@ impl Invariant {
     /// Whether one of these checks is not about the invariant.
     pub(crate) fn needs_more(&self, checks: Checks) -> bool {
         match self {
-            Self::Writes => checks.crash,
+            Self::Writes | Self::Content => checks.crash,
             Self::Crashes => checks != Checks::CRASH,
             _ => checks != Checks::NONE,
         }
@@ -152,6 +158,7 @@ impl Invariant {
             Self::Values => "a write disappears from healthy nodes".to_owned(),
             Self::Writes if attempt.checks.write_after => "later writes miss some nodes".to_owned(),
             Self::Writes => "a write in that time never reaches some nodes".to_owned(),
+            Self::Content => "live nodes end with different values, or lose keys".to_owned(),
             Self::Crashes => "other nodes overlook a later crash".to_owned(),
             Self::Agreement if attempt.age.is_some() => "live nodes lose each other for minutes".to_owned(),
             Self::Agreement => "live nodes lose each other for good".to_owned(),
@@ -170,6 +177,7 @@ impl fmt::Display for Invariant {
             Self::NoFalseDeaths => out.write_str("healthy nodes never declared each other dead"),
             Self::Writes => out.write_str("later writes reached all nodes"),
             Self::Values => out.write_str("no write disappeared"),
+            Self::Content => out.write_str("all nodes ended with the same data"),
             Self::Crashes => out.write_str("all nodes noticed later crashes"),
             Self::Agreement => out.write_str("the cluster healed"),
             Self::Shards => out.write_str("each shard got a new primary"),

@@ -7,8 +7,8 @@ use std::{
 };
 
 use rumormill_harness::{
-    Action, BootStamps, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Interrupted, Look,
-    RemoteCluster, TimedEvent,
+    Action, BootStamps, Capabilities, Cluster, ClusterError, ContentQuery, ContentReport, CounterSnapshot,
+    Inspection, Interrupted, Look, RemoteCluster, TimedEvent,
 };
 use rumormill_metrics::{ClockOffset, FleetResult, LoadReport};
 use rumormill_protocol::{IpVersion, NodeId, Time};
@@ -280,6 +280,14 @@ impl Cluster for FleetCluster {
         Ok(by_agent
             .flat_map(|(link, sent)| sent.unwrap_or_else(|| link.snapshot.last.sent_wire_bytes(ip)))
             .collect())
+    }
+
+    fn content(&mut self, query: &ContentQuery) -> Result<ContentReport, ClusterError> {
+        let answers = self.ask(Question::Content(query.clone()), |link, answer| match answer {
+            Answer::Content(report) if report.nodes.len() <= link.nodes.len() => Some(report),
+            _ => None,
+        })?;
+        Ok(answers.into_iter().flatten().collect())
     }
 
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use rumormill_harness::{BootStamps, Capabilities};
+use rumormill_harness::{BootStamps, Capabilities, ContentQuery, ContentReport};
 use rumormill_metrics::LoadReport;
 use rumormill_net::tls::real::Seal;
 use rumormill_protocol::{IpVersion, NodeId, Time, Value};
@@ -96,6 +96,7 @@ pub(crate) enum Question {
         members: Vec<NodeId>,
         writers: Vec<NodeId>,
     },
+    Content(ContentQuery),
     /// A measurement has ended. Later test packets and delays belong to the next one.
     EndRound,
     /// Asks for the test packets that arrived from the round which has ended.
@@ -111,6 +112,7 @@ pub(crate) enum Answer {
     Load(LoadForm),
     BootStamps(Vec<BootStamps>),
     Inspect(InspectionsForm),
+    Content(ContentReport),
     EndRound {
         /// The entries of the histogram of the delays of commands.
         commands_late_us: Vec<(u64, u64)>,

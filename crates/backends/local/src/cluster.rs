@@ -16,7 +16,7 @@ use rumormill_harness::{
 };
 use rumormill_metrics::Shortcut;
 use rumormill_net::{
-    Credentials, QuicTemplate, TrafficCounters,
+    ContentQuery, ContentReport, Credentials, QuicTemplate, TrafficCounters,
     tls::real::{Authority, CRYPTO_PROVIDER, identify},
     transport,
 };
@@ -300,6 +300,12 @@ impl Cluster for LocalCluster {
 
     fn boot_stamps(&mut self) -> Result<Vec<BootStamps>, ClusterError> {
         self.read_nodes(|_, node| node.boot_stamps)
+    }
+
+    fn content(&mut self, query: &ContentQuery) -> Result<ContentReport, ClusterError> {
+        let shared = Arc::new(query.clone());
+        let readers = self.survey(move |reader, _, node| node.lifecycle.show_content(&shared, reader))?;
+        Ok(readers.into_iter().map(|reader| reader.finish(query)).collect())
     }
 
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {

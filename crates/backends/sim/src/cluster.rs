@@ -8,7 +8,9 @@ use std::{
 use rumormill_harness::{
     Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Look, TimedEvent, Transfer,
 };
-use rumormill_net::{NetworkConfig, QuicNode, QuicTemplate, TrafficCounters};
+use rumormill_net::{
+    ContentQuery, ContentReader, ContentReport, NetworkConfig, QuicNode, QuicTemplate, TrafficCounters,
+};
 use rumormill_protocol::{ExternalDriver, IpVersion, NodeId, NodeSet, Time, Transport};
 use web_time::Instant;
 
@@ -289,6 +291,17 @@ impl<M: Simulated> Cluster for SimCluster<M> {
             }
         }
         Ok(Look { sent, nodes: by_number(nodes), ..Look::default() })
+    }
+
+    fn content(&mut self, query: &ContentQuery) -> Result<ContentReport, ClusterError> {
+        let by_shard = self.map_shards(|shard| {
+            let mut reader = ContentReader::default();
+            for node in shard.nodes() {
+                node.lifecycle.show_content(query, &mut reader);
+            }
+            reader.finish(query)
+        });
+        Ok(by_shard.into_iter().collect())
     }
 
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {

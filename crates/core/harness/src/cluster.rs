@@ -6,7 +6,7 @@ use rumormill_metrics::{
 use rumormill_protocol::{Contact, DriverFailure, IpVersion, NodeId, NodeSet, Time};
 use thiserror::Error;
 
-use crate::{Action, Inspection, RemoteCluster};
+use crate::{Action, ContentQuery, ContentReport, Inspection, RemoteCluster};
 
 /// A cluster of nodes in one of the backends. The runner drives every backend through this trait alone.
 ///
@@ -124,6 +124,14 @@ pub trait Cluster {
     /// # Errors
     /// If the cluster cannot continue.
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError>;
+
+    /// Asks every live node for its keys and values. By default no node shows them.
+    ///
+    /// # Errors
+    /// If the cluster cannot continue.
+    fn content(&mut self, _query: &ContentQuery) -> Result<ContentReport, ClusterError> {
+        Ok(ContentReport::default())
+    }
 
     /// The agents that run the nodes, and how well their clocks agree. `None` if this process runs all nodes.
     /// The caller fills in the bytes of each agent and [`FleetResult::negative_latencies`].

@@ -1,7 +1,7 @@
 //! Turns the schedule into actions for nodes, and into notes for the recorder. A remote cluster gets the actions seconds before the recorder
 //! gets the notes, so nothing here depends on the recorder.
 
-use std::time::Duration;
+use std::{collections::VecDeque, time::Duration};
 
 use rumormill_metrics::Recorder;
 use rumormill_protocol::{Command, Contact, Key, NodeId, NodeSet, Time};
@@ -9,6 +9,7 @@ use rumormill_scenario::{FaultKind, Scenario};
 
 use crate::{
     Action,
+    exits::exits,
     faults::FaultInjector,
     load::WrittenValues,
     progress::Ticker,
@@ -22,6 +23,8 @@ const WRITE_DELAY_MAX: Duration = Duration::from_secs(1);
 pub(crate) struct Dispatcher<'a> {
     scenario: &'a Scenario,
     schedule: Schedule,
+    /// The times at which nodes end after their goodbye.
+    exits: VecDeque<(Time, NodeId)>,
     faults: FaultInjector<'a>,
     /// The nodes that are up after all steps so far.
     up: NodeSet,
@@ -90,6 +93,7 @@ impl<'a> Dispatcher<'a> {
         Self {
             scenario,
             schedule: Schedule::new(scenario, &scenario.plan, start),
+            exits: exits(scenario, start),
             up: contacts.iter().map(|contact| contact.id).filter(|&node| recorder.is_up(node)).collect(),
             faults: FaultInjector::new(scenario, contacts),
             last_write_number: recorder.last_write_number(),
@@ -98,11 +102,23 @@ impl<'a> Dispatcher<'a> {
 
     /// The time of the next step.
     pub(crate) fn next_at(&self) -> Option<Time> {
-        self.schedule.next_at()
+        self.exits.front().map(|&(at, _)| at).into_iter().chain(self.schedule.next_at()).min()
+    }
+
+    /// Whether all steps are done for which a run has to wait. Nodes that have left may still have to end.
+    pub(crate) fn is_done(&self) -> bool {
+        self.schedule.next_at().is_none()
     }
 
     /// Removes the next step that is scheduled for `until` or earlier. `now` is the present time at the nodes.
     pub(crate) fn pop(&mut self, until: Time, now: Time, values: &mut WrittenValues<'_>) -> Option<Dispatch> {
+        if let Some(&(at, node)) = self.exits.front()
+            && at <= until
+            && self.next_at() == Some(at)
+        {
+            self.exits.pop_front();
+            return Some(Dispatch { at, actions: vec![(node, Action::Crash)], note: Note::Nothing });
+        }
         let (at, step) = self.schedule.pop(until, values)?;
         let (actions, note) = match step {
             ScheduledStep::Write { .. } if now > at + WRITE_DELAY_MAX => {

@@ -9,6 +9,7 @@ mod boot;
 mod change;
 mod cluster;
 mod dispatch;
+mod exits;
 mod experiment;
 mod factory;
 mod failure;
@@ -58,4 +59,6 @@ pub use rumormill_metrics::{
     BootStamps, Capabilities, CounterSnapshot, Delivery, Interface, Look, Phase, Stall, TimedEvent,
     TransitTimes,
 };
-pub use rumormill_net::{Action, Impairment, Inspection, NodeLook, NodeSnapshot, Pace, moved};
+pub use rumormill_net::{
+    Action, ContentQuery, ContentReport, Impairment, Inspection, NodeLook, NodeSnapshot, Pace, moved,
+};

@@ -14,7 +14,7 @@ use rumormill_protocol::{Purpose, Time};
 use rumormill_scenario::{Scenario, WriteStage};
 
 pub(crate) use self::{
-    initial::{entries, initial_version, warm_entries},
+    initial::{entries, initial_keys, initial_version, warm_entries},
     keys::key,
     values::WrittenValues,
     writers::Writers,

@@ -3,14 +3,14 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 use rumormill_metrics::{
     Ending, InitialState, LoadReport, Recorder, Recording, TimedSnapshot, VariantResult, statistics::BATCHES,
 };
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::{Dot, NodeId, NodeSet, Time};
 use rumormill_scenario::Scenario;
 
 use crate::{
-    Action, Cluster, ClusterError, LoadMeter, Observer, Phase, Progress, Timetable,
+    Action, Cluster, ClusterError, ContentReport, LoadMeter, Observer, Phase, Progress, Timetable,
     dispatch::{Dispatch, Dispatcher, Note, Request, Transition},
     formed::Formed,
-    load::{WrittenValues, initial_version},
+    load::{WrittenValues, initial_keys, initial_version},
     observer::ObservedCluster,
     progress::Ticker,
     stop::Abort,
@@ -18,6 +18,9 @@ use crate::{
 
 /// Interval at which events are collected.
 const SLICE: Duration = Duration::from_millis(200);
+
+/// Interval at which the cool-down compares the content of the nodes, if it waits for nothing else.
+const CONTENT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The maximum number of members or writers in one inspection request. It limits the size of the answers.
 const INSPECTED_AT_ONCE: usize = 256;
@@ -65,6 +68,7 @@ impl<'a> BootedCluster<'a> {
             nodes: cluster.nodes(),
             capabilities: cluster.capabilities(),
             initial_versions: nodes.map(|writer| initial_version(scenario, writer)).collect(),
+            initial_keys: initial_keys(scenario).collect(),
             ..InitialState::default()
         };
         Ok(Self { cluster, ticker, formed, state, values: WrittenValues::new(scenario), is_interrupted })
@@ -83,12 +87,17 @@ impl<'a> BootedCluster<'a> {
         name: &str,
         protocol: &str,
     ) -> Result<(VariantResult, Recording), ClusterError> {
+        // A remote cluster needs time to answer, so this comes before the timetable.
+        let surviving_writes = self.surviving_initial_writes(scenario)?;
         self.state.at = self.cluster.earliest_action();
         self.ticker.plan(&scenario.phases);
         let mut recorder = Recorder::new(scenario, &self.state);
         // The recorder must know which leader each node follows when it starts, the shard that it serves, and its last initial write.
         for event in std::mem::take(&mut self.formed.events) {
             recorder.event(event);
+        }
+        for (node, dot) in surviving_writes {
+            recorder.held_at_start(node, dot);
         }
         let mut run = Run {
             scenario,
@@ -126,6 +135,30 @@ impl<'a> BootedCluster<'a> {
             variant.verdict.add(problem);
         }
         Ok((variant, recording))
+    }
+
+    /// For each writer that will restart, its latest write at a node that never goes down, with this node. The events of the boot are not
+    /// recorded, so only the nodes can tell which initial keys must survive a restart.
+    fn surviving_initial_writes(&mut self, scenario: &Scenario) -> Result<Vec<(NodeId, Dot)>, ClusterError> {
+        let stopped: NodeSet = scenario.plan.stops().collect();
+        let restarts =
+            scenario.plan.faults.iter().filter(|fault| fault.kind.stops_nodes() && fault.lasts.is_some());
+        let mut writers: Vec<_> = restarts.flat_map(|fault| fault.nodes.iter().copied()).collect();
+        writers.retain(|&writer| scenario.owner_index(writer).is_some());
+        writers.sort_unstable();
+        writers.dedup();
+        let mut writes = Vec::new();
+        for writers in writers.chunks(INSPECTED_AT_ONCE) {
+            let mut survivors = self.cluster.inspect(&[], writers)?;
+            survivors.retain(|inspection| !stopped.contains(inspection.node));
+            for (index, &writer) in writers.iter().enumerate() {
+                let latest = survivors.iter().max_by_key(|survivor| survivor.versions[index]);
+                writes.extend(
+                    latest.map(|latest| (latest.node, Dot { writer, counter: latest.versions[index] })),
+                );
+            }
+        }
+        Ok(writes)
     }
 
     /// The receiver of the progress.
@@ -286,17 +319,22 @@ impl Run<'_, '_> {
         Ok(())
     }
 
-    /// Waits until everything that was started has finished, or until `end`.
+    /// Waits until everything that was started has finished and all nodes have the same content, or until `end`.
     fn cool_down(&mut self, end: Time) -> Result<(), Abort> {
+        let mut next_comparison = self.cluster.now();
         while self.cluster.now() < end {
-            let done = self.dispatcher.next_at().is_none()
+            let done = self.dispatcher.is_done()
                 && self.sent_requests.is_empty()
                 && self.sent_transitions.is_empty()
                 && !self.recorder.can_alarm(self.cluster.now())
                 && self.recorder.settled()
                 && !self.cluster.has_open_suspicions();
-            if done && self.check_agreement()? {
-                return Ok(());
+            if done && self.cluster.now() >= next_comparison && self.check_agreement()? {
+                let content = self.read_content()?;
+                if !self.recorder.content_differs(&content) {
+                    return Ok(());
+                }
+                next_comparison = self.cluster.now() + CONTENT_INTERVAL;
             }
             self.ticker.check_interruption()?;
             self.advance((self.cluster.now() + SLICE).min(end))?;
@@ -399,6 +437,13 @@ impl Run<'_, '_> {
             let inspections = self.cluster.inspect(&[], writers)?;
             self.recorder.inspected_writers(writers, &inspections);
         }
+        let content = self.read_content()?;
+        self.recorder.inspected_content(now, &content);
         Ok(())
+    }
+
+    fn read_content(&mut self) -> Result<ContentReport, ClusterError> {
+        let query = self.recorder.content_query(self.cluster.now());
+        self.cluster.content(&query)
     }
 }

@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
 use crate::{
-    Item, Metric, Section, Statistic, VariantResult, bandwidth, boot, churn, conflicts, consensus,
+    Item, Metric, Section, Statistic, VariantResult, bandwidth, boot, churn, conflicts, consensus, content,
     convergence, detection, election, epidemic, fault, load, membership, queues, shards, throughput,
     utilization, workload,
 };
@@ -25,6 +25,7 @@ fn catalogue(variants: &[VariantResult]) -> Vec<Section> {
         fault::section(variants),
         churn::section(),
         membership::section(),
+        content::section(),
         election::section(),
         shards::section(),
         consensus::section(),

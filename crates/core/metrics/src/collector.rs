@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_net::Inspection;
+use rumormill_net::{ContentReport, Inspection};
 use rumormill_protocol::{Dot, Event, NodeId, Status, Time};
 use rumormill_scenario::Scenario;
 
@@ -79,6 +79,8 @@ pub(crate) enum Observation<'a> {
     FinalView { pair: Pair, status: Status, generation: u32 },
     /// The final view is a false death.
     FalseDeathPersists(Pair),
+    /// The final keys and values of the live nodes.
+    Content(&'a ContentReport),
     /// The run ended. This is the last observation.
     RunEnded,
 }

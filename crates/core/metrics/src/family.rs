@@ -32,6 +32,8 @@ pub enum Family {
     Churn,
     /// The member lists at the end.
     Membership,
+    /// The keys and values at the end.
+    Content,
     /// The election of a leader.
     Election,
     /// The primaries of shards.

@@ -4,7 +4,7 @@ use rumormill_protocol::{ParseNumberError, Unit, units};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::{Metric, MetricValue, VariantResult};
+use crate::{Family, Metric, MetricValue, VariantResult};
 
 /// A limit for a metric, such as `detection.all_dead_us.p99 <= 15s`. With a second result, a limit can also
 /// bound the change, as in `bandwidth <= +10%`.
@@ -122,7 +122,10 @@ impl Limit {
 
     fn problem(&self, new: Option<(f64, bool)>, old: Option<f64>) -> Option<String> {
         let unit = self.metric.unit;
-        let Some((value, is_bound)) = new else { return Some("was not measured".to_owned()) };
+        let Some((value, is_bound)) = new else {
+            let is_check = self.metric.family == Family::Content;
+            return Some(if is_check { "was not checked" } else { "was not measured" }.to_owned());
+        };
         let is_same = self.is_change() && old == Some(value);
         // The value is only a lower bound, so the true time may exceed any upper limit.
         if is_bound && self.is_upper && !is_same {

@@ -12,7 +12,7 @@ mod inspection;
 mod recent;
 mod result;
 
-use std::ops::Range;
+use std::{collections::BTreeSet, ops::Range};
 
 use rumormill_protocol::{Key, NodeId, Time};
 use rumormill_scenario::{CountedNodes, FaultKind, Scenario};
@@ -21,7 +21,7 @@ use crate::{
     Capabilities, Look, TimedSnapshot,
     collector::{Departure, DepartureKind, Observation},
     traffic::Meter,
-    truth::{GroundTruth, Pair, WriteRequest, ZoneMap},
+    truth::{ExpectedKeys, GroundTruth, Pair, WriteRequest, ZoneMap},
 };
 use collectors::Collectors;
 pub use continuation::EarlierRuns;
@@ -42,6 +42,8 @@ pub struct InitialState {
     pub capabilities: Capabilities,
     /// By node number, the counter of the last write with which a node starts. These writes do not count.
     pub initial_versions: Vec<u64>,
+    /// The keys of each node that starts with writes.
+    pub initial_keys: BTreeSet<Key>,
     /// The state that earlier runs have left in the cluster. It is empty after a boot. See [`Recorder::continued_state`].
     pub earlier_runs: EarlierRuns,
 }
@@ -75,6 +77,7 @@ impl<'a> Recorder<'a> {
         let faults = scenario.plan.faults.clone();
         let versions = start.initial_versions.clone();
         let mut truth = GroundTruth::new(residents, start.nodes - residents, measured, versions, faults);
+        truth.keys = ExpectedKeys::new(scenario, start);
         truth.zones = ZoneMap::from_scenario(scenario);
         truth.writes.topics = scenario.topics();
         truth.writes.from_origin = start.capabilities.writes_count_from_origin;
@@ -197,6 +200,9 @@ impl<'a> Recorder<'a> {
                 kind if kind.stops_nodes() => self.record_node_down(node, at, DepartureKind::Stop),
                 _ => {}
             }
+            if planned.kind == FaultKind::Leave {
+                self.truth.keys.record_goodbye(node);
+            }
         }
         self.check_recovery(at);
     }
@@ -223,6 +229,7 @@ impl<'a> Recorder<'a> {
     pub fn left(&mut self, node: NodeId, at: Time) {
         self.record_goodbye(node, at);
         self.record_node_down(node, at, DepartureKind::Leave);
+        self.truth.keys.record_goodbye(node);
         self.check_recovery(at);
     }
 
@@ -278,6 +285,7 @@ impl<'a> Recorder<'a> {
         truth.joins.record_down(at, node, departure.was_throughout);
         truth.generations.end(node, at);
         truth.writes.record_down(node);
+        truth.keys.record_down(node, at);
         truth.catch_up.record_down(node);
         truth.false_suspicions.record_down(node);
         for &observer in &departure.declared_dead_by {

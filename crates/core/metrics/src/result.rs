@@ -24,9 +24,9 @@ pub use self::{
     summary::*, transport::*, verdict::*, zones::*,
 };
 use crate::{
-    Bandwidth, BootResult, Churn, Conflicts, ConsensusResult, Convergence, Detection, Difference,
-    ElectionResult, EpidemicResult, FaultReport, Gap, LimitResult, LoadReport, MembershipResult, QueueDepths,
-    Shards, Throughput, Utilization, WorkloadResult,
+    Bandwidth, BootResult, Churn, Conflicts, ConsensusResult, ContentResult, Convergence, Detection,
+    Difference, ElectionResult, EpidemicResult, FaultReport, Gap, LimitResult, LoadReport, MembershipResult,
+    QueueDepths, Shards, Throughput, Utilization, WorkloadResult,
 };
 
 /// Version of the field names. It increases if a field is renamed, removed or gets another unit.
@@ -163,6 +163,9 @@ pub struct VariantResult {
     /// The member lists at the end.
     #[serde(default)]
     pub membership: MembershipResult,
+    /// Whether all live nodes had the same keys and values at the end.
+    #[serde(default)]
+    pub content: ContentResult,
     /// Faults of the scenario, in order of time.
     #[serde(default)]
     pub faults: Vec<FaultReport>,

@@ -6,6 +6,7 @@ mod false_alarms;
 mod faults;
 mod generations;
 mod joins;
+mod keys;
 mod pending;
 mod receivers;
 mod writes;
@@ -22,6 +23,7 @@ use false_alarms::FalseAlarms;
 pub(crate) use faults::{ActiveFault, Faults};
 pub(crate) use generations::Generations;
 use joins::Joins;
+pub(crate) use keys::ExpectedKeys;
 pub(crate) use pending::Pending;
 pub(crate) use receivers::{Receiver, Receivers};
 pub(crate) use writes::{Arrival, Reach, WriteHistory, WriteProgress, WriteRequest, Writes};
@@ -44,6 +46,7 @@ pub(crate) struct GroundTruth {
     pub(crate) joins: Joins,
     pub(crate) faults: Faults,
     pub(crate) writes: Writes,
+    pub(crate) keys: ExpectedKeys,
     pub(crate) disappeared: Disappeared,
     pub(crate) catch_up: CatchUp,
     /// Suspicions of live members.
@@ -72,6 +75,7 @@ impl GroundTruth {
             joins: Joins::default(),
             faults: Faults::new(faults),
             writes: Writes::new(measured.clone(), initial_versions),
+            keys: ExpectedKeys::default(),
             disappeared: Disappeared::default(),
             catch_up,
             false_suspicions: FalseAlarms::new(measured.clone()),

@@ -11,6 +11,7 @@ mod account;
 mod action;
 mod clock;
 mod connection;
+mod content;
 mod directory;
 mod frame;
 mod lifecycle;
@@ -27,6 +28,7 @@ mod unsent;
 mod waiting;
 
 pub use action::Action;
+pub use content::{ContentQuery, ContentReader, ContentReport, ContentRole, NodeContent};
 pub use directory::{Directory, MAX_ADDRESSES};
 pub use frame::{FrameReader, Oversized, frame};
 pub use lifecycle::{Generation, Inspection, Lifecycle, NodeGeneration, NodeLook, NodeSnapshot, moved};

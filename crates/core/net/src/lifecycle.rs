@@ -3,7 +3,7 @@ use std::net::{SocketAddr, SocketAddrV4, SocketAddrV6};
 use rumormill_protocol::{Command, Meshes, NodeId, Purpose, Queues, Start, Status, Time, View, mix, stream};
 use serde::{Deserialize, Serialize};
 
-use crate::{NodeClock, Pace, TrafficCounters};
+use crate::{ContentQuery, ContentReader, NodeClock, Pace, TrafficCounters};
 
 /// One generation of a node: a protocol together with its transport. It does no I/O and reads no clock. Inputs
 /// are commands, timeouts and packets. Outputs are packets and events. Each backend adds how packets get in, and
@@ -284,6 +284,13 @@ impl<M: NodeGeneration> Lifecycle<M> {
             lives: members.iter().map(|&member| view.life(member)).collect(),
             versions: writers.iter().map(|&writer| view.version(writer)).collect(),
         })
+    }
+
+    /// Shows the node's keys and values to a reader, unless the node has crashed.
+    pub fn show_content(&self, query: &ContentQuery, reader: &mut ContentReader) {
+        if let Some(current) = self.current() {
+            reader.read(query, self.node(), current.view());
+        }
     }
 
     fn local_time(&self, now: Time) -> Time {

@@ -26,6 +26,7 @@ mod random;
 mod serde_message;
 mod settings;
 mod spec;
+mod stored;
 pub mod text;
 mod text_encoding;
 mod time;
@@ -68,6 +69,7 @@ pub use settings::{
     SettingType, SettingValue, Settings,
 };
 pub use spec::{ClusterShape, LIBRARY, ProtocolSpec, Unsupported};
+pub use stored::{KeyExpiry, StoredContent};
 pub use text_encoding::{TextEncoding, to_letters};
 pub use time::Time;
 pub use topics::{TopicSet, Topics};

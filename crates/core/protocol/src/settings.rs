@@ -5,7 +5,7 @@
 
 use std::{mem::discriminant, time::Duration};
 
-use crate::{Product, Similar, TextEncoding};
+use crate::{KeyExpiry, Product, Similar, TextEncoding};
 
 /// One setting of a protocol.
 #[derive(Clone, Copy, Debug)]
@@ -345,12 +345,21 @@ pub struct ProtocolTraits {
     pub text_encoding: Option<TextEncoding>,
     /// Whether a node that missed a write may never get it. True if nodes do not compare their states, and if nobody knows.
     pub may_lose_writes: bool,
+    /// The keys that nodes drop on purpose. The comparison of their content leaves these out.
+    pub key_expiry: KeyExpiry,
+    /// The longest time from [`Command::Leave`](crate::Command::Leave) to the last message of the goodbye. The node ends 5 s later.
+    pub leave_time: Duration,
     /// Whether nodes that use [`Transport::Sockets`](crate::Transport::Sockets) find a restarted node at its new address.
     pub follows_moves: bool,
     /// Things that users do not find while a live member counts as dead, such as `services in DNS`.
     pub hides: Option<&'static str>,
     /// Name and version of the implementation that the protocol follows, if it simulates one.
     pub follows: Option<&'static str>,
+}
+
+impl ProtocolTraits {
+    /// The [`leave_time`](Self::leave_time) of programs and libraries, which do not state theirs. Serf needs up to 11 s.
+    pub const ASSUMED_LEAVE_TIME: Duration = Duration::from_secs(15);
 }
 
 /// Declares the settings of a protocol as a struct with a default and a range for each field. The comments of

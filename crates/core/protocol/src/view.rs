@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{Dot, NodeId};
+use crate::{Dot, NodeId, StoredContent};
 
 /// A node's view of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
@@ -35,6 +35,11 @@ pub trait View {
     /// The size of all values of `writer` that this node stores, in bytes. `None` by default, for protocols without state.
     fn stored_bytes(&self, writer: NodeId) -> Option<usize> {
         let _ = writer;
+        None
+    }
+
+    /// The keys and values that this node stores. `None` by default, and the result then says "not checked".
+    fn content(&self) -> Option<StoredContent<'_>> {
         None
     }
 

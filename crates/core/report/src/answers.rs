@@ -2,6 +2,7 @@
 //! believed by mistake, and how long they recovered. The terminal and `result.md` begin with them as sentences, and
 //! `report.html` and charts show them with charts.
 
+mod content;
 mod false_deaths;
 mod missed;
 mod overload;
@@ -23,6 +24,7 @@ use crate::{
     story::duration,
     strategies,
 };
+pub use content::damage;
 use false_deaths::false_deaths;
 use overload::overload;
 use questions::{
@@ -103,13 +105,19 @@ fn leading_sentence(result: &RunResult) -> Option<String> {
     answer(&result.variants)?.sentence
 }
 
-/// The answer of a comparison, the worst thing that happened, and then all answers as sentences. Metrics that are not valid give no answers.
+/// Damaged data, the answer of a comparison, the worst thing that happened, and then all answers as sentences. Metrics that are not valid give no answers.
 pub(crate) fn in_words(result: &RunResult) -> String {
-    let sentences = [overload(result), strategies::answer(result), worst(result), Some(all_answers(result))];
+    let sentences = [
+        damage(result),
+        overload(result),
+        strategies::answer(result),
+        worst(result),
+        Some(all_answers(result)),
+    ];
     sentences.into_iter().flatten().filter(|sentence| !sentence.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
-/// The same as [`in_words`] without the worst thing that happened.
+/// The same as [`in_words`] without damaged data and the worst thing that happened.
 pub(crate) fn without_worst(result: &RunResult) -> String {
     [overload(result), strategies::answer(result), Some(all_answers(result))]
         .into_iter()

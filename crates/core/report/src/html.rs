@@ -17,7 +17,7 @@ pub(crate) use matrix::write as matrix;
 
 use crate::{
     Distribution,
-    answers::{answers, strong_colour_meaning, without_worst, worst},
+    answers::{answers, damage, strong_colour_meaning, without_worst, worst},
     chart::{self, Chart, Svg},
     comparison::{facts, settings},
     differences::differences,
@@ -102,6 +102,9 @@ fn header(result: &RunResult) -> Markup {
     html! {
         header {
             (headline(&result.scenario, &story(result)))
+            @if let Some(damage) = damage(result) {
+                p class="worst" { strong { (damage) } }
+            }
             @if let Some(worst) = worst(result) {
                 p class="worst" {
                     strong { (worst) }

@@ -42,7 +42,7 @@ mod table;
 mod workload;
 mod zones;
 
-pub use answers::worst;
+pub use answers::{damage, worst};
 pub use chart::{PauseGroup, PauseRow, answers_chart, distribution_chart, matrix_chart, pause_chart};
 pub use comparison::comparison;
 pub use distribution::Distribution;

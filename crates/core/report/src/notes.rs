@@ -1,7 +1,7 @@
 use std::{cmp::Reverse, collections::BTreeSet};
 
 use rumormill_metrics::{
-    LastTimes, MembershipResult, Remark, RunResult, Shortcut, VariantResult, VerdictStatus,
+    LastTimes, MembershipResult, NotChecked, Remark, RunResult, Shortcut, VariantResult, VerdictStatus,
 };
 use rumormill_protocol::{
     text::{list, paragraph},
@@ -42,6 +42,7 @@ pub(crate) fn notes(result: &RunResult, detail: Detail) -> String {
             if explains_writes { sentences_by_variant(variants, last_delivery) } else { Vec::new() },
         ),
         ("  members  ", sentences_by_variant(variants, |variant| wrong_beliefs(&variant.membership))),
+        ("  content  ", sentences_by_variant(variants, |variant| unchecked_content(variant, detail))),
         (
             "  check    ",
             if detail == Detail::Full { sentences_by_variant(variants, kernel) } else { Vec::new() },
@@ -67,7 +68,7 @@ pub(crate) fn omissions(result: &RunResult) -> BTreeSet<&str> {
 /// Sentences about each variant. Equal ones appear once.
 fn sentences_by_variant(
     variants: &[VariantResult],
-    describe: fn(&VariantResult) -> Option<String>,
+    describe: impl Fn(&VariantResult) -> Option<String>,
 ) -> Vec<String> {
     merge_equal(variants.iter().filter_map(|variant| Some((Some(variant.name.as_str()), describe(variant)?))))
 }
@@ -97,6 +98,13 @@ fn last_delivery(variant: &VariantResult) -> Option<String> {
         units::duration_us(all),
         list(&named)
     ))
+}
+
+/// The reason why the keys and values were not compared. Only the full text mentions protocols that never show them.
+fn unchecked_content(variant: &VariantResult, detail: Detail) -> Option<String> {
+    let reason = variant.content.not_checked?;
+    let is_shown = detail == Detail::Full || reason != NotChecked::NotShown;
+    is_shown.then(|| format!("The content was not checked, because {reason}."))
 }
 
 /// Errors in the member lists of live nodes at the end. `None` if there were none.

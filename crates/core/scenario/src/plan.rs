@@ -25,6 +25,12 @@ pub struct FaultPlan {
 }
 
 impl FaultPlan {
+    /// Names a node once for each time that it crashes, leaves or stops for a restart.
+    pub fn stops(&self) -> impl Iterator<Item = NodeId> {
+        let faults = self.faults.iter().filter(|fault| fault.kind.stops_nodes());
+        faults.flat_map(|fault| fault.nodes.iter().copied()).chain(self.leaves.iter().map(|&(_, node)| node))
+    }
+
     /// Plans a scenario whose numbers were checked.
     ///
     /// # Errors

@@ -154,6 +154,17 @@ impl PlannedFault {
                 || [node, other].iter().all(|node| self.nodes.binary_search(node).is_ok()))
     }
 
+    /// The end of the period in which the fault disturbs a node at this time. `None` if there is no such period, or if it never ends.
+    pub fn end_of_disturbance(&self, node: NodeId, at: Duration) -> Option<Duration> {
+        let index = self.nodes.binary_search(&node).ok()?;
+        let since = at.checked_sub(self.at)?;
+        let end = match &self.recurrence {
+            Some(recurrence) => recurrence.period_before(index, self.lasts?, since)?.end,
+            None => self.lasts?,
+        };
+        (since < end).then_some(self.at + end)
+    }
+
     /// Whether the fault disturbs a node at the time `since` after its start. A disturbance that ended less
     /// than `before` ago also counts.
     #[inline]

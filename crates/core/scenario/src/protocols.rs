@@ -207,6 +207,7 @@ impl Settings for ProgramSettings {
         ProtocolTraits {
             period: Duration::from_secs(1),
             writes_are_events: true,
+            leave_time: ProtocolTraits::ASSUMED_LEAVE_TIME,
             write_bytes_max: Some(WRITE_BYTES_MAX),
             ..ProtocolTraits::default()
         }

@@ -36,6 +36,7 @@ impl Settings for LibrarySettings {
             period: self.period,
             gossip_interval: self.period,
             writes_are_events: true,
+            leave_time: ProtocolTraits::ASSUMED_LEAVE_TIME,
             may_lose_writes: true,
             ..ProtocolTraits::default()
         }

@@ -3,8 +3,8 @@ use std::{collections::BTreeMap, time::Duration};
 use rand::{RngExt, seq::IndexedRandom};
 use rumormill_protocol::{
     ClusterShape, Command, Counter, Event, Footprint, Key, LinkConfig, LinkEvent, NodeId, Output, Protocol,
-    ProtocolSpec, Random, Refusal, Start, Status, Time, Transport, Unsupported, Value, View, WarmBoot,
-    generator,
+    ProtocolSpec, Random, Refusal, Start, Status, StoredContent, Time, Transport, Unsupported, Value, View,
+    WarmBoot, generator,
 };
 
 use crate::{arrivals::Arrivals, writes::Writes};
@@ -326,6 +326,10 @@ impl View for Cassandra {
 
     fn version(&self, writer: NodeId) -> u64 {
         self.writes.version(writer)
+    }
+
+    fn content(&self) -> Option<StoredContent<'_>> {
+        Some(self.writes.content())
     }
 
     fn counter(&self, counter: Counter) -> u64 {

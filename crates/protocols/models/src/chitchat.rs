@@ -6,8 +6,8 @@ use rand::{
 };
 use rumormill_protocol::{
     Channel, ClusterPast, ClusterShape, Command, Contact, Counter, Entry, Event, Footprint, IpVersion, Key,
-    LinkConfig, LinkEvent, NodeId, Output, Protocol, ProtocolSpec, Random, Refusal, Start, Status, Time,
-    Transport, Unsupported, Value, View, WarmBoot, Wire, generator,
+    LinkConfig, LinkEvent, NodeId, Output, Protocol, ProtocolSpec, Random, Refusal, Start, Status,
+    StoredContent, Time, Transport, Unsupported, Value, View, WarmBoot, Wire, generator,
 };
 
 use crate::{
@@ -498,6 +498,17 @@ impl View for Chitchat {
     fn version(&self, writer: NodeId) -> u64 {
         let latest = self.members.generations(writer).iter().rfind(|known| known.version > 0);
         latest.map_or(0, |known| written_before(known.id.generation) + known.version)
+    }
+
+    /// Shows the latest generation of each writer that has any writes. For the library, earlier generations are other members.
+    fn content(&self) -> Option<StoredContent<'_>> {
+        let mut latest = BTreeMap::new();
+        for member in self.members.iter().filter(|member| member.version > 0) {
+            latest.insert(member.id.node, member.id);
+        }
+        let logs =
+            latest.into_iter().map(|(writer, id)| (writer, self.writes_after(id, 0).cloned().collect()));
+        Some(StoredContent { boot: None, logs: logs.collect() })
     }
 
     fn counter(&self, counter: Counter) -> u64 {

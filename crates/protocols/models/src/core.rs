@@ -2,8 +2,8 @@ use std::{sync::Arc, time::Duration};
 
 use rand::RngExt;
 use rumormill_protocol::{
-    Cause, Channel, Counter, Entry, Event, Key, NodeId, Refusal, Start, Status, Time, Value, View, WarmBoot,
-    generator,
+    Cause, Channel, Counter, Entry, Event, Key, NodeId, Refusal, Start, Status, StoredContent, Time, Value,
+    View, WarmBoot, generator,
 };
 
 use crate::{
@@ -23,6 +23,8 @@ pub(crate) struct Core<M> {
     pub(crate) stage: Stage,
     pub(crate) roster: Roster,
     pub(crate) writes: Writes,
+    /// Whether `writes` has those of other nodes too.
+    pub(crate) stores_all_writes: bool,
     pub(crate) out: Outbox<M>,
     /// When other members must have answered, or have refuted a suspicion. Only the baselines use it.
     pub(crate) deadlines: Deadlines,
@@ -51,6 +53,7 @@ impl<M> Core<M> {
             stage: Stage::Idle,
             roster: Roster::default(),
             writes: Writes::default(),
+            stores_all_writes: true,
             out: Outbox::new(),
             deadlines: Deadlines::default(),
             received: 0,
@@ -206,6 +209,10 @@ impl<M> View for Core<M> {
 
     fn stored_bytes(&self, writer: NodeId) -> Option<usize> {
         Some(self.writes.value_bytes(writer))
+    }
+
+    fn content(&self) -> Option<StoredContent<'_>> {
+        self.stores_all_writes.then(|| self.writes.content())
     }
 
     fn counter(&self, counter: Counter) -> u64 {

@@ -139,7 +139,7 @@ impl Protocol for Foca {
 
     fn new(config: &FocaConfig, start: &Start, _now: Time) -> Self {
         Self {
-            core: Core::new(*start, config.timing()),
+            core: Core { stores_all_writes: false, ..Core::new(*start, config.timing()) },
             config: config.clone(),
             swim: None,
             begins: None,

@@ -1,6 +1,6 @@
 use std::{collections::BTreeMap, sync::Arc};
 
-use rumormill_protocol::{Dot, Entry, Key, NodeId, Tag, Value, WarmBoot};
+use rumormill_protocol::{Dot, Entry, Key, NodeId, StoredContent, Tag, Value, WarmBoot};
 
 use crate::roster::MAX_MEMBERS;
 
@@ -65,6 +65,13 @@ impl Writes {
     /// The size of all values of `writer`.
     pub(crate) fn value_bytes(&self, writer: NodeId) -> usize {
         self.writes_after(writer, 0).map(|entry| entry.value.len()).sum()
+    }
+
+    /// All keys and values, for the comparison with other nodes.
+    pub(crate) fn content(&self) -> StoredContent<'_> {
+        let logs =
+            self.since_boot.keys().map(|&writer| (writer, self.writes_after(writer, 0).cloned().collect()));
+        StoredContent { boot: self.base.as_ref(), logs: logs.collect() }
     }
 
     /// Removes the writes of `writer` after the boot.

@@ -16,7 +16,8 @@ mod timers;
 use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
-    Cause, Channel, Command, Counter, Dot, LinkEvent, NodeId, Output, Protocol, Start, Status, Time, View,
+    Cause, Channel, Command, Counter, Dot, LinkEvent, NodeId, Output, Protocol, Start, Status, StoredContent,
+    Time, View,
 };
 
 pub(crate) use self::{
@@ -262,6 +263,10 @@ impl View for Node {
 
     fn stored_bytes(&self, writer: NodeId) -> Option<usize> {
         Some(self.replication.store().value_bytes(writer))
+    }
+
+    fn content(&self) -> Option<StoredContent<'_>> {
+        Some(self.replication.store().state().content())
     }
 
     fn siblings(&self, key: &str) -> Vec<Dot> {

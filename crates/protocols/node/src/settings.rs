@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    Contradiction, Preset, ProtocolTraits, Range, SettingValue, Settings, choices, settings,
+    Contradiction, KeyExpiry, Preset, ProtocolTraits, Range, SettingValue, Settings, choices, settings,
 };
 
 use crate::{Compression, Config, Dissemination, ElectionMode, Lifeguard, Peers, StateTransfer};
@@ -281,6 +281,7 @@ impl Settings for NodeSettings {
             has_consensus: true,
             boots_with_history: true,
             shares_stores: true,
+            key_expiry: KeyExpiry { after_goodbye: true, ..KeyExpiry::default() },
             uses_zstd: self.compression == Compression::Zstd,
             ..ProtocolTraits::default()
         }

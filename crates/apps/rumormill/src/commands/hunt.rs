@@ -7,7 +7,7 @@ use rumormill_harness::{Error, Progress, Registry};
 use rumormill_hunt::{Find, Hunt, HuntReport, Invariant, KeptFind, News, Outcome, kinds};
 use rumormill_metrics::RunResult;
 use rumormill_protocol::{LIBRARY, Product, text::paragraph};
-use rumormill_report::worst;
+use rumormill_report::{damage, worst};
 use rumormill_scenario::{FaultKind, ScenarioBuilder};
 use rumormill_sweep::{
     SweepProgress,
@@ -163,6 +163,10 @@ fn next_steps(args: &HuntArgs, smallest: &Find, result: Option<&RunResult>, path
         return paragraph("", &format!("In the kept scenario, {failure}.")) + &repeat;
     }
     let Some(result) = result else { return repeat };
+    if let (Invariant::Content, Some(damage)) = (&smallest.invariant, damage(result)) {
+        // `explain` follows events, and no event shows a wrong value.
+        return paragraph("", &format!("In the kept run, this happened: {damage}")) + &repeat;
+    }
     let mut text = String::new();
     let anomaly = result.variants.first().and_then(|run| smallest.kept(run).anomaly);
     // The first sentence of a result about false deaths also tells when they happened.

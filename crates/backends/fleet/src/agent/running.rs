@@ -165,6 +165,7 @@ impl Running {
             Question::Inspect { members, writers } => {
                 Answer::Inspect(InspectionsForm::from_inspections(&self.cluster.inspect(&members, &writers)?))
             }
+            Question::Content(query) => Answer::Content(self.cluster.content(&query)?),
             Question::EndRound => Answer::EndRound {
                 commands_late_us: std::mem::take(&mut self.commands_late).entries(),
                 faults_late_us_max: std::mem::take(&mut self.faults_late_us_max),

@@ -1,7 +1,7 @@
 //! The keys with which nodes start, and the writes of the cluster before a warm boot.
 
 use rand_distr::Poisson;
-use rumormill_protocol::{Dot, Entry, NodeId, Purpose, RngExt, Tag, generator, stream};
+use rumormill_protocol::{Dot, Entry, Key, NodeId, Purpose, RngExt, Tag, generator, stream};
 use rumormill_scenario::{Boot, Scenario};
 
 use super::{
@@ -31,6 +31,12 @@ pub(crate) fn entries(scenario: &Scenario, writer: NodeId) -> Vec<Entry> {
     let entry =
         |(counter, (key, value))| Entry { dot: Dot { writer, counter }, key, value, tag: Tag::default() };
     (1..).zip(pairs).map(entry).collect()
+}
+
+/// The names of the keys in [`entries`].
+pub(crate) fn initial_keys(scenario: &Scenario) -> impl Iterator<Item = Key> {
+    let constant = (scenario.cluster.constant_bytes > 0).then(|| CONSTANT_KEY.into());
+    (0..scenario.cluster.keys_per_node as u32).map(key).chain(constant)
 }
 
 /// The keys of a node in a warm boot. Their counters follow those of the replaced writes.

@@ -9,6 +9,7 @@ use crate::{
     collector::{Collector, Details, End, Observation},
     conflicts::ConflictsCollector,
     consensus::ConsensusCollector,
+    content::ContentCollector,
     convergence::{ConvergenceCollector, StalenessCollector},
     detection::DetectionCollector,
     election::ElectionCollector,
@@ -32,6 +33,7 @@ pub(super) struct Collectors {
     conflicts: ConflictsCollector,
     churn: ChurnCollector,
     membership: MembershipCollector,
+    content: ContentCollector,
     queues: QueuesCollector,
     pub(super) recovery: RecoveryCollector,
     pub(super) detection: DetectionCollector,
@@ -55,6 +57,7 @@ impl Collectors {
             conflicts: ConflictsCollector::new(scenario.workload.hot_keys > 0, nodes),
             churn: ChurnCollector::default(),
             membership: MembershipCollector::default(),
+            content: ContentCollector::default(),
             queues: QueuesCollector::default(),
             recovery: RecoveryCollector::new(truth),
             detection: DetectionCollector::default(),
@@ -74,6 +77,7 @@ impl Collectors {
         self.conflicts.observe(at, observation, truth);
         self.churn.observe(at, observation, truth);
         self.membership.observe(at, observation, truth);
+        self.content.observe(at, observation, truth);
         self.queues.observe(at, observation, truth);
         self.recovery.observe(at, observation, truth);
         self.detection.observe(at, observation, truth);
@@ -92,6 +96,7 @@ impl Collectors {
             && self.conflicts.is_settled(truth)
             && self.churn.is_settled(truth)
             && self.membership.is_settled(truth)
+            && self.content.is_settled(truth)
             && self.queues.is_settled(truth)
             && self.recovery.is_settled(truth)
             && self.detection.is_settled(truth)
@@ -119,6 +124,7 @@ impl Collectors {
             conflicts: self.conflicts.finish(end, details),
             churn: self.churn.finish(end, details),
             membership: self.membership.finish(end, details),
+            content: self.content.finish(end, details),
             queues: self.queues.finish(end, details),
             staleness: self.staleness.finish(end, details),
             throughput: self.throughput.finish(end, details),

@@ -9,7 +9,8 @@ use rumormill_scenario::{Boot, PlannedFault, Scenario};
 use super::{Ending, Recorder};
 use crate::{
     Awaited, Churn, Conditions, CounterSnapshot, Handshaking, Leaderless, Learning, Phase,
-    ProbeTimeoutTooShort, RealTime, Split, StallEffect, TransportCounts, VariantResult, drift, is_member,
+    ProbeTimeoutTooShort, RealTime, Split, StallEffect, TimedSnapshot, TransportCounts, VariantResult, drift,
+    is_member,
     stall::{self, Stall, longest_stall},
     time::micros,
     traffic::{Traffic, changes_traffic},
@@ -56,8 +57,9 @@ impl Recorder<'_> {
                     || scenario.node.traits.is_silent_without_writes),
             writes_due: self.writes_due,
             refusal: self.truth.writes.refusal(),
-            leaderless: is_leaderless
-                .then(|| leaderless_reason(scenario, &traffic.after.snapshot, &variant.churn)),
+            leaderless: is_leaderless.then(|| {
+                leaderless_reason(scenario, self.count_running_nodes(&traffic.after), &variant.churn)
+            }),
             two_leaders: split_causes(
                 began,
                 &variant.churn,
@@ -83,6 +85,12 @@ impl Recorder<'_> {
                 has_hosts: scenario.run.on.has_hosts(),
             }),
         }
+    }
+
+    /// Nodes that have joined at the time of a snapshot, and have neither left nor crashed.
+    fn count_running_nodes(&self, timed: &TimedSnapshot) -> u64 {
+        let running = (0..).map(NodeId).zip(&timed.snapshot.nodes).filter(|(_, node)| !node.crashed);
+        running.filter(|&(id, _)| self.truth.generations.is_up(id, timed.at)).count() as u64
     }
 
     /// Nodes that ended without a fault.
@@ -126,11 +134,10 @@ impl Recorder<'_> {
 }
 
 /// The reason why no node leads at the end of the measured phase. Nodes that joined late vote too.
-fn leaderless_reason(scenario: &Scenario, end: &CounterSnapshot, churn: &Churn) -> Leaderless {
+fn leaderless_reason(scenario: &Scenario, up: u64, churn: &Churn) -> Leaderless {
     let lease = scenario.node.traits.election_lease.unwrap_or_default();
     let needed = LEASE_LATENCIES * scenario.latency_max();
     let members = (scenario.cluster.nodes as u64 + churn.joined).saturating_sub(churn.left);
-    let up = members.saturating_sub(end.nodes.iter().filter(|node| node.crashed).count() as u64);
     if lease < needed {
         Leaderless::ShortLease { lease_us: micros(lease), needed_us: micros(needed) }
     } else if 2 * up <= members {
@@ -235,8 +242,6 @@ fn handshakes(counters_by_node: &[TrafficCounters]) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_net::NodeSnapshot;
-
     use super::*;
 
     #[test]
@@ -245,11 +250,12 @@ mod tests {
         builder.set("cluster.nodes=4").expect("a valid setting");
         let mut scenario = builder.finish().expect("a valid scenario");
         scenario.node.traits.election_lease = Some(Duration::from_secs(60));
-        let reason = |crashed: usize, joined, left| {
-            let mut end =
-                CounterSnapshot { nodes: vec![NodeSnapshot::default(); 8], ..CounterSnapshot::default() };
-            end.nodes[..crashed].iter_mut().for_each(|node| node.crashed = true);
-            leaderless_reason(&scenario, &end, &Churn { joined, left, ..Churn::default() })
+        let reason = |crashed: u64, joined: u64, left: u64| {
+            leaderless_reason(
+                &scenario,
+                4 + joined - left - crashed,
+                &Churn { joined, left, ..Churn::default() },
+            )
         };
         assert_eq!(reason(1, 4, 4), Leaderless::Unexplained);
         assert_eq!(reason(2, 4, 4), Leaderless::NoMajority { up: 2, members: 4 });

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::{Dot, Event, NodeId, Time};
+use rumormill_protocol::{Dot, Event, Key, NodeId, Time};
 
 use super::{InitialState, Recorder};
 use crate::{TimedEvent, truth::WriteHistory};
@@ -13,6 +13,8 @@ pub struct EarlierRuns {
     writes: WriteHistory,
     /// For each writer, the last write that a new node has to catch up with.
     spread_writes: Vec<Dot>,
+    /// The keys that their writers have deleted, or were asked to delete.
+    deleted_keys: Vec<(NodeId, Key)>,
     roles: Roles,
 }
 
@@ -45,9 +47,12 @@ impl Recorder<'_> {
     ///
     /// No fault, join or leave may have happened in this run. The new recorder ignores later events about the writes of this run.
     pub fn continued_state(&self, at: Time) -> InitialState {
+        let deletes = self.truth.writes.pending().filter(|request| request.value_bytes.is_none());
+        let pending_deletes = deletes.map(|request| (request.writer, request.key.clone()));
         let earlier_runs = EarlierRuns {
             writes: self.truth.writes.history(),
             spread_writes: self.truth.catch_up.spread_writes().collect(),
+            deleted_keys: self.truth.keys.deleted().chain(pending_deletes).collect(),
             roles: self.roles.clone(),
         };
         InitialState { at, earlier_runs, ..self.start.clone() }
@@ -57,6 +62,9 @@ impl Recorder<'_> {
         self.truth.writes.continue_after(&earlier.writes);
         for &dot in &earlier.spread_writes {
             self.truth.catch_up.mark_spread(dot);
+        }
+        for (writer, key) in &earlier.deleted_keys {
+            self.truth.keys.record_delete(*writer, key.clone());
         }
         for &role in earlier.roles.0.values() {
             self.event(role);

@@ -57,8 +57,10 @@ impl Recorder<'_> {
     fn record_write(&mut self, at: Time, node: NodeId, number: u64, dot: Dot) {
         if number == INITIAL_WRITE {
             self.truth.writes.record_initial_write(dot);
+            self.truth.keys.record_write(dot, None, dot.counter);
         } else {
             let request = self.truth.writes.record_write(at, number, dot);
+            self.truth.keys.record_write(dot, request.as_ref(), self.truth.writes.last_initial(node));
             self.observe(at, Observation::Wrote { node, dot, request: request.as_ref() });
             self.fold_if_due(at);
         }
@@ -77,6 +79,7 @@ impl Recorder<'_> {
         if !has_earlier {
             return self.truth.writes.spread_separately();
         }
+        self.truth.keys.record_held(node, dot);
         if 2 * progress.count >= self.truth.generations.count_up()
             && !self.truth.writes.may_expire(dot.writer, progress.intended_at.unwrap_or(Time::ZERO))
         {

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_net::Inspection;
-use rumormill_protocol::{NodeId, Status, Time};
+use rumormill_net::{ContentQuery, ContentReport, Inspection};
+use rumormill_protocol::{Dot, NodeId, Status, Time};
 
 use super::Recorder;
-use crate::{collector::Observation, truth::Pair};
+use crate::{collector::Observation, content, truth::Pair};
 
 impl Recorder<'_> {
     /// Nodes that are up after a restart.
@@ -69,6 +69,26 @@ impl Recorder<'_> {
                 }
             }
         }
+    }
+
+    /// A node has the writes of a writer up to this one before the warm-up.
+    pub fn held_at_start(&mut self, node: NodeId, dot: Dot) {
+        self.truth.keys.record_held(node, dot);
+    }
+
+    /// The question that compares the keys and values of all live nodes at this time.
+    pub fn content_query(&self, at: Time) -> ContentQuery {
+        self.truth.keys.query(at, &self.truth)
+    }
+
+    /// Whether live nodes have different content, although they can reach each other.
+    pub fn content_differs(&self, report: &ContentReport) -> bool {
+        content::nodes_differ(report, &self.truth)
+    }
+
+    /// Records the final keys and values of all live nodes. Call it after the last event.
+    pub fn inspected_content(&mut self, at: Time, report: &ContentReport) {
+        self.observe(at, Observation::Content(report));
     }
 
     /// Records the final version of these writers' data at each node.

@@ -4,6 +4,7 @@ use rumormill_metrics::{
     MetricSpec,
     Statistic::P50,
     bandwidth::WIRE,
+    content::{DIVERGED, LOST_KEYS},
     convergence::UNCONVERGED,
     detection::{FALSE_DEATHS, UNDETECTED},
     shards,
@@ -21,8 +22,24 @@ use crate::{
 
 const UNSERVED: MetricSpec = shards::UNSERVED.at(P50);
 
-/// Summarises many runs: what happened or the range of costs, and then how many are valid. If some are not, this comes first.
+/// Summarises many runs. Diverged nodes and lost keys come first.
 pub(crate) fn summarise_index(index: &Index) -> String {
+    let rows: Vec<_> = cells(index).into_iter().flatten().collect();
+    let mut findings = Vec::new();
+    for (metric, finding) in [(DIVERGED, "the data of nodes has diverged"), (LOST_KEYS, "keys are lost")] {
+        let runs = rows.iter().flat_map(|row| &row.runs);
+        let counts: Vec<f64> = runs.filter_map(|(_, run)| run.metric_value(&metric.path())).collect();
+        let damaged = counts.iter().filter(|count| **count > 0.0).count();
+        if damaged > 0 {
+            findings.push(format!("{finding} in {damaged} of {} checked runs", counts.len()));
+        }
+    }
+    let summary = summarise_runs(index);
+    if findings.is_empty() { summary } else { format!("At the end, {}. {summary}", findings.join(", and ")) }
+}
+
+/// Tells what happened or the range of costs, and then how many runs are valid. If some are not, this comes first.
+fn summarise_runs(index: &Index) -> String {
     let finished = index.runs.iter().filter_map(|run| run.verdict);
     let valid = finished.filter(|status| status.is_valid()).count();
     let runs = format!("{valid} of {} runs are valid.", index.runs.len());

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    NodeId, Notation, Product, ProductKey, ProtocolTraits, Range, Settings, Similar, settings,
+    KeyExpiry, NodeId, Notation, Product, ProductKey, ProtocolTraits, Range, Settings, Similar, settings,
 };
 
 use super::GOSSIP_INTERVAL;
@@ -69,6 +69,7 @@ impl Settings for CassandraSettings {
             // A node begins with only its built-in states, and a restart replaces all its states.
             writes_are_events: true,
             may_lose_writes: true,
+            key_expiry: KeyExpiry { after_restart: true, ..KeyExpiry::default() },
             follows: Some("Cassandra 5.0.9"),
             ..ProtocolTraits::default()
         }

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_protocol::{ProtocolTraits, Range, Settings, Similar, TextEncoding, settings};
+use rumormill_protocol::{KeyExpiry, ProtocolTraits, Range, Settings, Similar, TextEncoding, settings};
 
 use super::WRITE_BYTES_MAX;
 use crate::arrivals::{Prior, Sampling};
@@ -54,6 +54,11 @@ impl Settings for ChitchatConfig {
             learning: self.gossip_interval * LEARNING_ROUNDS,
             write_bytes_max: Some(WRITE_BYTES_MAX),
             text_encoding: Some(TextEncoding::Base64),
+            key_expiry: KeyExpiry {
+                after_goodbye: false,
+                after_restart: true,
+                after_down_for: Some(self.dead_node_grace_period / 2),
+            },
             follows: Some("chitchat 0.13"),
             ..ProtocolTraits::default()
         }

@@ -283,6 +283,7 @@ impl Settings for MemberlistSettings {
             probe_timeout: Some(self.probe_timeout),
             gossip_interval: self.gossip_interval,
             writes_are_events: true,
+            leave_time: super::leave::time_max(self.serf),
             // With gossip alone, the rate of writes stays too low for that.
             accumulates_writes: !self.serf && self.packets == Packets::Alertmanager,
             write_bytes_max: Some(write_bytes_max),

@@ -12,6 +12,11 @@ const BROADCAST_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a leaving Serf agent still answers after that message was sent (`LeavePropagateDelay`).
 const PROPAGATE_DELAY: Duration = Duration::from_secs(1);
 
+/// The longest time that a node needs to leave.
+pub(super) fn time_max(has_serf: bool) -> Duration {
+    if has_serf { 2 * BROADCAST_TIMEOUT + PROPAGATE_DELAY } else { BROADCAST_TIMEOUT }
+}
+
 /// The progress of a leaving node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Leaving {

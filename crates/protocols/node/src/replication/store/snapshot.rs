@@ -1,6 +1,6 @@
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
 
-use rumormill_protocol::{Dot, Entry, NodeId};
+use rumormill_protocol::{Dot, Entry, NodeId, StoredContent};
 
 use super::{BootState, WriterLog};
 
@@ -93,6 +93,12 @@ impl Snapshot {
         let boot = self.boot.as_ref().map_or(&[][..], |boot| boot.warm.logs(first, end));
         let boot_logs = boot.chunk_by(|previous, next| previous.dot.writer == next.dot.writer);
         overlay(boot_logs.map(|log| (log[0].dot.writer, log)), changed).filter(|(_, log)| !log.is_empty())
+    }
+
+    /// All logs, for the comparison with other nodes.
+    pub(crate) fn content(&self) -> StoredContent<'_> {
+        let logs = self.changed.iter().map(|(writer, log)| (*writer, Cow::Borrowed(&log[..]))).collect();
+        StoredContent { boot: self.boot.as_ref().map(|boot| &boot.warm), logs }
     }
 
     fn index(&self, writer: NodeId) -> Result<usize, usize> {
