@@ -42,7 +42,8 @@ const MEMBERS_PER_MESSAGE: usize = 16_384;
 /// which they have each other's writes, and get the rest.
 ///
 /// A seed also sends writes that a joining node cannot get from their writers: the writes that this node made
-/// before its restart, and the writes of members that the seed does not consider alive. Nothing else is
+/// before its restart, and the writes of members that the seed does not consider alive. If a member goes before it has
+/// sent any writes to the new node, that node asks another member for them. Nothing else is
 /// forwarded. So if a writer dies before it has sent a write to a node, that node does not get it.
 #[derive(Debug)]
 pub struct AllToAll {
@@ -53,6 +54,8 @@ pub struct AllToAll {
     greeted: NodeSet,
     /// New members without a connection so far. They are not suspected until the first dial succeeds or fails.
     awaiting_connection: NodeSet,
+    /// Members that another node has reported as alive, and that have sent no writes so far.
+    awaiting_writes: NodeSet,
     /// Whether this node has asked for the members in this period.
     asked_members: bool,
 }
@@ -83,6 +86,8 @@ pub enum AllToAllBody {
     Writes { writer: Option<Identity>, writes: Vec<KeyWrite> },
     /// The sender leaves.
     Leave,
+    /// A request for the writes of a member that is dead or has left.
+    AskWrites(Identity),
 }
 
 /// The maximum number of real nodes in a full mesh. More need too much memory and too many handshakes.
@@ -132,6 +137,7 @@ impl Protocol for AllToAll {
             next_period: Time::ZERO,
             greeted: NodeSet::default(),
             awaiting_connection: NodeSet::default(),
+            awaiting_writes: NodeSet::default(),
             asked_members: false,
         }
     }
@@ -163,10 +169,12 @@ impl Protocol for AllToAll {
                     self.send_members(from);
                 }
             }
+            AllToAllBody::AskWrites(Identity(writer)) => self.send_writes(from, writer, 0),
             AllToAllBody::AskMembers => self.send_members(from),
             AllToAllBody::Members(members) => self.handle_members(members),
             AllToAllBody::Writes { writer, writes } => {
                 let writer = writer.map_or(from, |Identity(writer)| writer);
+                self.awaiting_writes.remove(writer);
                 for write in writes {
                     self.core.apply(&write.by(writer));
                 }
@@ -289,6 +297,18 @@ impl AllToAll {
             if member.status == Status::Alive && !self.awaiting_connection.contains(id) {
                 self.core.deadlines.set(id, due);
             }
+            if !member.is_in() && self.awaiting_writes.contains(id) {
+                self.ask_for_writes(id);
+            }
+        }
+    }
+
+    /// Asks the first live peer for the writes of a member that has gone.
+    fn ask_for_writes(&mut self, writer: NodeId) {
+        let live = self.greeted_peers().into_iter().find(|&peer| self.core.status(peer) == Status::Alive);
+        if let Some(peer) = live {
+            self.awaiting_writes.remove(writer);
+            self.core.send(peer, Channel::Stream, Cause::Pull, AllToAllBody::AskWrites(Identity(writer)));
         }
     }
 
@@ -337,6 +357,9 @@ impl AllToAll {
             self.core.out.connect(id);
             if self.core.roster.member(id).is_some() {
                 self.awaiting_connection.insert(id);
+                if reported.status == Status::Alive {
+                    self.awaiting_writes.insert(id);
+                }
             }
         }
         if self.core.stage == Stage::Joining {

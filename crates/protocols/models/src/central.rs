@@ -36,8 +36,8 @@ use crate::{
 ///
 /// # Death of the coordinator
 /// Without a coordinator, no other failure is detected, and no write reaches other members. A restarted
-/// coordinator starts with an empty record. Members send it their own writes. The writes of members that died
-/// in the meantime are lost.
+/// coordinator starts with an empty record. Members send it their own writes, and the coordinator's earlier ones.
+/// The coordinator never gets back the earlier writes of members that have died or restarted by then.
 ///
 /// # Joining
 /// A node needs only the coordinator's address. Seeds that are not the coordinator answer with this address.
@@ -112,6 +112,8 @@ pub enum CentralBody {
     Coordinator { address: SocketAddr },
     /// The sender leaves.
     Leave,
+    /// Writes that the coordinator made before its restart.
+    Returned(Vec<KeyWrite>),
 }
 
 /// A change that all members must know.
@@ -351,13 +353,8 @@ impl Central {
                 let has = self.core.writes.version(from);
                 self.core.send(from, Channel::Stream, Cause::Meet, CentralBody::Welcome { has });
             }
-            CentralBody::Writes(writes) => {
-                for entry in writes.into_iter().map(|write| write.by(from)) {
-                    if self.core.apply(&entry) {
-                        self.record_change(CentralUpdate::write(&entry));
-                    }
-                }
-            }
+            CentralBody::Writes(writes) => self.record_writes(from, writes),
+            CentralBody::Returned(writes) => self.record_writes(self.coordinator, writes),
             CentralBody::Leave => {
                 self.core.deadlines.clear(from);
                 if let Some(known) = known {
@@ -392,6 +389,14 @@ impl Central {
     fn record_member(&mut self, id: NodeId) {
         if let Some(member) = self.core.roster.member(id) {
             self.record_change(CentralUpdate::Member(Identity(id), member));
+        }
+    }
+
+    fn record_writes(&mut self, writer: NodeId, writes: Vec<KeyWrite>) {
+        for entry in writes.into_iter().map(|write| write.by(writer)) {
+            if self.core.apply(&entry) {
+                self.record_change(CentralUpdate::write(&entry));
+            }
         }
     }
 
@@ -441,6 +446,14 @@ impl Central {
         let Some(address) = self.address else { return };
         if self.core.roster.member(self.coordinator).is_some_and(|known| known.life < generation) {
             self.position = 0;
+            for writes in chunks(self.core.writes.writes_after(self.coordinator, 0)) {
+                self.core.send(
+                    self.coordinator,
+                    Channel::Stream,
+                    Cause::Delta,
+                    CentralBody::Returned(writes),
+                );
+            }
         }
         // Any message shows that the coordinator is alive.
         let status = if matches!(body, CentralBody::Leave) { Status::Left } else { Status::Alive };

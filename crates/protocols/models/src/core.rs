@@ -175,7 +175,7 @@ impl<M> Core<M> {
         let new = if entry.dot.writer == self.start.me {
             self.writes.restore(entry, self.start.generation)
         } else {
-            self.writes.apply(entry)
+            self.writes.apply(entry) || self.writes.apply_earlier(entry)
         };
         if new {
             self.out.emit(Event::Applied(entry.dot));

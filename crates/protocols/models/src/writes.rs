@@ -32,7 +32,12 @@ impl Writes {
         entry.dot.counter > self.version(entry.dot.writer) && self.insert(entry)
     }
 
-    /// Applies a write that this node made before its restart to generation `generation`. The node may have made
+    /// Applies a write that arrives after those of a later generation of its writer. Returns whether it was new and not replaced.
+    pub(crate) fn apply_earlier(&mut self, entry: &Entry) -> bool {
+        self.restore(entry, (self.version(entry.dot.writer) >> COUNTER_BITS) as u32)
+    }
+
+    /// Applies a write that a writer made before its restart to generation `generation`. The writer may have made
     /// new writes since. Returns whether the write was new and not replaced.
     pub(crate) fn restore(&mut self, entry: &Entry, generation: u32) -> bool {
         let Dot { writer, counter } = entry.dot;
