@@ -49,6 +49,12 @@ choices! {
         BlamesNeighbour = "blames-neighbour",
         /// Partition: nodes pass on missing writes only for 10 s.
         ExpiresWrites = "expires-writes",
+        /// Partition or loss: a node takes the version of a missing write, but keeps its old value of the key.
+        KeepsOldValue = "keeps-old-value",
+        /// Restart, then a write of this node: the others ignore the writes of a restarted writer.
+        IgnoresRestartedWriter = "ignores-restarted-writer",
+        /// Restart, then a write of this node: the write erases all earlier keys of its writer.
+        ErasesEarlierKeys = "erases-earlier-keys",
     }
 }
 

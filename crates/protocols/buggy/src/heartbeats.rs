@@ -7,8 +7,8 @@ use std::{
 };
 
 use rumormill_protocol::{
-    Channel, ClusterShape, Command, Dot, Event, LinkEvent, NodeId, Output, Protocol, ProtocolSpec, Refusal,
-    Start, Status, Time, Transport, View,
+    Channel, ClusterShape, Command, Dot, Entry, Event, LinkEvent, NodeId, Output, Protocol, ProtocolSpec,
+    Refusal, Start, Status, StoredContent, Tag, Time, Transport, View,
 };
 
 use crate::{
@@ -105,7 +105,7 @@ impl Protocol for Heartbeats {
                 let generation = u64::from(self.start.generation);
                 let dot = Dot { writer, counter: self.version(writer).max(generation << 32) + 1 };
                 self.outputs.push_back(Output::Event(Event::Wrote { number, dot }));
-                self.writes.insert(dot, (now, (dot, key.clone(), value.clone())));
+                self.store(now, (dot, key.clone(), value.clone()));
                 self.pass_on(&(dot, key, value));
             }
             Command::Delete { number, .. } => {
@@ -155,7 +155,10 @@ impl Protocol for Heartbeats {
                 }
             }
             HeartbeatMessage::Have(versions) => self.answer(now, from, &versions),
-            HeartbeatMessage::Missing(writes) => {
+            HeartbeatMessage::Missing(mut writes) => {
+                if self.settings.bug == Bug::KeepsOldValue {
+                    self.put_old_values_into(&mut writes);
+                }
                 let taken = writes.iter().filter(|write| self.try_store(now, write)).count();
                 if taken > 0 {
                     // An answer has a limited length, so the peer may have more writes.
@@ -350,18 +353,41 @@ impl Heartbeats {
 
 /// Writes.
 impl Heartbeats {
-    /// Stores a received write, if it is the next one of its writer. Returns whether it is.
+    /// Stores a received write, if it is the next one of its writer's generation. Returns whether it is.
     fn try_store(&mut self, now: Time, write: &HeartbeatWrite) -> bool {
         let dot = write.0;
-        let last = self.version(dot.writer);
-        // The counter has the generation of the writer in its upper half.
-        let is_first = dot.counter as u32 == 1 && dot.counter > last;
-        let is_next = dot.counter == last + 1 || is_first;
+        let follows = dot.counter as u32 == 1
+            || self.writes.contains_key(&Dot { counter: dot.counter.saturating_sub(1), ..dot });
+        let is_ignored = match self.settings.bug {
+            Bug::IgnoresRestartedWriter => generation_start(dot).counter > 0,
+            Bug::ErasesEarlierKeys => dot.counter < self.version(dot.writer),
+            _ => false,
+        };
+        let is_next = follows && !is_ignored && !self.writes.contains_key(&dot);
         if is_next {
-            self.writes.insert(dot, (now, write.clone()));
+            self.store(now, write.clone());
             self.outputs.push_back(Output::Event(Event::Applied(dot)));
         }
         is_next
+    }
+
+    fn store(&mut self, now: Time, write: HeartbeatWrite) {
+        let dot = write.0;
+        if self.settings.bug == Bug::ErasesEarlierKeys {
+            self.writes.retain(|known, _| known.writer != dot.writer || *known > generation_start(dot));
+        }
+        self.writes.insert(dot, (now, write));
+    }
+
+    /// Replaces the values of received writes by those that this node has for their keys.
+    fn put_old_values_into(&self, writes: &mut [HeartbeatWrite]) {
+        for (dot, key, value) in writes {
+            let mut earlier =
+                self.writes.range(Dot { counter: 0, ..*dot }..*dot).map(|(_, (_, write))| write);
+            if let Some((_, _, old)) = earlier.rfind(|(_, known, _)| known == key) {
+                *value = old.clone();
+            }
+        }
     }
 
     /// Passes a write on to two children in the binary tree of its writer. The children of a dead node take its place.
@@ -402,21 +428,23 @@ impl Heartbeats {
 
     fn ask(&mut self, member: NodeId) {
         if self.settings.bug != Bug::SkipsChild {
-            // The last write of each writer stays in the map.
-            let versions = self.writes.keys().map(|dot| (dot.writer, dot.counter)).collect();
+            let mut versions: Vec<Dot> = self.writes.keys().rev().copied().collect();
+            versions.dedup_by_key(|dot| generation_start(*dot));
             self.send(member, HeartbeatMessage::Have(versions));
         }
     }
 
     /// Sends writes that the asking node lacks.
-    fn answer(&mut self, now: Time, asking: NodeId, versions: &BTreeMap<NodeId, u64>) {
+    fn answer(&mut self, now: Time, asking: NodeId, versions: &[Dot]) {
+        let versions: BTreeMap<Dot, u64> =
+            versions.iter().map(|dot| (generation_start(*dot), dot.counter)).collect();
         let bug = self.settings.bug;
         let searched = if bug == Bug::SearchesFirstWrites { ANSWER_MAX } else { usize::MAX };
         let writes_max =
             if self.settings.change == CodeChange::ShorterAnswers { ANSWER_MAX / 2 } else { ANSWER_MAX };
         let mut missing = Vec::new();
         for (dot, (since, write)) in self.writes.iter().take(searched) {
-            let has = versions.get(&dot.writer).is_some_and(|last| dot.counter <= *last);
+            let has = versions.get(&generation_start(*dot)).is_some_and(|last| dot.counter <= *last);
             let is_dropped = match bug {
                 Bug::DropsDeadWriters => self.status(dot.writer) == Status::Dead,
                 Bug::ExpiresWrites => now - *since > EXPIRY,
@@ -433,6 +461,11 @@ impl Heartbeats {
     }
 }
 
+/// The ID before the first write of the same generation. A counter has the generation of its writer in its upper half.
+const fn generation_start(dot: Dot) -> Dot {
+    Dot { counter: dot.counter >> 32 << 32, ..dot }
+}
+
 impl View for Heartbeats {
     fn status(&self, member: NodeId) -> Status {
         self.members.get(&member).map_or(Status::Unknown, |member| member.status)
@@ -445,6 +478,16 @@ impl View for Heartbeats {
     fn alive(&self) -> usize {
         let is_up = |member: &&Member| matches!(member.status, Status::Alive | Status::Suspect);
         self.members.values().filter(is_up).count()
+    }
+
+    fn content(&self) -> Option<StoredContent<'_>> {
+        let mut by_writer = BTreeMap::<NodeId, BTreeMap<_, _>>::new();
+        for (_, (dot, key, value)) in self.writes.values() {
+            let entry = Entry { dot: *dot, key: key.clone(), value: value.clone(), tag: Tag::default() };
+            by_writer.entry(dot.writer).or_default().insert(key, entry);
+        }
+        let logs = by_writer.into_iter().map(|(writer, log)| (writer, log.into_values().collect()));
+        Some(StoredContent { boot: None, logs: logs.collect() })
     }
 
     fn version(&self, writer: NodeId) -> u64 {

@@ -22,8 +22,8 @@ pub(crate) enum HeartbeatMessage {
     Members(BTreeMap<NodeId, u32>),
     /// A write on its way down the tree of its writer.
     Write(HeartbeatWrite),
-    /// Asks for missing writes. By writer, the last write that the sender has.
-    Have(BTreeMap<NodeId, u64>),
+    /// Asks for missing writes. It names the last write that the sender has of each generation of each writer.
+    Have(Vec<Dot>),
     /// The answer: some of the missing writes.
     Missing(Vec<HeartbeatWrite>),
 }

@@ -35,6 +35,8 @@ fn broken(bug: Bug, faults: &str) -> Vec<String> {
         (views.unknown_pairs, "live members that others do not know"),
         (views.phantom_pairs, "dead members that others consider alive"),
         (variant.convergence.unconverged_writes, "missing writes"),
+        (variant.content.diverged.unwrap_or(0), "diverged nodes"),
+        (variant.content.lost_keys.unwrap_or(0), "lost keys"),
     ] {
         if pairs > 0 {
             broken.push(format!("{pairs} {problem}"));
@@ -84,7 +86,9 @@ fn each_bug_breaks_an_invariant_under_its_fault() {
             Bug::LosesTimer => ("pause", 3, CRASH),
             Bug::DropsDeadWriters => ("partition", 20, CRASH),
             Bug::ListsOnlyLive | Bug::JoinsOnce => ("partition", 20, JOIN),
-            Bug::IgnoresLowerNumbers => ("", 0, RESTART),
+            Bug::KeepsOldValue => ("partition", 110, ""),
+            Bug::ErasesEarlierKeys => ("restart", 110, ""),
+            Bug::IgnoresLowerNumbers | Bug::IgnoresRestartedWriter => ("", 0, RESTART),
             Bug::StopsWhenAccused => ("pause", 12, ""),
             Bug::StopsAlone | Bug::ExpiresWrites => ("partition", 30, ""),
             Bug::IgnoresNewcomers => ("", 0, JOIN),

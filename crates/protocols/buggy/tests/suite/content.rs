@@ -1,0 +1,96 @@
+//! The comparison of keys and values finds the planted bugs, and raises no false alarm.
+
+use rumormill_buggy::Bug;
+use rumormill_harness::{Registry, Silent};
+use rumormill_metrics::{ContentResult, NotChecked, VariantResult};
+
+const RESTART: &str = r#"fault=[{at = "5s", kind = "restart", for = "5s", nodes = [3]}]"#;
+
+/// Simulates 6 nodes with 5 keys each for 30 s. Node 3 makes the only write, after 20 s. Returns the results of three seeds.
+fn runs(bug: Bug, settings: &[&str]) -> [VariantResult; 3] {
+    [1, 2, 3].map(|seed| {
+        let registry = Registry::new([rumormill_buggy::all()]);
+        let mut builder = registry.builder();
+        let usual = [
+            "protocol=heartbeats",
+            "cluster.nodes=6",
+            "cluster.keys_per_node=5",
+            "workload.writes_per_second=0",
+            "phases.measure=30s",
+            "phases.cool_down=60s",
+            r#"write=[{at = "20s", node = 3}]"#,
+            &format!("node.bug={bug}"),
+            &format!("seed={seed}"),
+        ];
+        for setting in usual.iter().chain(settings) {
+            builder.set(setting).expect("a valid setting");
+        }
+        let scenario = builder.finish().expect("a valid scenario");
+        let experiment = rumormill_sim::simulated(scenario, &registry).expect("it can run");
+        experiment.measure_variants(&registry, &mut Silent).expect("it runs").0.variants.remove(0)
+    })
+}
+
+fn contents(bug: Bug, settings: &[&str]) -> [ContentResult; 3] {
+    runs(bug, settings).map(|run| run.content)
+}
+
+const fn found(diverged: u64, lost_keys: u64) -> [ContentResult; 3] {
+    [ContentResult { diverged: Some(diverged), lost_keys: Some(lost_keys), not_checked: None }; 3]
+}
+
+const fn not_checked(reason: NotChecked) -> [ContentResult; 3] {
+    [ContentResult { diverged: None, lost_keys: None, not_checked: Some(reason) }; 3]
+}
+
+#[test]
+fn a_wrong_value_is_found_although_all_versions_are_equal() {
+    // Node 2 is a leaf in the tree of node 3, so no other node misses the write.
+    let partition = r#"{at = "19s", kind = "partition", for = "2s", nodes = [2]}"#;
+    for crash in ["", r#"{at = "28s", kind = "crash", nodes = [3]}"#] {
+        let faults = format!("fault=[{partition}, {crash}]");
+        assert_eq!(contents(Bug::None, &[&faults]), found(0, 0));
+        let runs = runs(Bug::KeepsOldValue, &[&faults]);
+        assert!(runs.iter().all(|run| run.convergence.unconverged_writes == 0));
+        assert_eq!(runs.map(|run| run.content), found(1, 0));
+    }
+}
+
+/// Five nodes lack the last write, and the writer differs from them.
+#[test]
+fn nodes_that_ignore_a_restarted_writer_have_diverged_although_they_agree() {
+    assert_eq!(contents(Bug::None, &[RESTART]), found(0, 0));
+    assert_eq!(contents(Bug::IgnoresRestartedWriter, &[RESTART]), found(6, 0));
+}
+
+#[test]
+fn a_missing_write_counts_only_after_a_minute() {
+    let after = |cool_down| contents(Bug::IgnoresRestartedWriter, &[RESTART, cool_down]);
+    assert_eq!(after("phases.cool_down=49s"), not_checked(NotChecked::WritesMissing));
+    assert_eq!(after("phases.cool_down=51s"), found(6, 0));
+}
+
+#[test]
+fn keys_that_all_nodes_erase_are_lost() {
+    for boot in ["cluster.boot=warm", "cluster.boot=join"] {
+        assert_eq!(contents(Bug::ErasesEarlierKeys, &[RESTART, boot]), found(0, 4));
+    }
+    let more_keys = r#"write=[{at = "1s", node = 3, count = 8}, {at = "20s", node = 3}]"#;
+    assert_eq!(contents(Bug::ErasesEarlierKeys, &[RESTART, more_keys]), found(0, 7));
+}
+
+#[test]
+fn keys_whose_holders_have_all_crashed_are_not_lost() {
+    // Only nodes 3 and 4 get the three new keys.
+    let faults = r#"fault=[{at = "0s", kind = "partition", for = "8s", nodes = [3, 4]}, {at = "5s", kind = "restart", for = "5s", nodes = [3, 4]}]"#;
+    let more_keys = r#"write=[{at = "1s", node = 3, count = 8}, {at = "20s", node = 3}]"#;
+    assert_eq!(contents(Bug::None, &[faults, more_keys]), found(0, 0));
+}
+
+#[test]
+fn nothing_is_checked_while_a_partition_or_pause_lasts() {
+    for kind in ["partition", "pause"] {
+        let fault = format!(r#"fault=[{{at = "5s", kind = "{kind}", for = "1h", nodes = [2]}}]"#);
+        assert_eq!(contents(Bug::None, &[&fault]), not_checked(NotChecked::FaultLasts));
+    }
+}
