@@ -12,6 +12,7 @@ other protocols. Their rules are the ones about bytes and answers, and that two 
 The rules are:
 
 - every live node has every write, knows every member's present generation, and knows all dead nodes;
+- all live nodes have equal values, and no key is lost;
 - every proposed value is settled, and no slot has two values;
 - the reported conflicts on shared keys are exactly the concurrent writes, and there were never two leaders;
 - no healthy node declared a healthy node dead, if a protocol period is at least three round trips. If packets are lost, this needs
@@ -178,7 +179,8 @@ def hard_scenario(seed, chance):
         "protocol": protocol,
         "fault": [one | {"at": f"{chance.randint(0, 5)}s"} for one in faults],
         "group": [{"nodes": "30%", "down": "300kbit"}] if chance.random() < 0.2 else [],
-        "cluster": {"nodes": chance.choice([8, 13, 20]), "boot": chance.choice(["warm", "warm", "join"])},
+        # With initial values as large as the writes, a boot over a slow link would not end.
+        "cluster": {"nodes": chance.choice([8, 13, 20]), "boot": chance.choice(["warm", "warm", "join"]), "value_bytes": 128},
         "network": drawn(chance, NETWORK | HARD_NETWORK),
         "workload": topics | {
             "writes_per_second": chance.choice([1.0, 10.0]),
@@ -303,6 +305,7 @@ def wrong(scenario, variant):
     counts = {f"membership.{key}": variant["membership"][key] for key in ("unknown_pairs", "phantom_pairs", "old_life_pairs")}
     counts["undetected"] = variant["detection"]["undetected"]
     counts["unconverged_writes"] = variant["convergence"]["unconverged_writes"]
+    counts |= {key: variant["content"][key] for key in ("diverged", "lost_keys")}
     node = scenario["node"]
     confirms = node.get("lifeguard", "all") in ("all", "suspicion") and node.get("indirect_probes") != 0
     if leaves_time_for_probes(scenario) and (confirms or "loss" not in scenario["network"]):
