@@ -179,12 +179,12 @@ pub(super) fn check_planned(scenario: &Scenario) -> Result<(), ScenarioError> {
     Ok(())
 }
 
-/// Checks that no fault stops a node before its last write at a fixed time.
+/// Checks that each node is up for its writes at fixed times.
 fn writers(scenario: &Scenario) -> Result<(), ScenarioError> {
     for write in &scenario.writes {
         let Some(node) = write.node else { continue };
-        for stop in scenario.plan.faults.iter().filter(|fault| fault.kind.stops_nodes()) {
-            if stop.at <= scenario.phases.head_start + write.at && stop.nodes.contains(&node) {
+        for stop in &scenario.plan.faults {
+            if stop.is_down(node, scenario.phases.head_start + write.at) {
                 let at = format_duration(write.at);
                 let stopped = format_duration(stop.at);
                 let kind = stop.kind.name();
