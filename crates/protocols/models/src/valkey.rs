@@ -376,6 +376,12 @@ impl Valkey {
             for node in 0..self.config.shards.nodes() as u32 {
                 self.add(NodeId(node));
             }
+            // The seed nodes of a new cluster know only each other, and accept only a node that sends MEET.
+            for seed in seeds {
+                if let Some(member) = self.members.get_mut(seed.id.index()) {
+                    member.is_new = self.start.generation == 0;
+                }
+            }
             return;
         }
         self.add(self.start.me);

@@ -174,3 +174,10 @@ fn idle_pods_of_loki_send_as_much_as_those_with_dskit() {
         assert!((sent / real - 1.0).abs() < 0.3, "{nodes}: {sent}");
     }
 }
+
+#[test]
+fn published_messages_reach_all_valkey_nodes_after_a_boot_by_joining() {
+    let variant = measure_with("valkey", HARMLESS, &["cluster.boot=join", "workload.writes_per_second=1"]);
+    assert_eq!(variant.boot.nodes_up, 12);
+    assert_eq!((variant.convergence.writes, variant.convergence.unconverged_writes), (60, 0));
+}
