@@ -134,7 +134,7 @@ impl Invariant {
     pub(crate) const fn checks(&self) -> [Checks; 3] {
         match self {
             Self::Writes => [Checks::WRITE_AFTER, Checks::WRITE_DURING, Checks::ALL],
-            Self::Content => [Checks::NONE, Checks::WRITE_AFTER, Checks::ALL],
+            Self::Content => [Checks::NONE, Checks { crash: false, ..Checks::ALL }, Checks::ALL],
             Self::Crashes => [Checks::CRASH, Checks::CRASH, Checks::ALL],
             _ => [Checks::NONE, Checks::CRASH, Checks::ALL],
         }

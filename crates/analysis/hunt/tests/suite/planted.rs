@@ -80,6 +80,14 @@ fn a_node_that_restarts_after_minutes_is_ignored_for_minutes() {
 }
 
 #[test]
+fn a_wrong_value_breaks_only_the_invariant_of_the_content() {
+    let settings = ["protocol=heartbeats", &format!("node.bug={}", Bug::KeepsOldValue)];
+    let report = search(&settings, Some(4), vec![FaultKind::Partition], Duration::from_secs(600));
+    let broken: Vec<_> = report.finds.iter().map(|find| find.invariant.name()).collect();
+    assert_eq!(broken, ["content"], "{report}");
+}
+
+#[test]
 fn the_crash_of_the_server_is_found_before_those_of_others() {
     let find = hunt(&["protocol=central"], Some(6));
     assert_eq!(faults(&find), [(FaultKind::Crash, 0), (FaultKind::Crash, 0)]);

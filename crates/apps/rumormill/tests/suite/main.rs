@@ -8,6 +8,7 @@ mod churn;
 mod command_line;
 mod compare;
 mod config;
+mod content;
 mod diff;
 mod epidemic;
 mod explain;

@@ -3,8 +3,10 @@
 mod blobs;
 mod cassandra;
 mod changes;
+mod content;
 mod crypto;
 mod determinism;
+mod down;
 mod effect;
 mod experiment;
 mod faults;

@@ -47,7 +47,8 @@ impl Plan {
         cluster
     }
 
-    fn make(&self) -> Box<dyn Cluster> {
+    /// Creates a cluster whose nodes wait for commands.
+    pub(crate) fn make(&self) -> Box<dyn Cluster> {
         let Self { nodes, seed, shards, network, .. } = self.clone();
         let pool = self.compact.then(|| Arc::new(Pool::default()));
         let config = Arc::new(Config { pool, ..self.node.clone() });

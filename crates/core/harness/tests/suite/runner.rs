@@ -236,7 +236,8 @@ fn leaves_are_no_failures() {
     let report = &variant.faults[0];
     assert_eq!((report.kind.name(), report.nodes, report.at_us), ("leave", 2, 10_000_000));
     assert_eq!((report.until_us, report.healed_us), (None, None));
-    assert!((variant.bandwidth.wire_bytes_per_node_per_second.mean - 38.0 * 400.0 / 340.0).abs() < 2.0);
+    // Two of ten nodes are up for 10 of 40 s, and send for 5 s more.
+    assert!((variant.bandwidth.wire_bytes_per_node_per_second.mean - 38.0 * 350.0 / 340.0).abs() < 0.5);
 }
 
 #[test]

@@ -1,0 +1,92 @@
+//! The comparison of keys and values, as users see it.
+
+use std::fs;
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::support::{command, output, run, share_machine, simulate, words};
+
+/// Node 4 misses a write, and the writer crashes. Nodes of `all-to-all` do not forward writes.
+const MISSED_WRITE: &str = r#"
+cluster.nodes = 6
+workload.writes_per_second = 0
+phases.measure = "90s"
+write = [{at = "2s", node = 5}]
+fault = [{at = "1s", kind = "partition", for = "5s", nodes = [4]}, {at = "4s", kind = "crash", nodes = [5]}]
+"#;
+
+fn intact() -> Value {
+    json!({"diverged": 0, "lost_keys": 0})
+}
+
+#[test]
+fn diverged_nodes_stand_in_the_first_sentence() {
+    let home = TempDir::new().expect("a directory");
+    let text = simulate(home.path(), MISSED_WRITE, "--protocol all-to-all");
+    assert!(text.starts_with("At the end, the data of 1 node has diverged."), "{text}");
+    let text = simulate(home.path(), MISSED_WRITE, "--protocol all-to-all --repetitions 2");
+    assert!(text.starts_with("At the end, the data of nodes has diverged in 2 of 2 checked runs."), "{text}");
+}
+
+#[test]
+fn only_checked_and_equal_content_keeps_a_limit() {
+    let home = TempDir::new().expect("a directory");
+    fs::write(home.path().join("scenario.toml"), MISSED_WRITE).expect("writable");
+    let arguments = "run scenario.toml --on sim --overwrite --out out --require diverged<=0 --require lost-keys<=0 --protocol";
+    for protocol in ["rumormill", "central", "chitchat", "cassandra"] {
+        words(&mut command(home.path(), &format!("{arguments} {protocol}")), 0);
+    }
+    for (protocol, problem) in [("all-to-all", "content is 1."), ("foca", "was not checked.")] {
+        assert!(!output(home.path(), &format!("{arguments} {protocol}")).status.success(), "{protocol}");
+        let result = fs::read_to_string(home.path().join("out/result.json")).expect("a result");
+        assert!(result.contains(problem), "{protocol}");
+    }
+}
+
+#[test]
+fn deleted_keys_are_not_lost() {
+    let home = TempDir::new().expect("a directory");
+    let scenario = "cluster.nodes = 5\nworkload = {writes_per_second = 20, deletes = 0.5}";
+    assert_eq!(run(home.path(), scenario, &[])["content"], intact());
+}
+
+#[test]
+fn restarted_nodes_end_with_the_same_content_in_each_protocol() {
+    let home = TempDir::new().expect("a directory");
+    for faults in [
+        // The first node is the coordinator of `central`.
+        "{at = '5s', kind = 'restart', for = '5s', nodes = [0]}",
+        // The seed nodes still consider the crashed writer alive when the other node joins.
+        "{at = '5s', kind = 'restart', for = '1s', nodes = [4]}, {at = '6s', kind = 'crash', nodes = [5]}",
+    ] {
+        let scenario = format!("cluster.nodes = 6\nworkload.writes_per_second = 3\nfault = [{faults}]");
+        for protocol in ["rumormill", "all-to-all", "central", "chitchat", "cassandra"] {
+            let variant = run(home.path(), &scenario, &["--protocol", protocol]);
+            assert_eq!(variant["content"], intact(), "{protocol}: {faults}");
+        }
+    }
+}
+
+#[test]
+fn writes_on_their_way_raise_no_alarm() {
+    let home = TempDir::new().expect("a directory");
+    let scenario = "cluster.nodes = 5\nworkload.writes_per_second = 50\nnetwork.latency = '200ms'\nphases.cool_down = '0s'";
+    let expected = json!({"diverged": null, "lost_keys": null, "not_checked": "writes-missing"});
+    assert_eq!(run(home.path(), scenario, &[])["content"], expected);
+}
+
+#[test]
+fn real_nodes_show_their_content_in_one_process_and_in_several() {
+    let _machine = share_machine();
+    let home = TempDir::new().expect("a directory");
+    for backend in ["--on local", "--on local --processes 2"] {
+        let options = "--nodes 4 --seconds 1 --set workload.writes_per_second=10 --set phases.warm_up=500ms";
+        let ended = output(home.path(), &format!("run {backend} {options} --overwrite --out out"));
+        let path = home.path().join("out/result.json");
+        let text = fs::read_to_string(&path).unwrap_or_else(|_| panic!("{ended:?}"));
+        let result: Value = serde_json::from_str(&text).expect("JSON");
+        assert_eq!(result["variants"][0]["content"], intact(), "{backend}");
+        fs::remove_dir_all(home.path().join("out")).expect("removable");
+    }
+}

@@ -1,0 +1,56 @@
+//! A node that is down sends nothing, but its goodbye gets out.
+
+use rumormill_harness::Silent;
+use rumormill_sim::simulated;
+
+use crate::simulated::{registry, simulate};
+
+/// The bytes of each of 12 nodes in a minute. Nodes 8 to 11 have gone down 20 s before it.
+fn sent_bytes(protocol: &str, kind: &str) -> Vec<u64> {
+    let registry = registry();
+    let mut builder = registry.builder();
+    for setting in [
+        "on=sim",
+        "cluster.nodes=12",
+        "workload.writes_per_second=1",
+        "phases.warm_up=30s",
+        "phases.head_start=20s",
+        "phases.measure=60s",
+        &format!("protocol={protocol}"),
+        &format!(r#"fault=[{{at = "0s", kind = "{kind}", nodes = "8-11"}}]"#),
+    ] {
+        builder.set(setting).expect("a valid setting");
+    }
+    let experiment = simulated(builder.finish().expect("a valid scenario"), &registry).expect("it can run");
+    let (_, recordings) = experiment.measure_variants(&registry, &mut Silent).expect("the run ends");
+    recordings[0].nodes.iter().map(|node| node.sent_wire_bytes).collect()
+}
+
+#[test]
+fn a_node_that_is_down_sends_nothing_in_any_protocol() {
+    for protocol in registry().names() {
+        for kind in ["leave", "crash"] {
+            let sent = sent_bytes(protocol, kind);
+            assert!(sent[..8].iter().all(|bytes| *bytes > 0), "{protocol}, {kind}: {sent:?}");
+            assert_eq!(sent[8..], [0; 4], "{protocol}, {kind}");
+        }
+    }
+}
+
+#[test]
+fn a_paused_node_says_goodbye_before_it_ends() {
+    let mut builder = registry().builder();
+    for setting in [
+        "on=sim",
+        "protocol=all-to-all",
+        "cluster.nodes=6",
+        // Nobody declares a silent member dead within the run.
+        "node.protocol_period=20s",
+        "phases.measure=20s",
+        "phases.cool_down=0s",
+        r#"fault=[{at = "1s", kind = "pause", for = "12s", nodes = [4]}, {at = "2s", kind = "leave", nodes = [4]}]"#,
+    ] {
+        builder.set(setting).expect("a valid setting");
+    }
+    assert_eq!(simulate(builder).variants[0].membership.phantom_pairs, 0);
+}
