@@ -88,6 +88,15 @@ fn a_wrong_value_breaks_only_the_invariant_of_the_content() {
 }
 
 #[test]
+fn the_bugs_of_restarted_writers_break_the_invariant_of_the_content() {
+    for bug in [Bug::IgnoresRestartedWriter, Bug::ErasesEarlierKeys] {
+        let settings = ["protocol=heartbeats", &format!("node.bug={bug}")];
+        let report = search(&settings, Some(3), vec![FaultKind::Restart], Duration::from_secs(600));
+        assert!(report.finds.iter().any(|find| matches!(find.invariant, Invariant::Content)), "{report}");
+    }
+}
+
+#[test]
 fn the_crash_of_the_server_is_found_before_those_of_others() {
     let find = hunt(&["protocol=central"], Some(6));
     assert_eq!(faults(&find), [(FaultKind::Crash, 0), (FaultKind::Crash, 0)]);
