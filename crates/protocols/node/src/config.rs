@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_protocol::choices;
+use rumormill_protocol::{NodeId, choices};
 
 use crate::pool::Pool;
 
@@ -53,6 +53,8 @@ pub struct Config {
     pub election: ElectionMode,
     /// The zone of each member, by number, if a node prefers partners in its own.
     pub zones: Option<Arc<[u8]>>,
+    /// The seed nodes of the cluster. A node never stops trying to reach them, nor those through which it has joined.
+    pub seed_nodes: Vec<NodeId>,
     /// Data that the nodes of one process share, to save memory and time. Nothing else depends on it. Without a pool, each node has its own
     /// copy, as a real one does.
     pub pool: Option<Arc<Pool>>,

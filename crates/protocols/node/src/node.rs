@@ -44,9 +44,9 @@ pub struct Node {
     membership: Membership,
     replication: Replication,
     quorum: Quorum,
-    /// The members through which this node joins, and the time to release them.
+    /// The members through which this node joins, and the time to dial all of them or to release them.
     seeds: Vec<NodeId>,
-    release_seeds: Option<Time>,
+    seeds_due: Option<Time>,
     /// With full state, digests or periodic deltas: the time of the next exchange.
     next_exchange: Option<Time>,
     /// The time to ask peers for updates again.
@@ -66,7 +66,7 @@ impl Protocol for Node {
             replication: Replication::new(config.pool.clone()),
             quorum: Quorum::new(config.election),
             seeds: Vec::new(),
-            release_seeds: None,
+            seeds_due: None,
             next_exchange: None,
             next_pull: None,
             wake_at: None,
@@ -207,15 +207,7 @@ impl Protocol for Node {
                 self.cx.partners.hold(now);
                 self.choose_partners();
             }
-            (Command::Join { seeds }, Stage::Idle) => {
-                self.begin(Stage::Joining);
-                let me = self.cx.start.me;
-                for seed in seeds.into_iter().filter(|seed| seed.id != me) {
-                    self.seeds.push(seed.id);
-                    self.cx.output(Output::Introduce { id: seed.id, address: seed.address });
-                    self.cx.output(Output::Connect(seed.id));
-                }
-            }
+            (Command::Join { seeds }, Stage::Idle) => self.join(&seeds),
             (_, Stage::Idle | Stage::Gone) | (Command::Warm(_) | Command::Join { .. }, _) => {}
             (Command::Leave, _) => self.leave(),
             (Command::Put { number, key, value }, _) => {

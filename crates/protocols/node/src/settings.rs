@@ -202,6 +202,7 @@ impl From<&NodeSettings> for Config {
                 Election::Majority => ElectionMode::Majority { lease: node.election_lease },
             },
             zones: None,
+            seed_nodes: Vec::new(),
             pool: None,
         }
     }

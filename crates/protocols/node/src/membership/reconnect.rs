@@ -3,23 +3,36 @@ use std::time::Duration;
 use rand::{RngExt, seq::IndexedRandom};
 use rumormill_protocol::{NodeId, Random, Time};
 
+use super::Members;
+
 /// The average time between two attempts of the whole cluster to reach a dead member. If the member was only cut off, the cluster finds
 /// it within seconds of its return. A member that is gone costs one dial in this time, whatever the size of the cluster.
 const RETRY_EVERY: Duration = Duration::from_secs(10);
 
-/// The time after a member's death at which the cluster stops trying to reach it.
+/// The time after a member's death at which the cluster stops trying to reach it, unless it is a seed node.
 const RETRY_FOR: Duration = Duration::from_secs(3_600);
 
-/// Dead members that the node tries to reach again, as Serf's reconnect does.
+/// Dead members that the node tries to reach again, as Serf's reconnect does, and the seed nodes.
 ///
-/// Each one takes 8 bytes. In a cut of 10,000 nodes into halves, each node lists 5,000.
+/// Each dead member takes 8 bytes. In a cut of 10,000 nodes into halves, each node lists 5,000.
 #[derive(Debug, Default)]
 pub(crate) struct Reconnect {
     /// The time of each death in seconds, ascending by member.
     since: Vec<(NodeId, u32)>,
+    seeds: Vec<NodeId>,
 }
 
 impl Reconnect {
+    pub(crate) const fn new(seeds: Vec<NodeId>) -> Self {
+        Self { since: Vec::new(), seeds }
+    }
+
+    pub(crate) fn add_seed(&mut self, seed: NodeId) {
+        if !self.seeds.contains(&seed) {
+            self.seeds.push(seed);
+        }
+    }
+
     pub(in crate::membership) fn add(&mut self, member: NodeId, now: Time) {
         match self.index(member) {
             Ok(index) => self.since[index].1 = seconds(now),
@@ -49,19 +62,33 @@ impl Reconnect {
         members: usize,
         random: &mut Random,
     ) -> Option<NodeId> {
-        let share = period.as_secs_f64() / RETRY_EVERY.as_secs_f64() / members.max(1) as f64;
-        let chance = (self.since.len() as f64 * share).min(1.0);
-        if chance == 0.0 || !random.random_bool(chance) {
+        if !has_turn(self.since.len(), period, members, random) {
             return None;
         }
         // A search through the list in every period would cost more than the rest of the period.
-        let now = seconds(now);
-        self.since.retain(|(_, since)| u64::from(now.saturating_sub(*since)) < RETRY_FOR.as_secs());
+        self.since.retain(|(_, since)| is_recent(*since, now));
         if self.since.is_empty() {
             return None;
         }
         let index = random.random_range(0..self.since.len());
         Some(self.since[index].0)
+    }
+
+    /// The seed node that this node contacts in the present period, if any. It has left, is unknown, or has been dead for [`RETRY_FOR`].
+    /// Such a node may belong to another part of the cluster, or wait alone after a restart.
+    pub(in crate::membership) fn next_seed(
+        &self,
+        now: Time,
+        period: Duration,
+        members: &Members,
+        random: &mut Random,
+    ) -> Option<NodeId> {
+        let is_absent = |seed: &NodeId| !members.state(*seed).is_member() && !self.died_recently(*seed, now);
+        let absent: Vec<NodeId> = self.seeds.iter().copied().filter(is_absent).collect();
+        if !has_turn(absent.len(), period, members.count(), random) {
+            return None;
+        }
+        absent.choose(random).copied()
     }
 
     pub(in crate::membership) const fn is_empty(&self) -> bool {
@@ -73,9 +100,26 @@ impl Reconnect {
         IndexedRandom::sample(self.since.as_slice(), random, count).map(|(member, _)| *member).collect()
     }
 
+    fn died_recently(&self, member: NodeId, now: Time) -> bool {
+        self.index(member).is_ok_and(|index| is_recent(self.since[index].1, now))
+    }
+
     fn index(&self, member: NodeId) -> Result<usize, usize> {
         self.since.binary_search_by_key(&member, |(dead, _)| *dead)
     }
+}
+
+/// Draws whether this node contacts one of `targets` nodes in the present period.
+fn has_turn(targets: usize, period: Duration, members: usize, random: &mut Random) -> bool {
+    if targets == 0 {
+        return false;
+    }
+    let share = period.as_secs_f64() / RETRY_EVERY.as_secs_f64() / members.max(1) as f64;
+    random.random_bool((targets as f64 * share).min(1.0))
+}
+
+fn is_recent(death_seconds: u32, now: Time) -> bool {
+    u64::from(seconds(now).saturating_sub(death_seconds)) < RETRY_FOR.as_secs()
 }
 
 /// Seconds of the run. 136 years fit.
@@ -107,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_contacted_forever_nor_after_its_return() {
+    fn a_dead_member_is_not_contacted_forever_nor_after_its_return() {
         let mut reconnect = Reconnect::default();
         let mut random = generator(7);
         reconnect.add(NodeId(1), Time::ZERO);

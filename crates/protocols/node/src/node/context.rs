@@ -123,7 +123,7 @@ impl Context {
             partners: Partners::new(
                 Rings::new(config.partners, config.rotate_every).in_zones(config.zones.clone()),
             ),
-            reconnect: Reconnect::default(),
+            reconnect: Reconnect::new(config.seed_nodes.clone()),
             links: PeerLinks::default(),
             summary: StateSummary::default(),
             members_divergence: Divergence::default(),

@@ -2,11 +2,12 @@
 
 use std::iter::repeat;
 
-use rumormill_protocol::{Cause, Channel, NodeId, Output, Status};
+use rand::seq::IndexedRandom;
+use rumormill_protocol::{Cause, Channel, Contact, NodeId, Output, Status};
 
 use crate::{
     membership::MemberState,
-    node::{Node, SEED_GRACE, Stage},
+    node::{Node, NodePart, SEED_GRACE, Stage},
     util::limits::MEMBERS_PER_MESSAGE,
     wire::{Body, Hello, Update},
 };
@@ -107,13 +108,39 @@ impl Node {
         }
     }
 
+    /// Starts a join. A new node dials one random seed first, so that the seeds share the work. A restarted node dials all of them,
+    /// because some may have restarted with it and know nothing.
+    pub(super) fn join(&mut self, seeds: &[Contact]) {
+        self.begin(Stage::Joining);
+        let cx = &mut self.cx;
+        let me = cx.start.me;
+        for seed in seeds.iter().filter(|seed| seed.id != me) {
+            self.seeds.push(seed.id);
+            cx.reconnect.add_seed(seed.id);
+            cx.output(Output::Introduce { id: seed.id, address: seed.address });
+        }
+        if cx.start.generation > 0 {
+            self.dial_seeds();
+        } else if let Some(&first) = self.seeds.choose(&mut cx.random[NodePart::Membership]) {
+            cx.output(Output::Connect(first));
+            self.seeds_due = Some(cx.now + cx.config.probe_timeout);
+        }
+    }
+
+    pub(super) fn dial_seeds(&mut self) {
+        self.seeds_due = None;
+        for &seed in &self.seeds {
+            self.cx.output(Output::Connect(seed));
+        }
+    }
+
     /// A seed has sent its member table, so this node is a member now. It releases its seeds to make room for other new nodes.
     fn complete_join(&mut self) {
         self.cx.stage = Stage::Running;
         for seed in self.seeds.clone() {
             self.cx.output(Output::Disconnect(seed));
         }
-        self.release_seeds = Some(self.cx.now + SEED_GRACE);
+        self.seeds_due = Some(self.cx.now + SEED_GRACE);
         if self.cx.has_partners() {
             self.cx.partners.read_soon(self.cx.now);
         }
@@ -139,7 +166,7 @@ impl Node {
         for seed in idle {
             self.cx.output(Output::Release(seed));
         }
-        self.release_seeds = (!sending.is_empty()).then(|| self.cx.now + SEED_GRACE);
+        self.seeds_due = (!sending.is_empty()).then(|| self.cx.now + SEED_GRACE);
         self.seeds = sending;
     }
 }

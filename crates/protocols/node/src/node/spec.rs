@@ -4,7 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
-    ClusterShape, Footprint, LinkConfig, PacketRates, ProtocolSpec, StateExchange, Unsupported,
+    ClusterShape, Footprint, LinkConfig, NodeId, PacketRates, ProtocolSpec, StateExchange, Unsupported,
     connections_kept,
 };
 
@@ -38,7 +38,10 @@ impl ProtocolSpec for Node {
     fn config(node: &NodeSettings, cluster: &ClusterShape) -> Arc<Config> {
         let prefers = node.zone_aware && node.kind_of_peers() == Peers::Sticky && !cluster.zones.is_empty();
         let zones = prefers.then(|| cluster.zones.as_slice().into());
-        Arc::new(Config { pool: Some(Arc::default()), zones, ..Config::from(node) })
+        // A scenario that stops each node at some time has no fixed seed nodes.
+        let seed_nodes =
+            if cluster.seed_nodes.is_empty() { vec![NodeId(0)] } else { cluster.seed_nodes.clone() };
+        Arc::new(Config { pool: Some(Arc::default()), zones, seed_nodes, ..Config::from(node) })
     }
 
     fn limits(node: &NodeSettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {

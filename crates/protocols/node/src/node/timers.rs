@@ -2,7 +2,7 @@
 
 use rumormill_protocol::{Output, Time};
 
-use crate::node::{Node, StallDetector};
+use crate::node::{Node, Stage, StallDetector};
 
 /// The timers of a node. Timers that are due together run in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,7 +22,7 @@ enum Timer {
     Exchange,
     /// Request missing writes from the next peer.
     CatchUp,
-    /// Release the seeds.
+    /// Dial all seeds, or release them after the join.
     Seeds,
     /// Stop waiting for the writes of earlier generations.
     LocalWrites,
@@ -83,7 +83,7 @@ impl Node {
             Timer::Flood => self.membership.next_flood(&self.cx).map(|at| at.max(self.cx.now)),
             Timer::Exchange => self.next_exchange,
             Timer::CatchUp => self.replication.next_source(),
-            Timer::Seeds => self.release_seeds,
+            Timer::Seeds => self.seeds_due,
             Timer::LocalWrites => self.replication.next_recall(),
             Timer::Expiry => self.cx.members.next_expiry().map(|at| at.max(self.cx.now)),
             Timer::Missing => self.replication.next_request(),
@@ -133,6 +133,7 @@ impl Node {
             Timer::Flood => self.flood(),
             Timer::Exchange => self.exchange(),
             Timer::CatchUp => self.replication.request_next(cx),
+            Timer::Seeds if cx.stage == Stage::Joining => self.dial_seeds(),
             Timer::Seeds => self.release_seeds(),
             Timer::LocalWrites => self.replication.end_recall(cx),
             Timer::Expiry => {

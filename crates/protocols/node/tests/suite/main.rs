@@ -11,6 +11,7 @@ mod law;
 mod lifeguard;
 mod reconciliation;
 mod rumor;
+mod seeds;
 mod sharing;
 mod state;
 mod tree;

@@ -9,7 +9,7 @@ use super::{PERIODS_PER_PROBE, health::nack_timeout, probe::Answered, suspicion:
 use crate::{
     config::Peers,
     membership::Membership,
-    node::{Context, NodePart},
+    node::{Context, NodePart, Stage},
     wire::{Body, Update},
 };
 
@@ -96,15 +96,18 @@ impl Membership {
         cx.partners.choose_probe_target(cx.now, &cx.members, suspected, heard_at)
     }
 
-    /// Tells a dead member now and then that it counts as dead. If it was only cut off, it refutes that and returns.
+    /// Contacts a dead member or an absent seed node now and then. If that node is up, it refutes its state and returns.
     pub(crate) fn ping_dead(&mut self, cx: &mut Context) {
         let period = cx.config.protocol_period;
         let members = cx.members.count();
-        if let Some(dead) =
-            cx.reconnect.next_target(cx.now, period, members, &mut cx.random[NodePart::Membership])
-        {
-            let updates = self.take_piggyback(cx, dead);
-            cx.send(dead, Channel::Datagram, Cause::Reconnect, Body::Updates(updates));
+        let random = &mut cx.random[NodePart::Membership];
+        let mut target = cx.reconnect.next_target(cx.now, period, members, random);
+        if target.is_none() && cx.stage == Stage::Running {
+            target = cx.reconnect.next_seed(cx.now, period, &cx.members, random);
+        }
+        if let Some(target) = target {
+            let updates = self.take_piggyback(cx, target);
+            cx.send(target, Channel::Datagram, Cause::Reconnect, Body::Updates(updates));
             cx.stall.record_probe();
         }
     }
