@@ -83,15 +83,20 @@ impl Membership {
         }
     }
 
-    /// The time at which this node sends its updates to all partners. It can be in the past.
+    /// The time at which this node floods its updates. It can be in the past.
     #[inline]
     pub(crate) fn next_flood(&self, cx: &Context) -> Option<Time> {
         if self.link_queue.is_empty() { None } else { self.flood.deadline(cx.config.protocol_period) }
     }
 
-    /// Pays for a flood. The caller sends each partner its updates.
-    pub(crate) fn start_flood(&mut self, cx: &mut Context) {
+    /// Pays for a flood, and returns the partners to which the caller sends updates. The others receive them with the next probe.
+    pub(crate) fn start_flood(&mut self, cx: &mut Context) -> Vec<NodeId> {
+        let mut receivers = cx.connected_partners();
+        if let Some(rings) = self.flood.rings(self.suspicions.count(), cx.members.count()) {
+            receivers.retain(|peer| cx.partners.is_on_first_rings(*peer, rings));
+        }
         self.flood.start(cx.now, cx.config.protocol_period, &mut cx.random[NodePart::Membership]);
+        receivers
     }
 
     /// Sends a member the suspicion of it, if there is a connection.

@@ -27,11 +27,10 @@ impl Node {
         self.cx.stall.record_gossip_round();
     }
 
-    /// Sends all partners the membership updates that they lack. Announcements ride along, so a tree that lost a node is repaired soon.
+    /// Sends partners the membership updates that they lack. Announcements ride along, so a tree that lost a node is repaired soon.
     pub(super) fn flood(&mut self) {
         self.claim_bits();
-        self.membership.start_flood(&mut self.cx);
-        for peer in self.cx.connected_partners() {
+        for peer in self.membership.start_flood(&mut self.cx) {
             if self.membership.send_updates(&mut self.cx, peer) {
                 self.replication.send_writes(&mut self.cx, peer);
             }

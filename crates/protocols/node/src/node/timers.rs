@@ -35,7 +35,7 @@ enum Timer {
     Pull,
     Election,
     Consensus,
-    /// Send membership updates to all partners.
+    /// Flood membership updates.
     Flood,
 }
 

@@ -52,7 +52,6 @@ impl<T> MemberMap<T> {
         self.values.iter_mut().map(|(member, value)| (*member, value))
     }
 
-    #[cfg(test)]
     pub(crate) const fn len(&self) -> usize {
         self.values.len()
     }

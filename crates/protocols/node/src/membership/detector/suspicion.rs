@@ -191,6 +191,11 @@ impl Suspicions {
         was_open
     }
 
+    /// The number of suspicions, including those that are out of date.
+    pub(crate) const fn count(&self) -> usize {
+        self.open.len()
+    }
+
     /// All suspects.
     pub(crate) fn members(&self) -> Vec<NodeId> {
         self.open.members().collect()

@@ -162,6 +162,11 @@ impl Partners {
         }
     }
 
+    /// Whether a peer is a neighbour of this node on one of the first `rings` rings.
+    pub(crate) fn is_on_first_rings(&self, peer: NodeId, rings: usize) -> bool {
+        self.neighbours.iter().take(rings).any(|found| found.predecessor == peer || found.successor == peer)
+    }
+
     /// Whether a member that is new or has moved is a neighbour of this node.
     pub(crate) fn concerns(&self, newcomer: NodeId, me: NodeId, now: Time) -> bool {
         !self.wanted.contains(newcomer)

@@ -12,13 +12,20 @@ const PEAK: Limit = Limit { capacity: 0.45, cost: 0.15 };
 /// The cost of a flood without urgent updates, in protocol periods.
 const ROUTINE_COST: f64 = 1.0;
 
+/// The number of rings that carry the floods of single failures. The first ring connects the zones. With the second one, the number of
+/// hops grows only with the logarithm of the cluster's size.
+const NARROW_RINGS: usize = 2;
+/// A mass failure has more suspects than this number, or more than one among [`MEMBERS_PER_SUSPECT`] members.
+const FEW_SUSPECTS: usize = 16;
+const MEMBERS_PER_SUSPECT: usize = 50;
+
 #[derive(Clone, Copy)]
 struct Limit {
     capacity: f64,
     cost: f64,
 }
 
-/// Decides when a node sends its updates to all partners.
+/// Decides when a node sends its updates to its partners, and on how many rings.
 ///
 /// A single update crosses the cluster immediately. Two token buckets limit the floods, so many updates together cost no more messages
 /// than a few. Probes and acks carry updates without a token.
@@ -28,6 +35,8 @@ pub(crate) struct Flood {
     peak: TokenBucket,
     /// The most urgent update since the last flood.
     waiting: Option<Urgency>,
+    /// Whether a refutation, a join or a goodbye waits.
+    needs_all_rings: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,6 +50,7 @@ enum Urgency {
 impl Flood {
     /// An update with this state waits for the partners.
     pub(crate) fn add(&mut self, state: MemberState) {
+        self.needs_all_rings |= !state.is_doubtful();
         let is_routine = state == MemberState::first_of_generation(0) || state.status() == Status::Left;
         self.waiting = self.waiting.max(Some(if is_routine { Urgency::Routine } else { Urgency::Urgent }));
     }
@@ -58,9 +68,17 @@ impl Flood {
         })
     }
 
+    /// The number of rings for the next flood. `None` means all. A mass failure needs all, because it leaves gaps in the rings, and
+    /// updates wait for a token at each hop.
+    pub(crate) fn rings(&self, suspects: usize, members: usize) -> Option<usize> {
+        let is_mass_failure = suspects > FEW_SUSPECTS.min(members / MEMBERS_PER_SUSPECT);
+        if self.needs_all_rings || is_mass_failure { None } else { Some(NARROW_RINGS) }
+    }
+
     /// Pays for a flood that leaves now. The price varies at random. All nodes see the same updates, so their buckets would otherwise
     /// regain tokens at the same moments. An update would then wait for a whole token at each hop.
     pub(crate) fn start(&mut self, now: Time, period: Duration, random: &mut Random) {
+        self.needs_all_rings = false;
         let is_urgent = self.waiting.take() == Some(Urgency::Urgent);
         let cost = if is_urgent { SUSTAINED.cost } else { ROUTINE_COST };
         let unit = period.mul_f64(random.random_range(0.5..1.5));
@@ -73,6 +91,7 @@ impl Flood {
     /// All partners have received the updates in other messages.
     pub(crate) const fn cancel(&mut self) {
         self.waiting = None;
+        self.needs_all_rings = false;
     }
 }
 
