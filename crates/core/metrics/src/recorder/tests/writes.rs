@@ -78,6 +78,16 @@ fn a_write_lost_with_its_writer_is_not_unconverged() {
 }
 
 #[test]
+fn a_write_of_a_restarted_node_that_all_others_ignore_is_unconverged() {
+    let mut recorder = faulty(&[(FaultKind::Restart, 0)]);
+    recorder.begin(0, ms(2_000));
+    recorder.end(0, ms(3_000));
+    recorder.intend(NodeId(0), ms(4_000), &"k0".into(), Some(128));
+    feed(&mut recorder, &[(4_000, 0, wrote(1, dot(0, 1)))]);
+    assert_eq!(converged(&recorder).unconverged_writes, 1);
+}
+
+#[test]
 fn a_node_counts_for_writes_until_it_goes_down() {
     let mut recorder = faulty(&[(FaultKind::Crash, 2)]);
     for at in [2_000, 5_000] {

@@ -135,7 +135,9 @@ impl Reach<'_> {
     /// Whether the writer went down before another node had the write.
     pub(crate) fn was_lost_with_writer(&self) -> bool {
         if self.is_inspected() {
-            !(self.is_writer_up || self.has_left_writer && self.write.is_held)
+            // After a restart of the writer, the versions of all nodes also cover a write that none of them got.
+            let is_only_covered = !self.has_left_writer && !self.write.is_lacked;
+            !self.is_writer_up && (!self.write.is_held || is_only_covered)
         } else {
             self.cannot_spread()
         }
