@@ -4,6 +4,7 @@ mod allocation;
 mod cluster;
 mod consensus;
 mod corpus;
+mod detector;
 mod election;
 mod ended_writers;
 mod faults;

@@ -1,0 +1,178 @@
+//! Single rules of the failure detector, with one node and scripted peers.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use crate::world::contact;
+use rumormill_node::{Body, Compression, Config, Lifeguard, MemberState, Message, Names, Node, Update};
+use rumormill_protocol::{Command, LinkEvent, NodeId, Output, Protocol, Start, Status, Time, WarmBoot};
+
+const ME: NodeId = NodeId(0);
+const REPORTER: NodeId = NodeId(1);
+const SUSPECT: NodeId = NodeId(2);
+
+struct Script {
+    node: Node,
+    now: Time,
+    dialled: Vec<NodeId>,
+}
+
+impl Script {
+    /// A node that is connected with the reporter and the suspect. Its timers run only in `run_until`.
+    fn new(members: u32) -> Self {
+        let config = Config { lifeguard: Lifeguard { probe: false, ..Lifeguard::ALL }, ..Config::default() };
+        let start = Start { me: ME, address: contact(0).address, generation: 0, seed: 7 };
+        let mut node = Node::new(&Arc::new(config), &start, Time::ZERO);
+        let warm = WarmBoot::new((0..members).map(contact).collect(), Vec::new());
+        node.handle_command(Time::ZERO, Command::Warm(Arc::new(warm)));
+        let mut script = Self { node, now: Time::ZERO, dialled: Vec::new() };
+        for peer in [REPORTER, SUSPECT] {
+            script.node.handle_link(Time::ZERO, peer, LinkEvent::Up);
+            for (_, body) in script.sent() {
+                if matches!(body, Body::Hello(_)) {
+                    script.receive(0, peer, body);
+                }
+            }
+        }
+        script
+    }
+
+    fn sent(&mut self) -> Vec<(NodeId, Body)> {
+        let mut sent = Vec::new();
+        while let Some(output) = self.node.poll_output() {
+            match output {
+                Output::Send { to, message, .. } => sent.push((to, message.body)),
+                Output::Connect(peer) => self.dialled.push(peer),
+                _ => {}
+            }
+        }
+        sent
+    }
+
+    fn receive(&mut self, second: u64, from: NodeId, body: Body) -> Vec<(NodeId, Body)> {
+        self.now = Time::ZERO + Duration::from_secs(second);
+        self.node.handle_message(
+            self.now,
+            from,
+            Message { names: Names::Full, compression: Compression::None, body },
+        );
+        self.sent()
+    }
+
+    fn report(&mut self, second: u64, member: NodeId, status: Status) {
+        self.receive(second, REPORTER, Body::Updates(vec![update(member, status)]));
+    }
+
+    fn run_until(&mut self, second: u64) -> Vec<(NodeId, Body)> {
+        let end = Time::ZERO + Duration::from_secs(second);
+        while let Some(due) = self.node.poll_timeout().filter(|due| *due <= end) {
+            self.now = self.now.max(due);
+            self.node.handle_timeout(self.now);
+        }
+        self.sent()
+    }
+}
+
+fn update(member: NodeId, status: Status) -> Update {
+    Update::new(member, MemberState::alive(1).with(status))
+}
+
+/// The status of the suspect after a suspicion, a message with these updates, and the report of its death.
+fn status_after_death(from: NodeId, updates: Vec<Update>) -> Status {
+    let mut script = Script::new(1_000);
+    script.report(4, SUSPECT, Status::Suspect);
+    script.receive(8, from, Body::Updates(updates));
+    script.report(9, SUSPECT, Status::Dead);
+    script.node.view().status(SUSPECT)
+}
+
+#[test]
+fn the_death_of_a_silent_suspect_is_believed() {
+    assert_eq!(status_after_death(REPORTER, Vec::new()), Status::Dead);
+}
+
+#[test]
+fn the_death_of_a_member_that_has_just_sent_a_message_is_doubted() {
+    assert_eq!(status_after_death(SUSPECT, Vec::new()), Status::Suspect);
+}
+
+#[test]
+fn a_death_that_a_suspect_reports_is_doubted() {
+    assert_eq!(status_after_death(NodeId(3), vec![update(REPORTER, Status::Suspect)]), Status::Suspect);
+}
+
+#[test]
+fn a_death_is_doubted_if_its_reporter_had_lost_contact_with_this_node() {
+    assert_eq!(status_after_death(REPORTER, vec![update(ME, Status::Suspect)]), Status::Suspect);
+}
+
+#[test]
+fn deaths_are_doubted_after_two_members_have_refuted_theirs() {
+    let mut script = Script::new(1_000);
+    let returning = [NodeId(10), NodeId(11)];
+    for (second, status) in [(1, Status::Suspect), (5, Status::Dead)] {
+        for member in returning {
+            script.report(second, member, status);
+        }
+    }
+    let refutations = returning.map(|member| Update::new(member, MemberState::alive(2)));
+    script.receive(6, REPORTER, Body::Updates(refutations.to_vec()));
+    script.report(7, SUSPECT, Status::Suspect);
+    script.report(11, SUSPECT, Status::Dead);
+    assert_eq!(script.node.view().status(SUSPECT), Status::Suspect);
+}
+
+#[test]
+fn silent_peers_get_the_last_ping_for_a_suspect_without_a_connection() {
+    let mut script = Script::new(1_000);
+    let distant = NodeId(9);
+    let updates = vec![
+        update(REPORTER, Status::Suspect),
+        update(SUSPECT, Status::Suspect),
+        update(distant, Status::Dead),
+    ];
+    script.receive(1, NodeId(3), Body::Updates(updates));
+    // A doubted death takes 4 · log10(1,000) = 12 s.
+    for (second, expected_pings) in [(12, 0), (14, 1)] {
+        let sent = script.run_until(second);
+        let pings = sent.iter().filter(|(to, body)| *to == SUSPECT && matches!(body, Body::Ping { .. }));
+        assert_eq!(pings.count(), expected_pings);
+    }
+    assert_eq!(script.node.view().status(distant), Status::Dead);
+}
+
+#[test]
+fn a_partner_that_returns_over_its_old_connection_gets_the_member_table() {
+    let mut script = Script::new(3);
+    script.report(2, SUSPECT, Status::Suspect);
+    script.report(7, SUSPECT, Status::Dead);
+    script.run_until(9);
+    assert_eq!(script.node.view().status(SUSPECT), Status::Dead);
+    script.receive(9, SUSPECT, Body::Updates(vec![Update::new(SUSPECT, MemberState::alive(2))]));
+    let sent = script.run_until(15);
+    assert!(sent.iter().any(|(to, body)| *to == SUSPECT && matches!(body, Body::Members { .. })), "{sent:?}");
+}
+
+/// The number of partners that receive these updates immediately.
+fn flooded_partners(updates: Vec<Update>) -> usize {
+    let mut script = Script::new(1_000);
+    script.run_until(11);
+    for partner in script.dialled.clone() {
+        script.node.handle_link(script.now, partner, LinkEvent::Up);
+    }
+    // The source is no partner.
+    let sent = script.receive(11, NodeId(3), Body::Updates(updates));
+    let receivers = sent.iter().filter(|(_, body)| matches!(body, Body::Updates(_))).map(|(to, _)| *to);
+    receivers.collect::<BTreeSet<_>>().len()
+}
+
+#[test]
+fn few_suspicions_flood_half_of_the_partners() {
+    let suspicions =
+        |count: u32| (10..10 + count).map(|member| update(NodeId(member), Status::Suspect)).collect();
+    assert_eq!([1, 10, 100].map(suspicions).map(flooded_partners), [4, 4, 8]);
+}
+
+#[test]
+fn a_refutation_floods_all_partners() {
+    assert_eq!(flooded_partners(vec![Update::new(SUSPECT, MemberState::alive(2))]), 8);
+}
