@@ -304,7 +304,9 @@ def wrong(scenario, variant):
         return wrong_bytes(variant)
     counts = {f"membership.{key}": variant["membership"][key] for key in ("unknown_pairs", "phantom_pairs", "old_life_pairs")}
     counts["undetected"] = variant["detection"]["undetected"]
-    counts["unconverged_writes"] = variant["convergence"]["unconverged_writes"]
+    # The writes of a node that has left can expire before a cut of several minutes ends.
+    if "leaves_per_second" not in scenario["workload"] or not any(fault.get("for", "").endswith("m") for fault in scenario["fault"]):
+        counts["unconverged_writes"] = variant["convergence"]["unconverged_writes"]
     counts |= {key: variant["content"][key] for key in ("diverged", "lost_keys")}
     node = scenario["node"]
     confirms = node.get("lifeguard", "all") in ("all", "suspicion") and node.get("indirect_probes") != 0

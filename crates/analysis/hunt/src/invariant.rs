@@ -1,6 +1,6 @@
 use std::{fmt, mem::discriminant};
 
-use rumormill_metrics::{Anomaly, AnomalyKind, Limit, NotChecked, VariantResult};
+use rumormill_metrics::{Anomaly, AnomalyKind, Limit, VariantResult};
 use rumormill_protocol::{LIBRARY, Unreported};
 
 use crate::{
@@ -72,7 +72,7 @@ impl Invariant {
             Self::Shards => run.shards.is_some(),
             Self::Writes => !run.lacks(Unreported::Writes),
             Self::Values => run.convergence.disappeared.is_some(),
-            Self::Content => run.content.not_checked != Some(NotChecked::NotShown),
+            Self::Content => run.content.diverged.is_some(),
             Self::Library | Self::Limit(_) => true,
         }
     }

@@ -188,9 +188,6 @@ impl<'a> Recorder<'a> {
         let planned = self.truth.faults.begin(fault, at).clone();
         self.observe(at, Observation::FaultBegan(fault));
         for node in planned.nodes {
-            if planned.kind == FaultKind::Leave {
-                self.record_goodbye(node, at);
-            }
             match planned.kind {
                 FaultKind::JoinStorm => self.join(node, at),
                 FaultKind::Leave if planned.lasts.is_none() => {
@@ -201,7 +198,7 @@ impl<'a> Recorder<'a> {
                 _ => {}
             }
             if planned.kind == FaultKind::Leave {
-                self.truth.keys.record_goodbye(node);
+                self.record_goodbye(node, at);
             }
         }
         self.check_recovery(at);
@@ -227,9 +224,8 @@ impl<'a> Recorder<'a> {
 
     /// A node leaves now.
     pub fn left(&mut self, node: NodeId, at: Time) {
-        self.record_goodbye(node, at);
         self.record_node_down(node, at, DepartureKind::Leave);
-        self.truth.keys.record_goodbye(node);
+        self.record_goodbye(node, at);
         self.check_recovery(at);
     }
 
@@ -263,8 +259,11 @@ impl<'a> Recorder<'a> {
     }
 
     fn record_goodbye(&mut self, node: NodeId, at: Time) {
-        self.truth.writes.record_goodbye(node, at);
-        self.truth.catch_up.record_goodbye(node);
+        self.truth.keys.record_goodbye(node);
+        if self.scenario.node.traits.key_expiry.after_goodbye.is_some() {
+            self.truth.writes.record_goodbye(node, at);
+            self.truth.catch_up.record_goodbye(node);
+        }
     }
 
     fn record_node_up(&mut self, node: NodeId, at: Time) {

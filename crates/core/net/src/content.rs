@@ -165,7 +165,11 @@ impl Tally {
         if version > 0 {
             tally.writes_hash += mix(!salt ^ version);
         }
-        if role.last_write.is_some_and(|last| version >= last) {
+        // A version alone does not prove the last write. A higher one belongs to a write of the protocol, which may have replaced it.
+        if role
+            .last_write
+            .is_some_and(|last| version > last || log.iter().any(|entry| entry.dot.counter == last))
+        {
             tally.last_writes += 1;
         }
         for entry in log.iter().filter(|entry| is_content(entry)) {

@@ -16,8 +16,8 @@ pub struct StoredContent<'a> {
 /// The keys that a protocol drops on purpose. By default there are none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct KeyExpiry {
-    /// Whether nodes drop the keys of a writer that has said goodbye.
-    pub after_goodbye: bool,
+    /// The time after a writer's goodbye from which nodes may drop its keys.
+    pub after_goodbye: Option<Duration>,
     /// Whether a restarted writer begins without keys.
     pub after_restart: bool,
     /// The shortest time for which nodes pass on the keys of a writer that is down. `None` if they always do.

@@ -100,7 +100,7 @@ impl Protocol for Node {
                 }
             }
             Body::Nack { seq } => self.membership.handle_nack(seq),
-            Body::Updates(updates) => self.membership.apply_updates(cx, from, &updates),
+            Body::Updates(updates) => self.handle_updates(from, &updates),
             Body::Pull { salt, checksum } => {
                 self.answer_pull(from, salt, checksum);
                 self.compare(from, salt, checksum);

@@ -282,7 +282,11 @@ impl Settings for NodeSettings {
             has_consensus: true,
             boots_with_history: true,
             shares_stores: true,
-            key_expiry: KeyExpiry { after_goodbye: true, ..KeyExpiry::default() },
+            // The clock of a node can run twice as fast, and the node rounds to whole seconds.
+            key_expiry: KeyExpiry {
+                after_goodbye: Some(self.expire_after.saturating_sub(Duration::from_secs(1)) / 2),
+                ..KeyExpiry::default()
+            },
             uses_zstd: self.compression == Compression::Zstd,
             ..ProtocolTraits::default()
         }

@@ -128,7 +128,7 @@ impl ExpectedKeys {
     pub(crate) fn record_goodbye(&mut self, node: NodeId) {
         let Some(writer) = self.writers.get_mut(node.index()) else { return };
         writer.has_said_goodbye = true;
-        if self.expiry.after_goodbye {
+        if self.expiry.after_goodbye.is_some() {
             writer.first_kept_generation = writer.ended.len();
         }
     }
@@ -154,8 +154,9 @@ impl ExpectedKeys {
             // Until its first write, a restarted writer has only keys of earlier generations.
             return self.expiry.after_restart && writer.current.last == 0;
         }
-        self.expiry.after_goodbye && writer.has_said_goodbye
-            || self.expiry.after_down_for.is_some_and(|kept_for| at >= stopped_at + kept_for)
+        let has_passed = |kept_for| at >= stopped_at + kept_for;
+        writer.has_said_goodbye && self.expiry.after_goodbye.is_some_and(has_passed)
+            || self.expiry.after_down_for.is_some_and(has_passed)
     }
 
     /// The number of keys of live writers that a survivor has had, and that the report lacks.

@@ -240,7 +240,7 @@ impl Writes {
         self.pending.retain(|_, request| request.writer != node);
     }
 
-    /// A node leaves the cluster.
+    /// A node leaves the cluster, and its protocol lets the keys of such nodes expire.
     pub(crate) fn record_goodbye(&mut self, node: NodeId, at: Time) {
         self.goodbyes.insert(node, at);
     }

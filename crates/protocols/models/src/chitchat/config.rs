@@ -55,7 +55,7 @@ impl Settings for ChitchatConfig {
             write_bytes_max: Some(WRITE_BYTES_MAX),
             text_encoding: Some(TextEncoding::Base64),
             key_expiry: KeyExpiry {
-                after_goodbye: false,
+                after_goodbye: None,
                 after_restart: true,
                 after_down_for: Some(self.dead_node_grace_period / 2),
             },

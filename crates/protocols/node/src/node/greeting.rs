@@ -1,6 +1,6 @@
 //! The first messages on a connection: both ends send a Hello with hashes, and then send what the other end lacks.
 
-use std::iter::repeat;
+use std::{iter::repeat, time::Duration};
 
 use rand::seq::IndexedRandom;
 use rumormill_protocol::{Cause, Channel, Contact, NodeId, Output, Status};
@@ -14,6 +14,9 @@ use crate::{
 
 impl Node {
     pub(super) fn handle_hello(&mut self, from: NodeId, theirs: &Hello) {
+        if theirs.joining && self.cx.members.has_expired(from) {
+            self.cx.repeat_goodbye(from, from);
+        }
         let joins = theirs.joining || self.cx.stage == Stage::Joining;
         let recent_only = self.decide_recent_only(from, theirs.state, joins);
         let roster_len = self.cx.members.roster_len();
@@ -37,6 +40,20 @@ impl Node {
             self.quorum.send_chosen(&mut self.cx, from);
         }
         self.replication.end_recall_if_equal(&mut self.cx, theirs);
+    }
+
+    /// Applies updates. A seed node tells a returning node in this way that its last goodbye has expired.
+    pub(super) fn handle_updates(&mut self, from: NodeId, updates: &[Update]) {
+        let cx = &mut self.cx;
+        let is_own_expiry = |update: &Update| {
+            update.member == cx.start.me
+                && update.state.generation() + 1 == cx.start.generation
+                && Duration::from_millis(update.age_ms.into()) >= cx.config.expire_after
+        };
+        if cx.stage == Stage::Joining && updates.iter().any(is_own_expiry) {
+            self.replication.confirm_expiry(cx);
+        }
+        self.membership.apply_updates(cx, from, updates);
     }
 
     /// Sends the whole member table. Members of a common roster need no names.

@@ -1,12 +1,12 @@
 //! The writes and deletes of this node.
 //!
-//! A restarted node has forgotten its earlier writes, but other nodes have not. Deletes and writes to shared keys depend on them, so new
+//! A restarted node has forgotten its earlier writes, but other nodes have not. Writes to shared keys depend on them, so new
 //! writes wait until a peer has sent them. After [`RECALL`], the node writes without them. No key is lost then: the earlier writes are
 //! [gaps](super::gaps) in its log, which peers fill later.
 
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_protocol::{Dot, Event, Key, Refusal, Time, Value};
+use rumormill_protocol::{Dot, Event, Key, Refusal, Time, Value, is_shared};
 
 use super::{Replication, store::sweep};
 use crate::{node::Context, util::limits::COUNTER_BITS};
@@ -23,6 +23,8 @@ pub(super) struct LocalWrites {
     /// The time at which the node stops waiting for its earlier writes. `None` if it does not wait.
     recalls: Option<Time>,
     waiting: VecDeque<LocalWrite>,
+    /// Whether a sweep of the earlier generations waits too.
+    owes_sweep: bool,
 }
 
 /// A requested write.
@@ -44,7 +46,7 @@ impl Replication {
     /// The end of the wait, if any writes wait.
     #[inline]
     pub(crate) fn next_recall(&self) -> Option<Time> {
-        self.local.recalls.filter(|_| !self.local.waiting.is_empty())
+        self.local.recalls.filter(|_| self.local.owes_sweep || !self.local.waiting.is_empty())
     }
 
     /// Makes a write, now or when the node knows its earlier ones.
@@ -59,9 +61,22 @@ impl Replication {
         }
     }
 
+    /// This node returns after its keys have expired. A sweep makes that final. Otherwise a peer that missed the goodbye would spread its
+    /// old values again.
+    pub(crate) fn confirm_expiry(&mut self, cx: &mut Context) {
+        if self.local.recalls.is_some_and(|until| until > cx.now) {
+            self.local.owes_sweep = true;
+        } else {
+            self.sweep(cx);
+        }
+    }
+
     /// Ends the wait for earlier writes.
     pub(crate) fn end_recall(&mut self, cx: &mut Context) {
         if self.local.recalls.take().is_some() {
+            if std::mem::take(&mut self.local.owes_sweep) {
+                self.sweep(cx);
+            }
             for write in std::mem::take(&mut self.local.waiting) {
                 self.write_now(cx, write);
             }
@@ -77,7 +92,7 @@ impl Replication {
         if let Some(refusal) = Refusal::check(&key, value.as_deref().unwrap_or_default()) {
             return cx.emit(refused(refusal));
         }
-        if value.is_none() && !self.store.has(me, &key) {
+        if value.is_none() && !self.may_exist(cx, &key) {
             return cx.emit(refused(Refusal::Absent));
         }
         let deletes = value.is_none();
@@ -88,14 +103,25 @@ impl Replication {
         let Some(entry) = entry else { return cx.emit(refused(Refusal::TooManyKeys)) };
         cx.emit(Event::Wrote { number, dot: entry.dot });
         self.record_local_write(cx, entry.dot);
-        // Nobody asked for the sweep, so it has no event.
-        if deletes
-            && generation == 0
-            && sweep::is_due(self.store.log(me))
-            && let Some(sweep) = self.store.sweep(me)
-        {
-            self.record_local_write(cx, sweep.dot);
+        if deletes && generation == 0 && sweep::is_due(self.store.log(me)) {
+            self.sweep(cx);
         }
+    }
+
+    /// Writes a sweep that keeps the keys of this generation. Nobody asked for it, so there is no event.
+    fn sweep(&mut self, cx: &mut Context) {
+        if let Some(entry) = self.store.sweep(cx.start.me, u64::from(cx.start.generation) << COUNTER_BITS) {
+            self.record_local_write(cx, entry.dot);
+        }
+    }
+
+    /// Whether a key has a value. After a restart, other nodes may have one for a key that this node does not know.
+    fn may_exist(&self, cx: &Context, key: &Key) -> bool {
+        let me = cx.start.me;
+        self.store.has(me, key)
+            || cx.start.generation > 0
+                && !is_shared(key)
+                && self.store.log(me).iter().all(|entry| entry.key != *key)
     }
 
     fn record_local_write(&mut self, cx: &mut Context, dot: Dot) {

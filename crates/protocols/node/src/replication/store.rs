@@ -199,10 +199,10 @@ impl NodeStore {
         self.append(writer, floor, key, Arc::from([]), true)
     }
 
-    /// Writes a sweep, which lists the keys that all nodes keep. Returns `None` if the list would be too long.
-    pub(crate) fn sweep(&mut self, writer: NodeId) -> Option<Entry> {
-        let value = sweep::value(self.log(writer))?;
-        self.append(writer, 0, Arc::from(sweep::KEY), value, false)
+    /// Writes a sweep, which keeps the keys that have got a value above the counter `floor`. Returns `None` if the list would be too long.
+    pub(crate) fn sweep(&mut self, writer: NodeId, floor: u64) -> Option<Entry> {
+        let value = sweep::value(self.writes_after(writer, floor))?;
+        self.append(writer, floor, Arc::from(sweep::KEY), value, false)
     }
 
     fn append(&mut self, writer: NodeId, floor: u64, key: Key, value: Value, deletes: bool) -> Option<Entry> {
@@ -412,7 +412,7 @@ mod tests {
             for (key, kind, receives) in steps {
                 let key = Arc::from(["a", "b", "c", "d", "e"][key]);
                 let write = match kind {
-                    0 => source.sweep(writer),
+                    0 => source.sweep(writer, 0),
                     1 | 2 => source.delete(writer, 0, key),
                     _ => source.write(writer, 0, key, Arc::from([kind])),
                 };

@@ -75,6 +75,7 @@ fn a_restarted_node_that_writes_alone_gets_its_keys_back_while_it_goes_on_writin
         world.crash(WRITER);
         isolate(world, WRITER);
         world.restart(WRITER, 1, NodeId(0));
+        world.command(WRITER, Command::Delete { number: 1, key: "k3".into() });
         for step in 0..300 {
             world.command(WRITER, put("new"));
             world.run(Duration::from_millis(200));
@@ -82,7 +83,7 @@ fn a_restarted_node_that_writes_alone_gets_its_keys_back_while_it_goes_on_writin
                 world.heal();
             }
         }
-        assert_eq!(["k1", "k2", "k3", "new"].map(|key| holders(world, key)), [12; 4]);
+        assert_eq!(["k1", "k2", "k3", "new"].map(|key| holders(world, key)), [12, 12, 0, 12]);
     });
 }
 
@@ -135,7 +136,7 @@ fn a_later_node_never_learns_of_an_expired_member_and_agrees_with_its_peers() {
 }
 
 #[test]
-fn nodes_agree_on_the_keys_of_a_member_that_returns_after_only_some_dropped_them() {
+fn expired_keys_stay_away_when_their_writer_and_a_node_with_old_values_return() {
     in_each_world(|world| {
         isolate(world, NodeId(3));
         leave(world);
@@ -144,6 +145,21 @@ fn nodes_agree_on_the_keys_of_a_member_that_returns_after_only_some_dropped_them
         world.run(seconds(10));
         world.heal();
         world.run(seconds(80));
-        assert!([0, 12].contains(&holders(world, "k1")), "{}", holders(world, "k1"));
+        assert_eq!(holders(world, "k1"), 0);
+    });
+}
+
+#[test]
+fn a_member_that_returns_in_time_keeps_its_keys_although_they_expire_behind_a_cut() {
+    in_each_world(|world| {
+        leave(world);
+        world.run(seconds(5));
+        isolate(world, NodeId(3));
+        world.restart(WRITER, 1, NodeId(0));
+        world.run(seconds(70));
+        assert_eq!(holders(world, "k1"), 11);
+        world.heal();
+        world.run(seconds(80));
+        assert_eq!(holders(world, "k1"), 12);
     });
 }

@@ -298,7 +298,7 @@ mod tests {
         }
 
         fn sweep(&mut self, node: usize) {
-            self.stores[node].sweep(NodeId(node as u32)).expect("there is room");
+            self.stores[node].sweep(NodeId(node as u32), 0).expect("there is room");
         }
 
         /// Sends a node at most `most` writes of a writer that another node has and it lacks.

@@ -5,8 +5,8 @@
 //! writes of all other keys. The sweep itself stays until the next one, like any other write. So no node needs a clock, and a node that
 //! returns after years receives the sweep.
 //!
-//! A sweep drops no writes of shared keys, because the writes that they superseded are in other logs. A restarted writer writes no sweeps,
-//! because it cannot be sure that it knows all its keys.
+//! A sweep drops no writes of shared keys, because the writes that they superseded are in other logs. A restarted writer cannot be sure that
+//! it knows all its keys. So it writes a sweep only if its earlier keys have expired.
 
 use rumormill_protocol::{Entry, MAX_VALUE_BYTES, Value, is_shared};
 
