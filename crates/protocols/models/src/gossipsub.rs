@@ -65,7 +65,14 @@ pub struct Gossipsub {
     heartbeat: Option<Time>,
     /// The counter of this node's last write.
     written: u64,
+    /// The end of the wait for a first peer. `None` if the node does not wait.
+    waits_until: Option<Time>,
+    /// The numbers and lengths of the writes that wait with it.
+    early_writes: Vec<(u64, usize)>,
 }
+
+/// The longest time that the writes of a starting node wait for its first peer. A message without a peer would reach nobody.
+const FIRST_PEER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A message is longer than its write by at most this many bytes, for the topic and some lengths.
 const OVERHEAD_BYTES_MAX: usize = 64;
@@ -128,6 +135,8 @@ impl Protocol for Gossipsub {
             validating: VecDeque::new(),
             heartbeat: None,
             written: written_before(start.generation),
+            waits_until: None,
+            early_writes: Vec::new(),
         }
     }
 
@@ -136,7 +145,10 @@ impl Protocol for Gossipsub {
             return;
         }
         match message {
-            Rpc::Subscribe(topic, true) => self.handle_subscription(now, from, topic),
+            Rpc::Subscribe(topic, true) => {
+                self.handle_subscription(now, from, topic);
+                self.publish_early_writes(now);
+            }
             // A node keeps its topics until it leaves.
             Rpc::Subscribe(_, false) => self.forget(from),
             Rpc::Publish(post) => self.receive(now, from, post),
@@ -211,6 +223,9 @@ impl Protocol for Gossipsub {
                 }
             }
             Command::Leave if self.heartbeat.is_some() => self.leave(),
+            Command::Put { number, value, .. } if self.waits_until.is_some() => {
+                self.early_writes.push((number, value.len()));
+            }
             Command::Put { number, value, .. } if self.heartbeat.is_some() => {
                 self.publish(now, number, value.len());
             }
@@ -261,6 +276,7 @@ impl Gossipsub {
     fn begin(&mut self, now: Time) {
         let phase = self.config.settings.heartbeat_interval.mul_f64(self.random.random());
         self.heartbeat = Some(now + phase);
+        self.waits_until = Some(now + FIRST_PEER_TIMEOUT);
         // Some draws find nobody. Each heartbeat draws another member if necessary.
         for _ in 0..2 * self.config.connections {
             self.dial(now);
@@ -305,6 +321,9 @@ impl Gossipsub {
     }
 
     fn run_heartbeat(&mut self, now: Time) {
+        if self.waits_until.is_some_and(|until| until <= now) {
+            self.publish_early_writes(now);
+        }
         self.promises.retain(|_, (_, until)| *until > now);
         for peer in self.peers.values_mut() {
             peer.shift(now);
@@ -349,6 +368,13 @@ impl Gossipsub {
         self.cache.insert(now, post, None);
         for peer in self.choose_receivers(topic) {
             self.send_post(peer, post);
+        }
+    }
+
+    fn publish_early_writes(&mut self, now: Time) {
+        self.waits_until = None;
+        for (number, bytes) in std::mem::take(&mut self.early_writes) {
+            self.publish(now, number, bytes);
         }
     }
 
