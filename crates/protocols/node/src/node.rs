@@ -117,6 +117,8 @@ impl Protocol for Node {
             Body::Digest(digest) => self.replication.handle_digest(cx, from, &digest),
             Body::Versions(digest) => self.replication.handle_versions(cx, from, &digest),
             Body::Want { eager, after } => self.replication.handle_want(cx, from, eager, &after),
+            // This is the rest of a transfer whose start was lost with the previous connection. It would leave a gap.
+            Body::Delta { .. } if cx.links.awaits_first_hello(from) => {}
             Body::Delta { complete, entries } => self.replication.handle_delta(cx, from, complete, &entries),
             Body::Rumors(entries) => self.replication.handle_rumors(cx, from, &entries),
             Body::Run { after, entries } => self.replication.handle_run(cx, from, after, &entries),

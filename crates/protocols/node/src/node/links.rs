@@ -28,6 +28,7 @@ struct Link {
     named: u32,
     /// The last Hello to the peer and the length of the log at that time, until the peer's Hello arrives.
     pending_hello: Option<Box<(Hello, u64)>>,
+    awaits_first_hello: bool,
     role: LinkRole,
     /// The hash of the peer's member table at the last Hello, until this node sends its own table.
     table_hash: Option<u64>,
@@ -74,6 +75,7 @@ impl PeerLinks {
             common_roster: 0,
             named: 0,
             pending_hello: None,
+            awaits_first_hello: true,
             role: LinkRole::Undecided,
             table_hash: None,
             contact: Liveness { heard_at: now, since: now },
@@ -179,6 +181,11 @@ impl PeerLinks {
         self.links.get(peer).is_some_and(|link| link.pending_hello.is_none())
     }
 
+    /// Whether a connection is up, and no Hello has arrived over it. The peer wrote the messages until then before it had this connection.
+    pub(in crate::node) fn awaits_first_hello(&self, peer: NodeId) -> bool {
+        self.links.get(peer).is_some_and(|link| link.awaits_first_hello)
+    }
+
     /// Notes a Hello to a peer. `log_end` is the present length of this node's log.
     pub(in crate::node) fn record_sent_hello(&mut self, peer: NodeId, hello: Hello, log_end: u64) {
         if let Some(link) = self.links.get_mut(peer) {
@@ -196,6 +203,7 @@ impl PeerLinks {
     ) -> Option<(Hello, u64)> {
         let link = self.links.get_mut(peer)?;
         let (mine, log_end) = *link.pending_hello.take()?;
+        link.awaits_first_hello = false;
         link.table_hash = Some(theirs.members);
         link.common_roster =
             if mine.roster == theirs.roster { u32::try_from(roster_len).unwrap_or(u32::MAX) } else { 0 };

@@ -12,6 +12,7 @@ use rumormill_protocol::{Cause, Channel, Dot, Entry, NodeId};
 
 use super::{Replication, batches::weight};
 use crate::{
+    config::StateTransfer,
     node::Context,
     util::{
         limits::{CHUNK_BYTES, COUNTER_BITS, DIGEST_WRITERS},
@@ -71,7 +72,10 @@ impl Replication {
     /// Takes the writes of a run that fill gaps. Returns whether there were any. They do not enter the log of applied writes, because
     /// announcements and backlogs know only versions.
     pub(super) fn fill_gaps(&mut self, cx: &mut Context, run: &[Entry]) -> bool {
-        let Some(last) = closed_part(cx, run).last() else { return false };
+        // Full state also repairs the logs of running writers, because a connection can end between two pages of one log.
+        let checked =
+            if matches!(cx.config.state, StateTransfer::Full { .. }) { run } else { closed_part(cx, run) };
+        let Some(last) = checked.last() else { return false };
         let added = self.store.fill_gaps(last.dot.writer, run);
         for &dot in &added {
             self.report_applied(cx, dot);

@@ -130,15 +130,20 @@ impl NodeStore {
     /// Adds the writes of one writer that this node has skipped: they are older than its version, but the newest ones of their keys.
     /// Returns them, ascending. The order of the calls does not change the final log.
     pub(crate) fn fill_gaps(&mut self, writer: NodeId, run: &[Entry]) -> Vec<Dot> {
-        let version = self.version(writer);
-        let is_skipped = |entry: &&Entry| entry.dot.counter < version && self.entry(entry.dot).is_none();
+        let held = self.log(writer);
+        // Most runs of a full state are the same log in memory.
+        if std::ptr::eq(held, run) {
+            return Vec::new();
+        }
+        let is_skipped = |entry: &&Entry| {
+            held.binary_search_by_key(&entry.dot, |held| held.dot).is_err_and(|index| index < held.len())
+        };
         let skipped: BTreeMap<Dot, &Entry> =
             run.iter().filter(is_skipped).map(|entry| (entry.dot, entry)).collect();
         if skipped.is_empty() {
             return Vec::new();
         }
-        let mut by_key: BTreeMap<&str, &Entry> =
-            self.log(writer).iter().map(|entry| (&*entry.key, entry)).collect();
+        let mut by_key: BTreeMap<&str, &Entry> = held.iter().map(|entry| (&*entry.key, entry)).collect();
         for &entry in skipped.values() {
             if by_key.get(&*entry.key).map_or(by_key.len() < MAX_KEYS, |held| held.dot < entry.dot) {
                 by_key.insert(&entry.key, entry);

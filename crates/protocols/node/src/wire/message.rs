@@ -191,9 +191,9 @@ impl Update {
 /// A short hash of what a node holds. Its salt changes, so that two different tables do not have equal hashes twice in a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StateChecksum {
-    /// Of the member table.
+    /// The hash of the member table.
     pub members: u16,
-    /// Of all writes.
+    /// The hash of all writes.
     pub state: u16,
 }
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::world::{World, contact, put};
-use rumormill_node::{Config, Peers};
-use rumormill_protocol::{Command, NodeId, Protocol};
+use crate::world::{World, contact, entry, put};
+use rumormill_node::{Body, Config, Peers, StateTransfer};
+use rumormill_protocol::{Command, LinkEvent, NodeId, Protocol};
 
 fn config(peers: Peers) -> Config {
     Config { peers, ..Config::default() }
@@ -72,4 +72,27 @@ fn nodes_find_writes_that_rumors_missed() {
     world.loss = 0.0;
     world.run(Duration::from_secs(60));
     assert!(agree(&world, 60));
+}
+
+#[test]
+fn the_rest_of_a_transfer_does_not_count_on_a_new_connection() {
+    let mut world = World::warm(3, &Config::default());
+    world.run(Duration::from_secs(5));
+    world.tell(NodeId(0), NodeId(1), LinkEvent::Up);
+    world.forge(NodeId(1), NodeId(0), Body::Delta { complete: true, entries: vec![entry(1, 5)] });
+    world.run(Duration::from_secs(5));
+    assert!(world.live().all(|node| node.view().version(NodeId(1)) == 3), "write 4 is missing");
+}
+
+#[test]
+fn full_state_brings_the_writes_of_a_lost_page() {
+    let state = StateTransfer::Full { every: Duration::from_secs(1) };
+    for typed in [false, true] {
+        let mut world = World::warm(3, &Config { state, ..Config::default() });
+        world.typed = typed;
+        world.forge(NodeId(1), NodeId(0), Body::FullState(vec![entry(1, 5)].into()));
+        world.forge(NodeId(1), NodeId(2), Body::FullState(vec![entry(1, 4), entry(1, 5)].into()));
+        world.run(Duration::from_secs(20));
+        assert!(world.live().all(|node| node.holds(NodeId(1), "k4")));
+    }
 }
