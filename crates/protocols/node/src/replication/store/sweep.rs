@@ -1,7 +1,7 @@
 //! How nodes forget deletes.
 //!
 //! A delete is a write without a value. It must stay, because a node with earlier writes has to learn of it. After a number of deletes, the
-//! writer writes a *sweep*: a list of its keys that have a value. A node that applies the sweep drops the earlier deletes, and the earlier
+//! writer writes a *sweep*: a list of its keys that have a value. A node that applies the sweep drops the earlier deletes and
 //! writes of all other keys. The sweep itself stays until the next one, like any other write. So no node needs a clock, and a node that
 //! returns after years receives the sweep.
 //!
@@ -46,7 +46,7 @@ pub(crate) fn keeps(sweep: &Entry, entry: &Entry) -> bool {
         return true;
     }
     let (names, _) = sweep.value.as_chunks();
-    !entry.tag.deletes() && names.binary_search(&name(&entry.key)).is_ok()
+    names.binary_search(&name(&entry.key)).is_ok()
 }
 
 fn name(key: &str) -> KeyName {
