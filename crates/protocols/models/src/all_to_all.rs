@@ -41,7 +41,7 @@ const MEMBERS_PER_MESSAGE: usize = 16_384;
 /// A writer sends each write to all other nodes. On a new connection, both nodes report the version up to
 /// which they have each other's writes, and get the rest.
 ///
-/// A seed also sends writes that a joining node cannot get from their writers: the writes that this node made
+/// A seed also sends writes that a joining node cannot get from their writers. These are the writes that this node made
 /// before its restart, and the writes of members that the seed does not consider alive. If a member goes before it has
 /// sent any writes to the new node, that node asks another member for them. Nothing else is
 /// forwarded. So if a writer dies before it has sent a write to a node, that node does not get it.
