@@ -19,9 +19,9 @@ RESULTS="
 compare-10000 2 full state, deltas and digests at 10,000 nodes
 state 8 full state, deltas and digests by size, compression and kind of digest
 detection 1 detection and false alarms against loss, 1,000 nodes
-epidemics 1 rounds of push and push-pull on three clocks
+epidemics 1 rounds of push and push-pull with three kinds of calls
 backends 4 the same scenario in virtual time and on real nodes
-real-10000 5 10,000 real nodes: idle, with writes and with crashes (needs 10,100 open files)
+real-10000 10 10,000 real nodes: idle, with writes and with crashes (needs 10,100 open files)
 gossipsub 17 simulated and real gossipsub nodes (needs the program of --program libp2p-gossipsub)
 chitchat 8 simulated and real chitchat nodes (needs the program of --program chitchat)
 cassandra 1 simulated Cassandra nodes
@@ -87,7 +87,7 @@ epidemics() {
 }
 
 backends() {
-    run compare "$directory/scenario.toml" --backends sim,local --fidelity quic ${quick:+--nodes 40 --duration 115s}
+    run compare "$directory/scenario.toml" --backends sim,local --clock real --fidelity quic ${quick:+--nodes 40 --duration 115s}
     keep result.json
 }
 
@@ -102,7 +102,7 @@ real_10000() {
         keep result.json scenario.toml
     done <<END
 idle
-writes --rate 1
+writes
 crash
 END
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Checks facts that every result of `rumormill compare` must fulfil, even on a slow machine.
 
-usage: check-comparison.py RESULT.json EXIT_CODE
+usage: check-comparison.py RESULT.json
 """
 
 import json
@@ -32,8 +32,7 @@ def claims_of_variant(name: str, variant: dict) -> list[tuple[bool, str]]:
 
 
 def main() -> None:
-    path, code = sys.argv[1], int(sys.argv[2])
-    with open(path, encoding="utf-8") as file:
+    with open(sys.argv[1], encoding="utf-8") as file:
         result = json.load(file)
     variants = {variant["name"]: variant for variant in result["variants"]}
     full, delta, digest = variants["full"], variants["delta"], variants["digest"]
@@ -41,9 +40,7 @@ def main() -> None:
     wire = {name: variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"] for name, variant in variants.items()}
     environment = result["environment"]
     claims = [
-        (code in (0, 3), f"exit code {code} is 0 or 3"),
-        ((code == 0) == (status == "valid"), f"exit code {code} agrees with the verdict {status}"),
-        (status in ("valid", "saturated"), f"the verdict {status} is valid or saturated"),
+        (status == "valid", f"the verdict {status} is valid"),
         (wire["full"] > wire["delta"] > 0, f"full state costs more than delta: {wire}"),
         (wire["full"] > wire["digest"] > 0, f"full state costs more than digests: {wire}"),
         (

@@ -120,12 +120,13 @@ fn run_differences(old: &RunResult, new: &RunResult) -> Vec<String> {
 }
 
 /// The conditions of an experiment that change its metrics.
-fn conditions(variant: &VariantResult) -> [(&'static str, String); 7] {
+fn conditions(variant: &VariantResult) -> [(&'static str, String); 8] {
     let interval = variant.bandwidth.reduction.map(|reduction| reduction.used_interval_us.to_string());
     [
         ("the number of nodes", variant.nodes.to_string()),
         ("the protocol", variant.protocol.clone()),
         ("the backend", variant.backend.map_or("none".into(), |backend| backend.to_string())),
+        ("the clock", variant.clock.map_or("none".into(), |clock| clock.to_string())),
         ("the fidelity", variant.fidelity.clone().unwrap_or("none".into())),
         ("the version of IP", u8::from(variant.ip).to_string()),
         ("the measured phase in seconds", format!("{:.0}", variant.measured_seconds)),

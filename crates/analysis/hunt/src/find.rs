@@ -170,8 +170,10 @@ impl Counterexample {
     fn describe(&self, laboratory: &Laboratory<'_>, sentence: String) -> Result<Find, Error> {
         let (id, run) = self.broken_runs(laboratory).next().expect("a counterexample has a broken run");
         let mut builder = self.attempt.builder(laboratory.base, &laboratory.traits)?;
-        let seed = builder.clone().finish()?.seed_of_repetition(id.repetition());
-        builder.set(&format!("seed={seed}"))?;
+        let first = builder.clone().finish()?;
+        builder.set(&format!("seed={}", first.seed_of_repetition(id.repetition())))?;
+        // Without this key, `run` could choose a longer warm-up.
+        builder.set(&format!("phases.warm_up={}", humantime::format_duration(first.phases.warm_up)))?;
         Ok(Find {
             invariant: laboratory.invariants[self.invariant].clone(),
             durations: Vec::new(),

@@ -91,7 +91,9 @@ fn machine(result: &VariantResult) -> Option<Diagnosis> {
     let is_strained = busy > BUSY_WARNING_SHARE || lag_us > LAG_WARNING_US;
     // Late writes also make a fleet saturated. On idle hosts, the coordinator or its connection is the reason.
     let is_fed_late = hosts(result).iter().any(|agent| agent.actions_late_us.p99 > LAG_SATURATED_US);
-    let is_saturated = result.verdict.status == VerdictStatus::Saturated && !is_fed_late;
+    let is_saturated = result.verdict.status == VerdictStatus::Saturated
+        && result.verdict.machine_delay_us.is_none()
+        && !is_fed_late;
     let reason = format!(
         "{name} is the limit: its cores are busy {:.0} % of the time, and nodes wake up {} late (p99)",
         busy * 100.0,

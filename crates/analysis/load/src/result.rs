@@ -169,8 +169,10 @@ impl LoadResult {
 
     /// The conditions of the test, as one sentence.
     pub fn conditions(&self) -> String {
+        let is_real = self.variants.iter().any(|variant| !variant.backend.has_virtual_time());
+        let clock = if is_real { " in real time" } else { "" };
         format!(
-            "{} nodes, writes of {}, limit: {}.",
+            "{} nodes{clock}, writes of {}, limit: {}.",
             units::count(self.nodes),
             size(self.write_bytes),
             self.limits.join(" and ")

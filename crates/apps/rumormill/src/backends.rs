@@ -13,7 +13,7 @@ use rumormill_fleet::Processes;
 use rumormill_harness::{Backend, Error, Experiment, Registry, Variant};
 use rumormill_local::{Capacity, Local};
 use rumormill_protocol::NodeKind;
-use rumormill_scenario::{BackendKind, Crypto, Fidelity, Scenario};
+use rumormill_scenario::{BackendKind, Fidelity, Scenario};
 use rumormill_sim::Sim;
 
 use crate::{
@@ -81,15 +81,10 @@ impl Backends<'_> {
     }
 
     /// Returns an error if an option belongs to a backend in which no variant runs.
-    pub(crate) fn refuse_stray_options(self, scenario: &Scenario, variants: &[Variant]) -> Result<(), Error> {
+    pub(crate) fn refuse_stray_options(self, variants: &[Variant]) -> Result<(), Error> {
         let used: Vec<_> = variants.iter().map(|variant| variant.backend.name()).collect();
         if let Some(option) = self.options.first_sim_option().filter(|_| !used.contains(&BackendKind::Sim)) {
             return Err(Error::BadInput(format!("{option} is an option of the backend sim: add --on sim")));
-        }
-        let has_packets = variants.iter().any(|variant| variant.backend.fidelity() == Some(Fidelity::Quic));
-        if scenario.run.crypto == Crypto::Real && !has_packets {
-            let problem = "--crypto real needs --fidelity quic: messages alone are not encrypted";
-            return Err(Error::BadInput(problem.into()));
         }
         if self.options.processes.is_some() && !used.contains(&BackendKind::Local) {
             let problem = "--processes is an option of the backend local: add --on local";

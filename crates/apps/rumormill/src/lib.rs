@@ -11,6 +11,7 @@ use std::{
 };
 
 mod backends;
+mod clock;
 mod commands;
 mod exit_code;
 mod junit;
@@ -23,6 +24,7 @@ mod server;
 mod sweep;
 mod terminal;
 mod variants;
+mod warm_up;
 mod watch;
 
 use rumormill_protocol::LIBRARY;

@@ -13,7 +13,7 @@ use clap::Args;
 use rumormill_harness::{Error, Registry};
 use rumormill_metrics::{Limit, Metric};
 use rumormill_report::Detail;
-use rumormill_scenario::{Matrix, Scenario, ScenarioBuilder};
+use rumormill_scenario::{Scenario, ScenarioBuilder};
 use rumormill_sweep::files::Existing;
 
 use crate::{junit::JunitOption, watch::WatchOption};
@@ -37,6 +37,9 @@ pub(crate) struct BackendOptions {
     /// The recipe of `run --program`, as a scenario names it.
     #[arg(skip)]
     pub(crate) recipe: Option<String>,
+    /// Clock of real nodes: real, or stepped, which waits for the nodes [default: stepped in compare; in run, real if this machine is large enough] (clock)
+    #[arg(long, hide_short_help = true, value_name = "real|stepped")]
+    pub(crate) clock: Option<String>,
     /// With --on local, number of processes among which the nodes are divided [default: 1]
     #[arg(long, hide_short_help = true, value_name = "P", value_parser = count_up_to(PROCESSES_MAX))]
     pub(crate) processes: Option<usize>,
@@ -46,9 +49,6 @@ pub(crate) struct BackendOptions {
     /// Unit of simulation: message, or quic for single QUIC packets [default: message]
     #[arg(long, hide_short_help = true, value_name = "WHAT", help_heading = SIM_HEADING)]
     pub(crate) fidelity: Option<String>,
-    /// Encryption with --fidelity quic: null (a stand-in of the same size) or real (TLS) [default: null]
-    #[arg(long, hide_short_help = true, value_name = "HOW", help_heading = SIM_HEADING)]
-    pub(crate) crypto: Option<String>,
     /// Number of threads [default: one per 500 nodes, at most one per core. On a busy machine, one thread continues alone]
     #[arg(long, hide_short_help = true, value_name = "N", help_heading = SIM_HEADING, value_parser = count_up_to(THREADS_MAX))]
     pub(crate) shards: Option<usize>,
@@ -61,7 +61,6 @@ impl BackendOptions {
     pub(crate) const fn first_sim_option(&self) -> Option<&'static str> {
         match self {
             Self { fidelity: Some(_), .. } => Some("--fidelity"),
-            Self { crypto: Some(_), .. } => Some("--crypto"),
             Self { shards: Some(_), .. } => Some("--shards"),
             Self { parallel: JobsOption { jobs: Some(_) }, .. } => Some("--jobs"),
             _ => None,
@@ -146,12 +145,7 @@ pub(crate) struct RunOptions {
 }
 
 impl RunOptions {
-    /// The scenarios of the source with all options applied. `protocols` names the protocols that the user chose.
-    pub(crate) fn matrix(&self, protocols: &[String], registry: &Registry) -> Result<Matrix, Error> {
-        Ok(self.builder(protocols, registry)?.into_matrix()?)
-    }
-
-    /// Like [`Self::matrix`], but the caller can still change keys.
+    /// The source with all options applied. `protocols` names the protocols that the user chose.
     pub(crate) fn builder(
         &self,
         protocols: &[String],
@@ -171,7 +165,7 @@ impl RunOptions {
         for (option, key, value) in [
             ("--on", "on", &self.backend.on),
             ("--fidelity", "fidelity", &self.backend.fidelity),
-            ("--crypto", "crypto", &self.backend.crypto),
+            ("--clock", "clock", &self.backend.clock),
             ("--price-per-gb", "price_per_gb", &self.price_per_gb),
             ("--repetitions", "repetitions", &self.repetitions),
         ] {

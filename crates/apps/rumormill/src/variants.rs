@@ -12,6 +12,7 @@ use rumormill_scenario::{Scenario, ScenarioBuilder};
 
 use crate::{
     backends::{BackendChoice, Backends, programs},
+    clock::{self, ClockRule},
     options::RunOptions,
 };
 
@@ -61,6 +62,7 @@ impl VariantOptions {
     pub(crate) fn builder(
         &self,
         options: &mut RunOptions,
+        clock_rule: ClockRule,
         registry: &Registry,
     ) -> Result<ScenarioBuilder, Error> {
         if let Some(name) = self
@@ -86,7 +88,11 @@ impl VariantOptions {
             }
         }
         names.extend(self.programs.iter().map(|program| programs::protocol(program)));
-        options.builder(&names, registry)
+        let mut builder = options.builder(&names, registry)?;
+        let clock_rule = if self.programs.is_empty() { clock_rule } else { ClockRule::Real("--programs") };
+        let has_real_variant = !self.programs.is_empty() || self.backends.contains(&BackendChoice::Local);
+        clock::choose(clock_rule, has_real_variant, &mut builder, &options.backend, registry)?;
+        Ok(builder)
     }
 
     /// Creates the chosen variants of a scenario from [`Self::builder`]. Without a choice, this is one variant with the protocol of the
@@ -107,7 +113,7 @@ impl VariantOptions {
         } else {
             self.for_protocols(scenario, backends, registry)?
         };
-        backends.refuse_stray_options(scenario, &variants)?;
+        backends.refuse_stray_options(&variants)?;
         Ok(variants)
     }
 

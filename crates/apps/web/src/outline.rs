@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 
 use humantime::format_duration;
 use rumormill_harness::{Error, Registry};
-use rumormill_scenario::{FaultKind, Scenario, topologies};
+use rumormill_scenario::{Clock, FaultKind, Scenario, topologies};
 use rumormill_sim::Sim;
 use serde::Serialize;
 
@@ -100,7 +100,7 @@ impl PageControls {
             cuts,
             zones: scenario.zones.iter().map(|zone| zone.name.clone()).collect(),
             zone_of_nodes: if scenario.zones.is_empty() { Vec::new() } else { scenario.zone_of_nodes() },
-            real_time: !scenario.run.on.has_virtual_time(),
+            real_time: scenario.clock() == Some(Clock::Real),
             memory_bytes: factory
                 .map_or(0.0, |factory| Sim::from_settings(&scenario.run).memory_bytes(scenario, factory)),
         }

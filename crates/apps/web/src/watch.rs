@@ -105,7 +105,7 @@ fn earlier(time: Time, by: Duration) -> Time {
 
 impl Observer for Watch {
     fn launched(&self, scenario: &Scenario, cluster: &mut dyn Cluster) {
-        let lateness = if cluster.capabilities().real_time { EVENT_DELAY_MAX } else { Duration::ZERO };
+        let lateness = if cluster.capabilities().is_real_time() { EVENT_DELAY_MAX } else { Duration::ZERO };
         let outline = Some(PageControls::from_scenario(scenario, &self.registry));
         *self.lock() = Watched { outline, lateness, ..Watched::default() };
     }

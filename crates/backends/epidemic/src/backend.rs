@@ -54,7 +54,7 @@ impl Backend for EpidemicBackend {
 }
 
 fn report(settings: &EpidemicSettings, nodes: u32, courses: &[Course]) -> EpidemicResult {
-    let EpidemicSettings { spread, fanout, clock, stop, k, .. } = *settings;
+    let EpidemicSettings { spread, fanout, calls, stop, k, .. } = *settings;
     let stops = stop != Stop::Never;
     let (copies_per_node, copies_error) = mean_share(courses, nodes, |course| course.copies_until_last);
     let (traffic, traffic_error) = mean_share(courses, nodes, |course| course.copies);
@@ -67,7 +67,7 @@ fn report(settings: &EpidemicSettings, nodes: u32, courses: &[Course]) -> Epidem
     EpidemicResult {
         spread: spread.name().to_owned(),
         fanout: u64::from(fanout),
-        clock: clock.name().to_owned(),
+        calls: calls.name().to_owned(),
         stop: stop.name().to_owned(),
         k: stops.then_some(u64::from(k)),
         repetitions: courses.len() as u64,

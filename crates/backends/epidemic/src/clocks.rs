@@ -1,15 +1,15 @@
 use rand::Rng;
 use rumormill_protocol::Random;
-use rumormill_scenario::Clock;
+use rumormill_scenario::Calls;
 
 use crate::{population::Population, targets::random_below};
 
 /// Lets nodes call each other until the epidemic has ended.
-pub(crate) fn run(clock: Clock, population: &mut Population<'_>, random: &mut Random) {
-    match clock {
-        Clock::Rounds => rounds(population, random),
-        Clock::Poisson => poisson(population, random),
-        Clock::Periodic => periodic(population, random),
+pub(crate) fn run(calls: Calls, population: &mut Population<'_>, random: &mut Random) {
+    match calls {
+        Calls::Rounds => rounds(population, random),
+        Calls::Poisson => poisson(population, random),
+        Calls::Periodic => periodic(population, random),
     }
 }
 

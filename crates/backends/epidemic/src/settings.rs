@@ -1,5 +1,5 @@
 use rumormill_protocol::{Purpose, generator, mix, stream};
-use rumormill_scenario::{Clock, EpidemicSettings, NODES_MAX, Spread, Stop};
+use rumormill_scenario::{Calls, EpidemicSettings, NODES_MAX, Spread, Stop};
 
 use crate::{Course, clocks, population::Population};
 
@@ -24,7 +24,7 @@ pub struct Epidemic {
     /// Number of other nodes that a node calls per tick, from 1 to all of them.
     pub fanout: u32,
     /// When nodes call others.
-    pub clock: Clock,
+    pub calls: Calls,
     /// When nodes stop spreading the rumor.
     pub stop: Stop,
     /// Parameter k of the stop rule, at least 1. Has no effect with `never`.
@@ -34,8 +34,8 @@ pub struct Epidemic {
 impl Epidemic {
     /// The epidemic of a scenario with this number of nodes.
     pub const fn new(settings: &EpidemicSettings, nodes: u32) -> Self {
-        let EpidemicSettings { spread, fanout, clock, stop, k, .. } = *settings;
-        Self { nodes, spread, fanout, clock, stop, k }
+        let EpidemicSettings { spread, fanout, calls, stop, k, .. } = *settings;
+        Self { nodes, spread, fanout, calls, stop, k }
     }
 
     /// Runs one repetition. The result depends only on the seed of the run and the number. Repetitions are
@@ -67,7 +67,7 @@ impl Epidemic {
         let seed = mix(stream(run_seed, Purpose::Protocol, None) ^ number);
         let mut random = generator(seed);
         let mut population = Population::new(self, &mut random, is_interrupted);
-        clocks::run(self.clock, &mut population, &mut random);
+        clocks::run(self.calls, &mut population, &mut random);
         population.into_course()
     }
 }

@@ -1,4 +1,4 @@
-use rumormill_scenario::{Clock, Spread, Stop};
+use rumormill_scenario::{Calls, Spread, Stop};
 
 use crate::{Epidemic, MILESTONES_PERCENT, course::share};
 
@@ -37,25 +37,25 @@ impl Epidemic {
     fn spreading(&self, theory: &mut Theory) {
         let is_limit =
             self.nodes >= LARGE_CLUSTER_NODES && u64::from(self.fanout).pow(2) <= u64::from(self.nodes);
-        if self.clock == Clock::Rounds && !is_limit {
+        if self.calls == Calls::Rounds && !is_limit {
             return;
         }
         let nodes = f64::from(self.nodes);
         let fanout = f64::from(self.fanout);
-        let until_all = match (self.clock, self.spread) {
-            (Clock::Rounds, Spread::Push) => {
+        let until_all = match (self.calls, self.spread) {
+            (Calls::Rounds, Spread::Push) => {
                 theory.reached_formula = Some("log(fanout+1) N + ln N / fanout + 1");
                 nodes.ln() / (fanout + 1.0).ln() + nodes.ln() / fanout + 1.0
             }
-            (Clock::Rounds, Spread::Pull) if self.fanout == 1 => {
+            (Calls::Rounds, Spread::Pull) if self.fanout == 1 => {
                 theory.reached_formula = Some("log2 N + log2 ln N + 1");
                 nodes.log2() + nodes.ln().log2() + 1.0
             }
-            (Clock::Rounds, Spread::PushPull) if self.fanout == 1 => {
+            (Calls::Rounds, Spread::PushPull) if self.fanout == 1 => {
                 theory.reached_formula = Some("log3 N + log2 ln N + 0.1");
                 nodes.ln() / 3.0_f64.ln() + nodes.ln().log2() + 0.1
             }
-            (Clock::Poisson, spread) if self.fanout == 1 => {
+            (Calls::Poisson, spread) if self.fanout == 1 => {
                 // A node is called as often as it calls, so using both directions doubles the speed.
                 let (ways, formula) = match spread {
                     Spread::Push | Spread::Pull => (1.0, "sum of (N-1) / (i (N-i)) over i that know"),
@@ -115,8 +115,8 @@ fn smallest_residue(c: f64) -> f64 {
 mod tests {
     use super::*;
 
-    fn epidemic(nodes: u32, spread: Spread, clock: Clock, stop: Stop, k: u32) -> Theory {
-        Epidemic { nodes, spread, fanout: 1, clock, stop, k }.theory()
+    fn epidemic(nodes: u32, spread: Spread, calls: Calls, stop: Stop, k: u32) -> Theory {
+        Epidemic { nodes, spread, fanout: 1, calls, stop, k }.theory()
     }
 
     #[test]
@@ -127,7 +127,7 @@ mod tests {
             (Spread::PushPull, 1_000, 9.16),
             (Spread::PushPull, 1_000_000, 16.31),
         ] {
-            let law = epidemic(nodes, spread, Clock::Rounds, Stop::Never, 1).reached[3];
+            let law = epidemic(nodes, spread, Calls::Rounds, Stop::Never, 1).reached[3];
             assert!(
                 law.is_some_and(|law| (law - mean).abs() < 0.2),
                 "{spread} {nodes}: {law:?}, exactly {mean}"
@@ -139,9 +139,9 @@ mod tests {
     fn formulas_for_large_clusters_are_left_out_for_small_ones() {
         let law = |nodes, fanout| {
             let spread = Spread::Push;
-            let clock = Clock::Rounds;
+            let calls = Calls::Rounds;
             let stop = Stop::Never;
-            Epidemic { nodes, spread, fanout, clock, stop, k: 1 }.theory().reached[3]
+            Epidemic { nodes, spread, fanout, calls, stop, k: 1 }.theory().reached[3]
         };
         assert!(law(50, 7).is_some() && law(1_000_000, 1_000).is_some());
         assert_eq!([law(49, 1), law(50, 8), law(1_000, 999)], [None; 3]);
@@ -149,9 +149,9 @@ mod tests {
 
     #[test]
     fn poisson_clocks_have_the_closed_form() {
-        let theory = epidemic(10_000, Spread::Push, Clock::Poisson, Stop::Never, 1);
+        let theory = epidemic(10_000, Spread::Push, Calls::Poisson, Stop::Never, 1);
         assert!(theory.reached[3].is_some_and(|mean| (mean - 19.573).abs() < 0.0005));
-        let both = epidemic(10_000, Spread::PushPull, Clock::Poisson, Stop::Never, 1);
+        let both = epidemic(10_000, Spread::PushPull, Calls::Poisson, Stop::Never, 1);
         for (push, both) in theory.reached.iter().zip(both.reached) {
             assert_eq!(push.map(|rounds| rounds / 2.0), both);
         }
@@ -160,7 +160,7 @@ mod tests {
     #[test]
     fn with_k_1_a_fifth_misses_the_rumor_and_with_k_2_six_percent() {
         for (k, residue) in [(1, 0.20), (2, 0.06)] {
-            let theory = epidemic(1_000, Spread::Push, Clock::Rounds, Stop::FeedbackCoin, k);
+            let theory = epidemic(1_000, Spread::Push, Calls::Rounds, Stop::FeedbackCoin, k);
             assert!(theory.residue.is_some_and(|s| (s - residue).abs() < 0.005));
         }
     }

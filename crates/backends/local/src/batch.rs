@@ -79,6 +79,22 @@ impl Inbox {
         self.filled == SLOTS
     }
 
+    /// Passes on the packets that wait in a socket, with at most `batches_max` calls.
+    pub(crate) fn read(
+        &mut self,
+        from: &NodeSocket,
+        batches_max: usize,
+        mut deliver: impl FnMut(SocketAddr, BytesMut),
+    ) {
+        for _ in 0..batches_max {
+            let has_more = self.fill(from);
+            self.for_each_packet(&mut deliver);
+            if !has_more {
+                return;
+            }
+        }
+    }
+
     /// Passes on each packet with the address of its sender.
     pub(crate) fn for_each_packet(&self, mut deliver: impl FnMut(SocketAddr, BytesMut)) {
         for (datagram, slot) in self.datagrams[..self.filled].iter().zip(self.bytes.chunks_exact(SLOT_BYTES))
@@ -109,6 +125,10 @@ pub(crate) enum Departure {
 }
 
 impl Train {
+    pub(crate) const fn packets(&self) -> usize {
+        self.packets
+    }
+
     /// Whether a packet to this address can follow the present ones. The answer to a long foreign datagram can be too long for that.
     pub(crate) fn has_room(&self, socket: &NodeSocket, destination: SocketAddr, packet: &[u8]) -> bool {
         // Handshakes gain nothing from trains. Without them, the kernel counts each packet of a quiet cluster.

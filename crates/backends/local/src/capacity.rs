@@ -6,7 +6,7 @@ use rumormill_harness::{
 };
 use rumormill_metrics::{BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, Reduction};
 use rumormill_protocol::{Footprint, IpVersion, units};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::{Clock, Scenario};
 use serde::Serialize;
 
 use crate::{
@@ -94,6 +94,20 @@ impl Capacity {
         ))
     }
 
+    /// Whether this machine is large enough for valid times of a scenario in real time. The choice of the clock changes the result, so it
+    /// does not follow the noise of the measurement.
+    pub fn carries_real_time(&self, scenario: &Scenario, footprint: &Footprint) -> bool {
+        let cost = self.packet_cost();
+        let cores = harness::usable_cores();
+        let needs = |cost| Needs::new(scenario, footprint, self.processes, cost);
+        let typical = needs(cost.rounded());
+        let write_cores = typical.writes.cores(scenario.peak_writes_per_second());
+        typical.cores.unwrap_or(0.0).max(write_cores) <= cores * BUSY_WARNING_SHARE
+            && needs(cost).cores.unwrap_or(0.0) <= cores * BUSY_SATURATED_SHARE
+            && typical.burst_cores <= cores
+            && full_state::reduction(scenario, footprint, cores, cost.rounded()).is_none()
+    }
+
     /// The longer interval for full state or digests that this machine can keep up with. `None` if the requested one is possible.
     pub fn reduction(&self, variant: &Variant) -> Option<Reduction> {
         if self.force {
@@ -139,9 +153,13 @@ impl Capacity {
             ports(scenario, &needs, machine),
             ipv6(scenario, machine),
             memory(scenario, &needs, machine),
-            swap(machine),
-            cores(scenario, &needs, machine),
         ];
+        // The stepped clock waits for a slow machine, and fills no buffer.
+        if scenario.run.clock == Clock::Stepped {
+            return rows;
+        }
+        rows.push(swap(machine));
+        rows.push(cores(scenario, &needs, machine));
         // The interval of full state changes the result, so it must not follow the noise of the measurement.
         rows.extend(state(scenario, footprint, machine, cost.rounded()));
         rows.push(buffer("receive buffer", "net.core.rmem_max", machine.receive_buffer_max_bytes));
@@ -306,8 +324,12 @@ fn cores(scenario: &Scenario, needs: &Needs, machine: &Resources) -> ResourceChe
     let nodes = scenario.cluster.nodes;
     let fitting_nodes = scale_down(nodes, BUSY_WARNING_SHARE / share);
     let fix = match fitting_rate(scenario, needs, machine.cores * BUSY_WARNING_SHARE) {
-        Some(rate) => format!("--rate {rate}, --nodes {fitting_nodes}, smaller writes, or --on sim"),
-        None => format!("--nodes {fitting_nodes}, a longer node.protocol_period, or --on sim"),
+        Some(rate) => {
+            format!("--rate {rate}, --nodes {fitting_nodes}, smaller writes, --clock stepped, or --on sim")
+        }
+        None => {
+            format!("--nodes {fitting_nodes}, a longer node.protocol_period, --clock stepped, or --on sim")
+        }
     };
     if share <= BUSY_SATURATED_SHARE {
         return ResourceCheck { verdict: Grade::Tight, fix: Some(fix), ..row };
@@ -362,7 +384,10 @@ fn state(
     let interval = format_duration(full_state::used_interval(&reduction));
     Some(ResourceCheck {
         verdict: Grade::Doubtful,
-        fix: Some(format!("--set {}={interval}, less state, or --on sim", exchange.interval_key)),
+        fix: Some(format!(
+            "--set {}={interval}, less state, --clock stepped, or --on sim",
+            exchange.interval_key
+        )),
         refusal: full_state::refusal(exchange, &reduction),
         ..row
     })

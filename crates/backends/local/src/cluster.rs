@@ -1,11 +1,10 @@
 use std::{
-    io,
     net::SocketAddr,
     sync::{
         Arc,
-        mpsc::{Receiver, SyncSender, sync_channel},
+        mpsc::{SyncSender, sync_channel},
     },
-    thread::{self, JoinHandle},
+    thread,
     time::{Duration, Instant},
 };
 
@@ -14,48 +13,43 @@ use rumormill_harness::{
     Action, BootStamps, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Look, NodeLook,
     TimedEvent,
 };
-use rumormill_metrics::Shortcut;
+use rumormill_metrics::{Histogram, LoadReport, Shortcut};
 use rumormill_net::{
     ContentQuery, ContentReport, Credentials, QuicTemplate, TrafficCounters,
     tls::real::{Authority, CRYPTO_PROVIDER, identify},
     transport,
 };
 use rumormill_protocol::{IpVersion, NodeId, Time};
-use tokio::sync::mpsc;
+use rumormill_scenario::Clock;
 
 use crate::{
-    batch::NodeSocket,
     bound_sockets::BoundSockets,
     kernel::KernelWatch,
     node::LocalNode,
-    shard::{self, ClusterContext, ShardRequest, Timing},
+    real_time::RealTimeShards,
+    shards::{ClusterContext, Place, ShardCounters, ShardRequest, Shards, lost},
     socket::Buffers,
     spec::LocalSpec,
+    stepped::SteppedShards,
     survey::Fold,
 };
-
-/// Interval at which a waiting cluster checks its shards.
-const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A cluster of nodes in this process. Each node has its own UDP socket, QUIC endpoint and certificate. The
 /// nodes are distributed over threads, called shards.
 ///
 /// Actions take effect immediately, but nodes wait to dial while their shard has many dials in progress.
-/// [`act`](Cluster::act) never waits. A shard handles requests before the work of its nodes, and loses writes that have waited for
-/// 1 s. So calls that read the nodes return after about 1 s at most, even in an overloaded cluster. A late shard also loses writes
-/// while many messages of its nodes wait, so that its memory stays bounded.
 ///
-/// The modelled network and network faults act at the sender, before the kernel. Timers have a resolution of
-/// 1 ms, so a packet can arrive up to 1 ms later than the model says. Packets in flight arrive even if their
+/// The modelled network and network faults act at the sender, before the kernel. Packets in flight arrive even if their
 /// sender is paused or crashes. A restarted node has the same network conditions.
 pub struct LocalCluster {
-    epoch: Instant,
-    /// Number of the first node.
-    first: usize,
+    clock: Clock,
+    context: Arc<ClusterContext>,
     addresses: Vec<SocketAddr>,
     authority: Authority,
     buffers: Buffers,
-    shards: Vec<ShardThread>,
+    shards: Box<dyn Shards>,
+    /// The CPU time of all nodes when the measured phase began.
+    cpu_time_before: Option<Duration>,
     watch: KernelWatch,
     shortcuts: Vec<Shortcut>,
 }
@@ -73,13 +67,6 @@ pub struct Share {
     pub book: Vec<SocketAddr>,
 }
 
-struct ShardThread {
-    name: String,
-    /// `None` after the shard was told to end.
-    requests: Option<mpsc::UnboundedSender<ShardRequest>>,
-    thread: Option<JoinHandle<()>>,
-}
-
 impl LocalCluster {
     /// Binds the sockets, creates the certificates and starts all nodes. The nodes are idle until they get
     /// commands. The time of the cluster begins after the certificates are ready.
@@ -94,7 +81,7 @@ impl LocalCluster {
         Self::launch_share(spec, Share { first: NodeId(0), sockets, authority, book })
     }
 
-    /// Starts the nodes of one process in a larger cluster. `spec.nodes` is their number.
+    /// Starts the nodes of one process in a larger cluster. `spec.nodes` is their number. Only a whole cluster can have the stepped clock.
     ///
     /// # Errors
     /// If the operating system refuses a thread, or if a certificate cannot be created.
@@ -111,6 +98,9 @@ impl LocalCluster {
         let epoch = Instant::now();
         let transport = transport(spec.idle_timeout, spec.links.ack_delay);
         let context = Arc::new(ClusterContext {
+            shards,
+            first,
+            sockets: sockets.into_iter().map(Arc::new).collect(),
             boot_goal: spec.boot_goal,
             network: Arc::new(spec.network),
             numbers: Arc::new(book.iter().copied().zip((0..).map(NodeId)).collect()),
@@ -126,37 +116,23 @@ impl LocalCluster {
                 book: book.into(),
             },
         });
-        let mut sockets_by_shard: Vec<Vec<_>> = (0..shards).map(|_| Vec::new()).collect();
-        for (index, (id, socket)) in (first.0..).map(NodeId).zip(sockets).enumerate() {
-            sockets_by_shard[index % shards].push((id, socket));
-        }
-        let started: Vec<_> = sockets_by_shard
-            .into_iter()
-            .enumerate()
-            .map(|(number, sockets)| ShardThread::start(number, context.clone(), sockets))
-            .collect();
-        let mut cluster = Self {
-            epoch,
-            first: first.index(),
+        let clock = spec.clock;
+        let shards: Box<dyn Shards> = match clock {
+            Clock::Real => Box::new(RealTimeShards::start(&context)?),
+            Clock::Stepped => Box::new(SteppedShards::new(&context, buffers.receive.min(buffers.send))),
+        };
+        tracing::debug!(nodes = spec.nodes, threads = context.shards, %clock, "started the nodes");
+        Ok(Self {
+            clock,
+            context,
             addresses,
             authority,
             buffers,
-            shards: Vec::new(),
+            shards,
+            cpu_time_before: None,
             watch,
             shortcuts,
-        };
-        let mut ready = Vec::new();
-        for shard in started {
-            let (shard, start_result) = shard?;
-            cluster.shards.push(shard);
-            ready.push(start_result);
-        }
-        for (shard, ready) in cluster.shards.iter().zip(ready) {
-            let started = ready.recv().map_err(|_| shard.shard_lost_error())?;
-            started.map_err(|error| ClusterError::system(format!("start {}", shard.name), error))?;
-        }
-        tracing::debug!(nodes = spec.nodes, threads = shards, "started the nodes");
-        Ok(cluster)
+        })
     }
 
     /// The certificate authority of this run. External endpoints with its credentials can connect to the
@@ -166,23 +142,19 @@ impl LocalCluster {
     }
 
     /// Sends a question to all shards, and waits for all answers. They are in the order of the shards.
-    fn ask<T>(&self, question: impl Fn(SyncSender<T>) -> ShardRequest) -> Result<Vec<T>, ClusterError> {
-        let receivers: Result<Vec<Receiver<T>>, ClusterError> = self
-            .shards
-            .iter()
-            .map(|shard| {
-                let (reply, answer) = sync_channel(1);
-                shard.send(question(reply))?;
-                Ok(answer)
-            })
-            .collect();
-        let answers = self.shards.iter().zip(receivers?);
-        answers.map(|(shard, answer)| answer.recv().map_err(|_| shard.shard_lost_error())).collect()
+    fn ask<T>(&mut self, question: impl Fn(SyncSender<T>) -> ShardRequest) -> Result<Vec<T>, ClusterError> {
+        let mut answers = Vec::new();
+        for shard in 0..self.context.shards {
+            let (reply, answer) = sync_channel(1);
+            self.shards.send(shard, question(reply))?;
+            answers.push(answer);
+        }
+        answers.iter().enumerate().map(|(shard, answer)| answer.recv().map_err(|_| lost(shard))).collect()
     }
 
     /// Lets each shard visit its nodes. Returns what each shard has collected.
     fn survey<A: Default + Send + 'static>(
-        &self,
+        &mut self,
         visit: impl Fn(&mut A, Time, &LocalNode) + Clone + Send + 'static,
     ) -> Result<Vec<A>, ClusterError> {
         self.ask(|reply| {
@@ -192,29 +164,27 @@ impl LocalCluster {
 
     /// Reads one value of each node, in the order of node numbers.
     fn read_nodes<T: Send + 'static>(
-        &self,
+        &mut self,
         read: impl Fn(Time, &LocalNode) -> T + Clone + Send + 'static,
     ) -> Result<Vec<T>, ClusterError> {
         self.survey(move |values: &mut Vec<T>, now, node| values.push(read(now, node))).map(in_node_order)
     }
 
-    /// The lag and the stalls of all shards.
-    fn timing(&self) -> Result<Timing, ClusterError> {
-        let mut all = Timing::default();
-        for shard in self.ask(ShardRequest::Timing)? {
+    /// The counters of all shards together.
+    fn counters(&mut self) -> Result<ShardCounters, ClusterError> {
+        let mut all = ShardCounters::default();
+        for shard in self.ask(ShardRequest::Counters)? {
             all.lag.add(&shard.lag);
             all.stalls.extend(shard.stalls);
+            all.cpu_time += shard.cpu_time;
+            all.missing_packets += shard.missing_packets;
         }
         Ok(all)
     }
 
-    fn check(&self) -> Result<(), ClusterError> {
-        for shard in &self.shards {
-            if shard.thread.as_ref().is_none_or(JoinHandle::is_finished) {
-                return Err(shard.shard_lost_error());
-            }
-        }
-        Ok(())
+    /// The CPU time of all nodes. `None` if a shard has ended, which the next call that can fail reports.
+    fn cpu_time(&mut self) -> Option<Duration> {
+        Some(self.counters().ok()?.cpu_time)
     }
 }
 
@@ -225,7 +195,7 @@ impl Cluster for LocalCluster {
 
     fn capabilities(&self) -> Capabilities {
         Capabilities {
-            real_time: true,
+            clock: Some(self.clock),
             socket_receive_buffer_bytes: Some(self.buffers.receive as u64),
             socket_send_buffer_bytes: Some(self.buffers.send as u64),
             crypto_provider: Some(CRYPTO_PROVIDER.into()),
@@ -235,26 +205,30 @@ impl Cluster for LocalCluster {
     }
 
     fn now(&self) -> Time {
-        Time::ZERO + self.epoch.elapsed()
+        self.shards.now()
     }
 
     fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
-        loop {
-            self.check()?;
-            let left = until - self.now();
-            if left.is_zero() {
-                return Ok(());
-            }
-            thread::sleep(left.min(CHECK_INTERVAL));
-        }
+        self.shards.advance_to(until)
     }
 
     fn act(&mut self, node: NodeId, action: Action) -> Result<(), ClusterError> {
-        let shards = self.shards.len();
-        let index = node.index().wrapping_sub(self.first);
-        debug_assert!(index < self.addresses.len(), "{node} does not belong to this process");
+        let Place { shard, index } = self.context.place(node);
         let sent_at = self.now();
-        self.shards[index % shards].send(ShardRequest::Act { index: index / shards, action, sent_at })
+        self.shards.send(shard, ShardRequest::Act { index, action, sent_at })
+    }
+
+    fn begin_load(&mut self) {
+        self.cpu_time_before = self.cpu_time();
+    }
+
+    fn load(&mut self, own: LoadReport) -> LoadReport {
+        let used = self.cpu_time().zip(self.cpu_time_before).map(|(now, before)| now.saturating_sub(before));
+        LoadReport { nodes_cpu_seconds: used.map(|time| time.as_secs_f64()), ..own }
+    }
+
+    fn lag(&mut self) -> Result<Histogram, ClusterError> {
+        Ok(self.counters()?.lag)
     }
 
     fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
@@ -268,13 +242,14 @@ impl Cluster for LocalCluster {
     fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
         let nodes = self.read_nodes(|now, node| node.snapshot(now))?;
         let kernel = self.watch.look();
-        let Timing { lag, stalls } = self.timing()?;
+        let ShardCounters { lag, stalls, missing_packets, .. } = self.counters()?;
         let interface = kernel.interface;
         Ok(CounterSnapshot {
             nodes,
             lag,
             stalls,
-            kernel_drops: kernel.drops,
+            // The kernel does not count the packets that a firewall drops.
+            kernel_drops: kernel.drops.max(missing_packets),
             interface,
             ..CounterSnapshot::default()
         })
@@ -291,7 +266,7 @@ impl Cluster for LocalCluster {
             sent.add(shard_sent);
         }
         let nodes = in_node_order(answers.into_iter().map(|(_, looks)| looks).collect());
-        Ok(Look { sent, nodes, lag: self.timing()?.lag, kernel_drops: self.watch.look().drops })
+        Ok(Look { sent, nodes, lag: self.lag()?, kernel_drops: self.watch.look().drops })
     }
 
     fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
@@ -313,45 +288,6 @@ impl Cluster for LocalCluster {
         let writers: Arc<[NodeId]> = writers.into();
         let answers = self.read_nodes(move |_, node| node.lifecycle.inspect(&members, &writers))?;
         Ok(answers.into_iter().flatten().collect())
-    }
-}
-
-impl Drop for LocalCluster {
-    /// Stops all threads and waits for them.
-    fn drop(&mut self) {
-        for shard in &mut self.shards {
-            shard.requests = None;
-        }
-        for thread in self.shards.iter_mut().filter_map(|shard| shard.thread.take()) {
-            // An earlier call has already reported the panic of a shard.
-            let _ = thread.join();
-        }
-    }
-}
-
-impl ShardThread {
-    fn start(
-        number: usize,
-        context: Arc<ClusterContext>,
-        sockets: Vec<(NodeId, NodeSocket)>,
-    ) -> Result<(Self, Receiver<io::Result<()>>), ClusterError> {
-        let name = format!("shard-{number}");
-        let (requests, inbox) = mpsc::unbounded_channel();
-        let (ready, start_result) = sync_channel(1);
-        let thread = thread::Builder::new()
-            .name(name.clone())
-            .spawn(move || shard::run(context, sockets, inbox, &ready))
-            .map_err(ClusterError::NoThread)?;
-        Ok((Self { name, requests: Some(requests), thread: Some(thread) }, start_result))
-    }
-
-    fn send(&self, request: ShardRequest) -> Result<(), ClusterError> {
-        let requests = self.requests.as_ref().ok_or_else(|| self.shard_lost_error())?;
-        requests.send(request).map_err(|_| self.shard_lost_error())
-    }
-
-    fn shard_lost_error(&self) -> ClusterError {
-        ClusterError::Lost(self.name.clone())
     }
 }
 

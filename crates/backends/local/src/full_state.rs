@@ -6,7 +6,7 @@ use std::time::Duration;
 use humantime::format_duration;
 use rumormill_metrics::Reduction;
 use rumormill_protocol::{Footprint, StateExchange, units};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::{Clock, Scenario};
 
 use crate::{PacketCost, needs};
 
@@ -18,14 +18,15 @@ const BUSY_SHARE: f64 = 0.6;
 /// The smallest share of the cores that counts as available for full state, even if other work needs more.
 const LEFT_SHARE_LEAST: f64 = 0.05;
 
-/// The longer interval that this many cores can keep up with. `None` if the requested interval is possible.
+/// The longer interval that this many cores can keep up with. `None` if the requested interval is possible, as it always is with the
+/// stepped clock.
 pub(crate) fn reduction(
     scenario: &Scenario,
     footprint: &Footprint,
     cores: f64,
     cost: PacketCost,
 ) -> Option<Reduction> {
-    let exchange = footprint.state_exchange.as_ref()?;
+    let exchange = footprint.state_exchange.as_ref().filter(|_| scenario.run.clock == Clock::Real)?;
     let asked_bytes_per_second = bytes_per_second(exchange);
     let fitting_bytes_per_second = carried_bytes_per_second(scenario, footprint, cores, cost);
     if asked_bytes_per_second <= fitting_bytes_per_second {
@@ -45,6 +46,13 @@ pub(crate) fn bytes_per_second(exchange: &StateExchange) -> f64 {
     exchange.bytes_per_interval / exchange.interval.as_secs_f64()
 }
 
+/// The cores that full states or digests keep busy.
+pub(crate) fn cores(footprint: &Footprint, cost: PacketCost) -> f64 {
+    footprint.state_exchange.as_ref().map_or(0.0, bytes_per_second) / BYTES_PER_SECOND_PER_CORE
+        * BUSY_SHARE
+        * cost.slowdown()
+}
+
 /// Bytes per second of full state that this many cores can process, in addition to the other work of the
 /// nodes.
 pub(crate) fn carried_bytes_per_second(
@@ -62,7 +70,7 @@ pub(crate) fn refusal(exchange: &StateExchange, reduction: &Reduction) -> String
     let StateExchange { calculation, interval, interval_key, .. } = exchange;
     format!(
         "{calculation}, every {}: about {} in the whole cluster, but this machine can handle about {}: set \
-         {interval_key}={}, reduce the nodes, keys or bytes, use --on sim, or try it with --force",
+         {interval_key}={}, reduce the nodes, keys or bytes, use --clock stepped or --on sim, or try it with --force",
         format_duration(*interval),
         units::bytes_per_second(reduction.asked_bytes_per_second),
         units::bytes_per_second(reduction.fitting_bytes_per_second),

@@ -2,7 +2,8 @@
 //!
 //! [`Local`] is the backend, and [`Capacity`] checks whether a cluster fits on this machine.
 //!
-//! Read [`LocalCluster`] first. This crate has the sockets, clocks and threads. `rumormill-net` manages the
+//! Read [`LocalCluster`] first. The modules `real_time` and `stepped` drive the same nodes with the two clocks.
+//! `rumormill-net` manages the
 //! connections of a node, and creates the certificates.
 
 mod backend;
@@ -16,11 +17,13 @@ mod needs;
 mod node;
 mod packet_cost;
 mod port;
-mod shard;
+mod real_time;
 mod shard_state;
+mod shards;
 mod share_check;
 mod socket;
 mod spec;
+mod stepped;
 mod survey;
 #[cfg(test)]
 mod testing;

@@ -6,9 +6,9 @@ use std::time::Duration;
 use humantime::format_duration;
 use rumormill_harness::SPARE_DESCRIPTORS;
 use rumormill_protocol::{Footprint, units};
-use rumormill_scenario::{Boot, Scenario};
+use rumormill_scenario::{Boot, Clock, Scenario};
 
-use crate::{PacketCost, write_cost::WriteCost};
+use crate::{PacketCost, full_state, spec::stepped_threads, write_cost::WriteCost};
 
 /// Memory of a process without nodes, and of a node without connections.
 const PROCESS_BYTES: f64 = 20e6;
@@ -36,6 +36,24 @@ const BOOT_FACTOR: f64 = 1.5;
 /// The minimum number of windows until traffic counts as steady. A window covers two protocol periods.
 const SETTLE_WINDOWS: u32 = 3;
 
+/// Packets per node for the news of one crash or join, and for the first write, which builds the tree.
+const FLOOD_PACKETS: f64 = 12.0;
+const FIRST_WRITE_PACKETS: f64 = 33.0;
+/// The news of more failures than this shares its packets.
+const FLOODS_MAX: usize = 30;
+
+/// The longest time in which the machine may deliver one write, and one flood, to all nodes. Longer ones are marked by the verdict.
+const WRITE_SECONDS_MAX: f64 = 0.02;
+const FLOOD_SECONDS_MAX: f64 = 0.1;
+
+/// Packets per node and second of a protocol without an estimate, and for each write.
+const TYPICAL_PACKETS: f64 = 3.0;
+
+/// The usual length of a cool-down, if the scenario allows it.
+const TYPICAL_COOL_DOWN: Duration = Duration::from_secs(5);
+/// The share of their time in which several threads of the stepped clock work.
+const THREAD_EFFICIENCY: f64 = 0.8;
+
 /// The resources that a scenario needs.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Needs {
@@ -49,6 +67,11 @@ pub struct Needs {
     pub cores: Option<f64>,
     /// The part of these cores that spreads writes.
     pub(crate) writes: WriteCost,
+    /// Cores that real time needs, so that a write or the news of a crash reaches all nodes without a long queue.
+    pub(crate) burst_cores: f64,
+    clock: Clock,
+    /// CPU time from the end of the boot to the end of the run.
+    run_cpu_seconds: f64,
     /// CPU time of all handshakes during the boot.
     boot_cpu_seconds: f64,
     settle: Duration,
@@ -61,6 +84,7 @@ impl Needs {
         let nodes = scenario.nodes_ever();
         let ends = footprint.connections.min(nodes.saturating_sub(1)) as f64;
         let phases = &scenario.phases;
+        let settle = SETTLE_WINDOWS * Duration::from_secs(1).max(2 * scenario.node.traits.period);
         Self {
             descriptors: nodes.div_ceil(processes) as u64 + SPARE_DESCRIPTORS,
             ports: nodes as u64,
@@ -70,24 +94,46 @@ impl Needs {
             cores: cores(scenario, footprint, cost),
             writes: WriteCost::new(scenario, footprint, cost),
             boot_cpu_seconds: nodes as f64 * ends / 2.0 * HANDSHAKE_SECONDS * cost.slowdown(),
-            settle: SETTLE_WINDOWS * Duration::from_secs(1).max(2 * scenario.node.traits.period),
+            burst_cores: burst_cores(scenario, footprint, cost),
+            clock: scenario.run.clock,
+            run_cpu_seconds: run_cpu_seconds(scenario, footprint, cost, settle),
+            settle,
             phases: phases.warm_up + phases.measure + phases.cool_down,
         }
     }
 
     /// The estimated duration of boot and settling on this many cores.
     pub fn until_warm_up(&self, cores: f64) -> Duration {
-        Duration::from_secs_f64(1.0 + self.boot_cpu_seconds * BOOT_FACTOR / cores) + self.settle
+        match self.clock {
+            Clock::Real => {
+                Duration::from_secs_f64(1.0 + self.boot_cpu_seconds * BOOT_FACTOR / cores) + self.settle
+            }
+            Clock::Stepped => self.stepped_time(self.boot_cpu_seconds, cores),
+        }
     }
 
-    /// The longest duration of a run on this many cores.
+    /// The duration of a run on this many cores: the longest one in real time, and the usual one with the stepped clock.
     pub fn duration(&self, cores: f64) -> Duration {
-        self.until_warm_up(cores) + self.phases
+        match self.clock {
+            Clock::Real => self.until_warm_up(cores) + self.phases,
+            Clock::Stepped => self.stepped_time(self.boot_cpu_seconds + self.run_cpu_seconds, cores),
+        }
+    }
+
+    /// The time in which the stepped clock does this work, in whole seconds.
+    fn stepped_time(&self, cpu_seconds: f64, cores: f64) -> Duration {
+        let threads = stepped_threads(self.ports as usize, cores as usize) as f64;
+        let working_cores = (threads * THREAD_EFFICIENCY).max(1.0).min(cores);
+        Duration::from_secs((cpu_seconds / working_cores).ceil() as u64)
     }
 
     /// The resources and the time of a run on this many cores, as text.
     pub fn estimate(&self, cores: f64) -> String {
         let mut text = format!("{} of memory, ", units::bytes(self.memory_bytes));
+        if self.clock == Clock::Stepped {
+            return text
+                + &format!("and about {} with the stepped clock", format_duration(self.duration(cores)));
+        }
         if let Some(busy) = self.cores {
             text += &format!("{} of {cores} cores, ", units::significant(busy));
         }
@@ -126,17 +172,59 @@ fn state_bytes(scenario: &Scenario, processes: usize) -> f64 {
 pub(crate) fn cores(scenario: &Scenario, footprint: &Footprint, cost: PacketCost) -> Option<f64> {
     let rates = footprint.packet_rates?;
     let nodes = scenario.cluster.nodes;
-    let failures: usize = scenario
-        .faults
-        .iter()
-        .filter(|fault| fault.kind.stops_nodes())
-        .map(|fault| fault.nodes.count(nodes))
-        .sum();
-    let failures_per_second = failures as f64 / scenario.phases.measure.as_secs_f64();
+    let failures_per_second = failures(scenario) as f64 / scenario.phases.measure.as_secs_f64();
     let for_packets = rates.idle_packets_per_second * PACKET_FACTOR * cost.small_seconds;
     let for_members = HANDSHAKE_SECONDS * rates.handshakes_per_second + FAILURE_SECONDS * failures_per_second;
     let for_writes = WriteCost::new(scenario, footprint, cost).cores(scenario.workload.writes_per_second);
     Some(nodes as f64 * (for_packets + for_members * cost.slowdown()) + for_writes)
+}
+
+/// The number of nodes that faults stop.
+fn failures(scenario: &Scenario) -> usize {
+    let stops = scenario.faults.iter().filter(|fault| fault.kind.stops_nodes());
+    stops.map(|fault| fault.nodes.count(scenario.cluster.nodes)).sum()
+}
+
+/// The CPU time in which each node sends one packet.
+fn round_seconds(scenario: &Scenario, cost: PacketCost) -> f64 {
+    scenario.cluster.nodes as f64 * PACKET_FACTOR * cost.small_seconds
+}
+
+/// See [`Needs::burst_cores`].
+fn burst_cores(scenario: &Scenario, footprint: &Footprint, cost: PacketCost) -> f64 {
+    let round_seconds = round_seconds(scenario, cost);
+    let write_seconds = match footprint.packet_rates {
+        _ if !scenario.has_writes() => 0.0,
+        Some(_) => WriteCost::new(scenario, footprint, cost).seconds_alone(),
+        None => TYPICAL_PACKETS * round_seconds,
+    };
+    let plan = &scenario.plan;
+    let is_calm = plan.faults.is_empty()
+        && plan.joins.is_empty()
+        && plan.leaves.is_empty()
+        && scenario.cluster.boot == Boot::Warm;
+    let flood_seconds = if is_calm { 0.0 } else { FLOOD_PACKETS * round_seconds };
+    (write_seconds / WRITE_SECONDS_MAX).max(flood_seconds / FLOOD_SECONDS_MAX)
+}
+
+/// See [`Needs::run_cpu_seconds`].
+fn run_cpu_seconds(scenario: &Scenario, footprint: &Footprint, cost: PacketCost, settle: Duration) -> f64 {
+    let phases = &scenario.phases;
+    let round_seconds = round_seconds(scenario, cost);
+    let writes = WriteCost::new(scenario, footprint, cost);
+    let writing_seconds = (phases.warm_up + phases.measure).as_secs_f64();
+    let mean_rate = (scenario.random_writes() + scenario.fixed_writes().count as f64) / writing_seconds;
+    let (idle_cores, write_cores) = match cores(scenario, footprint, cost) {
+        Some(all) => (all - writes.cores(scenario.workload.writes_per_second), writes.cores(mean_rate)),
+        None => (TYPICAL_PACKETS * round_seconds, TYPICAL_PACKETS * round_seconds * mean_rate),
+    };
+    let all_seconds = writing_seconds + (settle + phases.cool_down.min(TYPICAL_COOL_DOWN)).as_secs_f64();
+    let floods = failures(scenario).min(FLOODS_MAX) + scenario.plan.joins.len() + scenario.plan.leaves.len();
+    let burst_packets =
+        floods as f64 * FLOOD_PACKETS + if write_cores > 0.0 { FIRST_WRITE_PACKETS } else { 0.0 };
+    (idle_cores + full_state::cores(footprint, cost)) * all_seconds
+        + write_cores * writing_seconds
+        + burst_packets * round_seconds
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use crate::{
 pub(crate) struct LocalNode {
     /// Position in the shard.
     index: usize,
-    port: Port,
+    pub(crate) port: Port,
     pub(crate) lifecycle: Lifecycle<QuicNode>,
     /// Start of the current activity: the creation, the restart or the end of a pause. Lateness before this
     /// time does not count.
@@ -41,7 +41,7 @@ impl LocalNode {
 
     /// Whether the node must be woken for incoming packets. A crashed node discards them, so neither the kernel
     /// nor the peers notice the crash.
-    const fn reads(&self) -> bool {
+    pub(crate) const fn reads(&self) -> bool {
         !self.lifecycle.is_paused() && !self.port.is_blocked()
     }
 

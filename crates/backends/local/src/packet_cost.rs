@@ -9,7 +9,8 @@ use std::{
 
 use ring::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use rumormill_net::MAX_PACKET_BYTES;
-use rustix::time::{ClockId, clock_gettime};
+
+use crate::shards::thread_cpu_time;
 
 /// The sizes of the measured packets: a probe or an acknowledgement, and a full packet.
 const SMALL_BYTES: usize = 64;
@@ -93,7 +94,7 @@ impl LoopbackLink {
 
     /// The mean CPU time of a packet with this size. Other programs do not count, because the clock is that of this thread.
     fn sample(&self, bytes: usize) -> io::Result<f64> {
-        let began = thread_cpu_seconds();
+        let began = thread_cpu_time().as_secs_f64();
         let mut buffer = Vec::with_capacity(bytes);
         let mut packets = 0;
         loop {
@@ -101,7 +102,7 @@ impl LoopbackLink {
                 self.transfer(bytes, &mut buffer)?;
             }
             packets += PACKETS_PER_READING;
-            let seconds = thread_cpu_seconds() - began;
+            let seconds = thread_cpu_time().as_secs_f64() - began;
             if seconds >= SAMPLE_SECONDS {
                 return Ok(seconds / f64::from(packets));
             }
@@ -125,11 +126,6 @@ fn nonce() -> Nonce {
 
 fn cipher_error(_: ring::error::Unspecified) -> io::Error {
     io::Error::other("AES-GCM failed")
-}
-
-fn thread_cpu_seconds() -> f64 {
-    let time = clock_gettime(ClockId::ThreadCPUTime);
-    time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
 }
 
 fn median(mut samples: Vec<f64>) -> f64 {

@@ -17,9 +17,9 @@ use crate::batch::{Departure, Inbox, NodeSocket, SLOTS, Train};
 /// its shard.
 const BATCHES_MAX: usize = 64 / SLOTS;
 
-/// Maximum number of packets to discard at once. The largest buffer cannot hold more, because the kernel
+/// Maximum number of packets that wait in a socket. The largest buffer cannot hold more, because the kernel
 /// counts at least 256 B per packet.
-const DISCARD_MAX: usize = 8_192;
+pub(crate) const WAITING_MAX: usize = 8_192;
 
 /// Maximum number of waiting packets at a blocked node, about 20 MB. Further packets are dropped.
 const HELD_MAX: usize = 16_384;
@@ -30,9 +30,8 @@ pub(crate) type Numbers = HashMap<SocketAddr, NodeId>;
 /// The socket of a node behind the modelled network. It survives crashes, because packets in flight do not
 /// depend on their sender.
 pub(crate) struct Port {
-    socket: AsyncFd<NodeSocket>,
-    /// Queues the node in its shard.
-    waker: Waker,
+    socket: Arc<NodeSocket>,
+    reader: Reader,
     pub(crate) egress: Egress<QueuedPacket>,
     /// Outgoing packets that wait because the node is blocked.
     held: Option<VecDeque<QueuedPacket>>,
@@ -47,21 +46,35 @@ pub(crate) struct QueuedPacket {
     bytes: Box<[u8]>,
 }
 
-impl Port {
+/// The way in which a node gets the packets of its socket.
+pub(crate) enum Reader {
+    /// In real time, tokio watches the socket. `waker` queues the node in its shard.
+    Polled { socket: AsyncFd<Arc<NodeSocket>>, waker: Waker },
+    /// With the stepped clock, the shard reads the socket, and [feeds](Port::feed) the node.
+    Fed(Vec<(SocketAddr, BytesMut)>),
+}
+
+impl Reader {
     /// Registers the socket with the runtime of this thread.
-    pub(crate) fn new(
-        socket: NodeSocket,
-        waker: Waker,
-        egress: Egress<QueuedPacket>,
-        numbers: Arc<Numbers>,
-    ) -> io::Result<Self> {
+    pub(crate) fn polled(socket: Arc<NodeSocket>, waker: Waker) -> io::Result<Self> {
         // tokio's `UdpSocket` also has an interest in writing, so each sent packet would cause an event.
         #[expect(
             deprecated,
             reason = "its successor is unsafe, and a `NodeSocket` owns its descriptor as that requires"
         )]
         let socket = AsyncFd::with_interest(socket, Interest::READABLE)?;
-        Ok(Self { socket, waker, egress, held: None, numbers, offloaded_packets: 0 })
+        Ok(Self::Polled { socket, waker })
+    }
+}
+
+impl Port {
+    pub(crate) const fn new(
+        socket: Arc<NodeSocket>,
+        reader: Reader,
+        egress: Egress<QueuedPacket>,
+        numbers: Arc<Numbers>,
+    ) -> Self {
+        Self { socket, reader, egress, held: None, numbers, offloaded_packets: 0 }
     }
 
     /// Stops incoming packets, and queues outgoing ones.
@@ -118,9 +131,22 @@ impl Port {
         }
     }
 
+    /// Removes the next packet from the modelled network, before its time. Returns this time, the receiver and the bytes. Answers to
+    /// other programs go directly into the train.
+    pub(crate) fn take_under_way(&mut self, train: &mut Train) -> Option<(Time, NodeId, Box<[u8]>)> {
+        loop {
+            let arrives_at = self.egress.poll_timeout()?;
+            let QueuedPacket { destination, bytes } = self.egress.poll_due(arrives_at)?;
+            match self.numbers.get(&destination) {
+                Some(&to) => return Some((arrives_at, to, bytes)),
+                None => self.load(destination, &bytes, train),
+            }
+        }
+    }
+
     /// Adds a packet to the train. If it does not fit, the earlier ones leave first.
     fn load(&mut self, destination: SocketAddr, bytes: &[u8], train: &mut Train) {
-        if !train.has_room(self.socket.get_ref(), destination, bytes) {
+        if !train.has_room(&self.socket, destination, bytes) {
             self.hand_over(train);
         }
         train.push(destination, bytes);
@@ -128,10 +154,16 @@ impl Port {
 
     /// Gives the train to the kernel. This must happen before another port uses the train.
     pub(crate) fn hand_over(&mut self, train: &mut Train) {
-        match train.depart(self.socket.get_ref()) {
-            None => {}
-            Some(Departure::Accepted { offloaded_packets }) => self.offloaded_packets += offloaded_packets,
-            Some(Departure::Refused { destination, packet_bytes }) => {
+        if let Some(departure) = train.depart(&self.socket) {
+            self.count(departure);
+        }
+    }
+
+    /// Counts the kernel's answer to a train of this node.
+    pub(crate) fn count(&mut self, departure: Departure) {
+        match departure {
+            Departure::Accepted { offloaded_packets } => self.offloaded_packets += offloaded_packets,
+            Departure::Refused { destination, packet_bytes } => {
                 for bytes in packet_bytes {
                     self.egress.refused(self.numbers.get(&destination).copied(), bytes);
                 }
@@ -139,24 +171,43 @@ impl Port {
         }
     }
 
+    /// Keeps a packet that the shard has read from the socket, until the node receives it.
+    pub(crate) fn feed(&mut self, source: SocketAddr, packet: BytesMut) {
+        let Reader::Fed(packets) = &mut self.reader else {
+            unreachable!("a node in real time reads its own socket")
+        };
+        packets.push((source, packet));
+    }
+
     /// Passes on the waiting packets with their senders. The shard wakes the node again if more packets wait, or when the next one arrives.
-    pub(crate) fn receive(&self, inbox: &mut Inbox, mut deliver: impl FnMut(SocketAddr, BytesMut)) {
-        let mut context = Context::from_waker(&self.waker);
+    pub(crate) fn receive(&mut self, inbox: &mut Inbox, mut deliver: impl FnMut(SocketAddr, BytesMut)) {
+        let (socket, waker) = match &mut self.reader {
+            Reader::Polled { socket, waker } => (socket, waker),
+            Reader::Fed(packets) => {
+                return std::mem::take(packets)
+                    .into_iter()
+                    .for_each(|(source, packet)| deliver(source, packet));
+            }
+        };
+        let mut context = Context::from_waker(waker);
         for _ in 0..BATCHES_MAX {
-            let Poll::Ready(Ok(mut readiness)) = self.socket.poll_read_ready(&mut context) else { return };
+            let Poll::Ready(Ok(mut readiness)) = socket.poll_read_ready(&mut context) else { return };
             // A batch that is not full shows that the socket is empty. That saves the call which would find nothing.
-            if !inbox.fill(self.socket.get_ref()) {
+            if !inbox.fill(&self.socket) {
                 readiness.clear_ready();
             }
             inbox.for_each_packet(&mut deliver);
         }
-        self.waker.wake_by_ref();
+        waker.wake_by_ref();
     }
 
     /// Discards all unread packets.
-    pub(crate) fn discard(&self) {
-        for _ in 0..DISCARD_MAX {
-            if self.socket.get_ref().socket.recv(&mut [0; 1]).is_err() {
+    pub(crate) fn discard(&mut self) {
+        if let Reader::Fed(packets) = &mut self.reader {
+            packets.clear();
+        }
+        for _ in 0..WAITING_MAX {
+            if self.socket.socket.recv(&mut [0; 1]).is_err() {
                 return;
             }
         }

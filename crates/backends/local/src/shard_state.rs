@@ -30,8 +30,8 @@ pub(crate) struct ShardState {
     pub(crate) boot_goal: Option<BootGoal>,
     /// Events in order, until they are drained.
     pub(crate) events: Vec<TimedEvent>,
-    /// How late nodes were for their timeouts.
-    pub(crate) lag: Histogram,
+    /// How late nodes were for their timeouts. `None` with the stepped clock, which waits for them.
+    pub(crate) lag: Option<Histogram>,
     /// Detects periods in which the shard's thread did not run.
     pub(crate) pulse: Pulse,
     /// Buffer for the outgoing packet.
@@ -43,6 +43,8 @@ pub(crate) struct ShardState {
     pub(crate) dialers: VecDeque<usize>,
     /// Dials in progress, for all nodes together.
     dials: usize,
+    /// The limit of `dials` while the shard is not late.
+    pub(crate) dials_max: usize,
     /// Lateness of the last timeout.
     lateness: Duration,
 }
@@ -52,20 +54,21 @@ impl ShardState {
         Self {
             boot_goal,
             events: Vec::new(),
-            lag: Histogram::default(),
+            lag: Some(Histogram::default()),
             pulse: Pulse::default(),
             packet: Vec::new(),
             train: Train::default(),
             inbox: Inbox::new(),
             dialers: VecDeque::new(),
             dials: 0,
+            dials_max: DIALS_MAX,
             lateness: Duration::ZERO,
         }
     }
 
     /// Whether another dial may start now.
     pub(crate) fn may_dial(&self) -> bool {
-        self.dials < if self.is_late() { DIALS_LATE_MAX } else { DIALS_MAX }
+        self.dials < if self.is_late() { DIALS_LATE_MAX } else { self.dials_max }
     }
 
     /// Whether the thread had too much work to handle the last timeout in time.
@@ -75,8 +78,10 @@ impl ShardState {
 
     /// Records how late a node was for its timeout.
     pub(crate) fn record_lateness(&mut self, lateness: Duration) {
-        self.lag.record(lateness);
-        self.lateness = lateness;
+        if let Some(lag) = &mut self.lag {
+            lag.record(lateness);
+            self.lateness = lateness;
+        }
     }
 
     /// Whether a node waits to dial, and may do so now.

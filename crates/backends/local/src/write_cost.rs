@@ -39,6 +39,11 @@ impl WriteCost {
         }
     }
 
+    /// The CPU time of a write that travels alone.
+    pub(crate) fn seconds_alone(self) -> f64 {
+        self.packet_seconds + self.delivery_seconds
+    }
+
     /// The cores that this rate keeps busy.
     pub(crate) fn cores(self, writes_per_second: f64) -> f64 {
         (writes_per_second * self.packet_seconds).min(self.packet_cores_max)
@@ -47,7 +52,7 @@ impl WriteCost {
 
     /// The rate that keeps this many cores busy. The cost must be above 0.
     pub(crate) fn writes_per_second(self, cores: f64) -> f64 {
-        let alone = cores / (self.packet_seconds + self.delivery_seconds);
+        let alone = cores / self.seconds_alone();
         let in_batches = (cores - self.packet_cores_max) / self.delivery_seconds;
         alone.max(in_batches)
     }

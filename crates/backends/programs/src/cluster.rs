@@ -16,6 +16,7 @@ use rumormill_harness::{
 };
 use rumormill_metrics::{Histogram, LoadReport, Problem};
 use rumormill_protocol::{Cause, Command, Dot, Event, NodeId, Refusal, Status, Time};
+use rumormill_scenario::Clock;
 use tracing::{debug, info};
 
 use crate::{
@@ -392,7 +393,7 @@ impl Cluster for ProgramCluster {
     }
 
     fn capabilities(&self) -> Capabilities {
-        Capabilities { real_time: true, writes_count_from_origin: true, ..Capabilities::default() }
+        Capabilities { clock: Some(Clock::Real), writes_count_from_origin: true, ..Capabilities::default() }
     }
 
     fn now(&self) -> Time {

@@ -28,6 +28,7 @@ impl Usage {
         let share = cpu_seconds / (cores * own.wall_seconds).max(f64::MIN_POSITIVE);
         LoadReport {
             cpu_seconds: own.cpu_seconds + cpu_seconds,
+            nodes_cpu_seconds: Some(cpu_seconds),
             foreign_share: own.foreign_share.map(|foreign| (foreign - share).max(0.0)),
             peak_rss_bytes: own.peak_rss_bytes + total_memory_bytes(),
             ..own

@@ -3,17 +3,15 @@
 use std::{fmt, net::SocketAddr, sync::Arc, time::Duration};
 
 use rumormill_harness::{
-    Backend, Cluster, ClusterError, Error, MEMORY_SHARE, MeasuredVariant, Progress, Resources, Variant,
-    cores, idle_timeout, network,
+    Backend, Cluster, Error, MEMORY_SHARE, MeasuredVariant, Progress, Resources, Variant, cores,
+    idle_timeout, network,
 };
-#[cfg(not(target_family = "wasm"))]
-use rumormill_net::tls::real::{self, Authority};
-use rumormill_net::{Credentials, Identify, NetworkConfig, QuicTemplate, tls::null, transport};
+use rumormill_net::{NetworkConfig, QuicTemplate, tls::null, transport};
 use rumormill_protocol::{IpVersion, LinkConfig, MakeNode, NodeId, Transport};
-use rumormill_scenario::{BackendKind, Crypto, Fidelity, RunSettings, Scenario};
+use rumormill_scenario::{BackendKind, Fidelity, RunSettings, Scenario};
 use web_time::Instant;
 
-use crate::{Template, Threads, address, cluster, quic_cluster};
+use crate::{Template, Threads, address, cluster, message::congestion, quic_cluster};
 
 /// The minimum number of simulated nodes per thread. Threads synchronise at the end of every time window,
 /// which costs more than a second thread gains in smaller clusters.
@@ -26,8 +24,6 @@ const SHARD_LATENCY_MIN: Duration = Duration::from_micros(500);
 pub struct Sim {
     /// The unit of simulation: messages or packets.
     pub fidelity: Fidelity,
-    /// The encryption of simulated packets.
-    pub crypto: Crypto,
     /// The largest number of threads. `None` means automatic.
     pub shards: Option<usize>,
     /// Whether to run even if the estimate says that this machine has too little memory.
@@ -85,24 +81,26 @@ impl Backend for Sim {
             progress.say(&format!("{}: {sentence}", variant.name));
         }
         let links = factory.limits(scenario, self.name())?;
-        let cluster = self.cluster(scenario, links, factory.nodes(scenario, self.name()))?;
-        variant.drive(cluster, progress)
+        let cluster = self.cluster(scenario, links, factory.nodes(scenario, self.name()));
+        let mut measured = variant.drive(cluster, progress)?;
+        if self.fidelity == Fidelity::Message
+            && factory.transport() == Transport::Quic
+            && let Some(problem) = congestion::warning(scenario, &measured.variant)
+        {
+            measured.variant.verdict.add(problem);
+        }
+        Ok(measured)
     }
 }
 
 impl Sim {
     /// The backend that a scenario asks for.
     pub const fn from_settings(run: &RunSettings) -> Self {
-        Self { fidelity: run.fidelity, crypto: run.crypto, shards: None, force: false }
+        Self { fidelity: run.fidelity, shards: None, force: false }
     }
 
     /// Creates a cluster of these nodes.
-    fn cluster(
-        &self,
-        scenario: &Scenario,
-        links: LinkConfig,
-        make: MakeNode,
-    ) -> Result<Box<dyn Cluster>, ClusterError> {
+    fn cluster(&self, scenario: &Scenario, links: LinkConfig, make: MakeNode) -> Box<dyn Cluster> {
         let nodes = scenario.nodes_ever();
         let seed = scenario.run.seed;
         let mut network = network(scenario);
@@ -116,11 +114,10 @@ impl Sim {
         tracing::debug!(?transport, fidelity = self.fidelity.name(), cpu_per_packet = ?network.cpu_per_packet, "simulating");
         let has_quic = matches!(transport, Transport::Quic | Transport::Streams);
         if has_quic && self.fidelity == Fidelity::Quic {
-            let template = quic_template(seed, self.crypto, links, make, book)?;
-            return Ok(quic_cluster(nodes, threads, &network, template));
+            return quic_cluster(nodes, threads, &network, quic_template(seed, links, make, book));
         }
         let idle_timeout = idle_timeout(&links);
-        Ok(cluster(nodes, threads, Template::new(seed, make, book, links, idle_timeout, network)))
+        cluster(nodes, threads, Template::new(seed, make, book, links, idle_timeout, network))
     }
 }
 
@@ -135,40 +132,19 @@ fn threads(nodes: usize) -> usize {
     (nodes / SHARD_NODES_MIN).clamp(1, cores())
 }
 
-fn quic_template(
-    seed: u64,
-    crypto: Crypto,
-    links: LinkConfig,
-    make: MakeNode,
-    book: Arc<[SocketAddr]>,
-) -> Result<QuicTemplate, ClusterError> {
-    let (endpoint, identify, credentials): (_, Identify, MakeCredentials) = match crypto {
-        Crypto::Null => (null::endpoint_config(), null::identify, Box::new(null::credentials)),
-        // TLS would make the download of the web page a tenth larger.
-        #[cfg(target_family = "wasm")]
-        Crypto::Real => {
-            return Err(ClusterError::system("make certificates in a web page", "set crypto = \"null\""));
-        }
-        #[cfg(not(target_family = "wasm"))]
-        Crypto::Real => {
-            let authority = Authority::seeded(seed).map_err(no_certificates)?;
-            let endpoint = authority.endpoint_config();
-            // Certificates either all work or all fail, so one attempt is enough.
-            authority.credentials(NodeId(0)).map_err(no_certificates)?;
-            let make = Box::new(move |node| authority.credentials(node).expect("the first node's were made"));
-            (endpoint, real::identify, make)
-        }
-    };
-    let transport = transport(idle_timeout(&links), links.ack_delay);
-    let epoch = Instant::now();
-    Ok(QuicTemplate { seed, make, links, transport, epoch, endpoint, credentials, identify, book })
-}
-
-type MakeCredentials = Box<dyn Fn(NodeId) -> Credentials + Send + Sync>;
-
-#[cfg(not(target_family = "wasm"))]
-fn no_certificates(error: real::IdentityError) -> ClusterError {
-    ClusterError::system("make the nodes' certificates", error)
+/// Nodes with a stand-in for TLS, which makes packets of the same size.
+fn quic_template(seed: u64, links: LinkConfig, make: MakeNode, book: Arc<[SocketAddr]>) -> QuicTemplate {
+    QuicTemplate {
+        seed,
+        make,
+        transport: transport(idle_timeout(&links), links.ack_delay),
+        links,
+        epoch: Instant::now(),
+        endpoint: null::endpoint_config(),
+        credentials: Box::new(null::credentials),
+        identify: null::identify,
+        book,
+    }
 }
 
 /// The addresses of simulated nodes.

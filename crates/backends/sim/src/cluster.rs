@@ -6,7 +6,8 @@ use std::{
 };
 
 use rumormill_harness::{
-    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Look, TimedEvent, Transfer,
+    Action, Capabilities, Cluster, ClusterError, Contention, CounterSnapshot, Inspection, Look, TimedEvent,
+    Transfer,
 };
 use rumormill_net::{
     ContentQuery, ContentReader, ContentReport, NetworkConfig, QuicNode, QuicTemplate, TrafficCounters,
@@ -15,7 +16,6 @@ use rumormill_protocol::{ExternalDriver, IpVersion, NodeId, NodeSet, Time, Trans
 use web_time::Instant;
 
 use crate::{
-    contention::Contention,
     fingerprint::Fingerprint,
     message::{MessageNode, Template},
     node::SimNode,

@@ -33,7 +33,6 @@ mod blocked;
 mod cluster;
 mod connection_id;
 mod connections;
-mod contention;
 mod cpu;
 mod fingerprint;
 mod fragments;

@@ -1,6 +1,7 @@
 //! Message fidelity: messages to the same peer at the same time are one event. The packets of QUIC are
 //! modelled.
 
+pub(crate) mod congestion;
 mod cost;
 mod end;
 mod flight;

@@ -1,7 +1,7 @@
 use std::{error, io, net::SocketAddr, sync::Arc, time::Duration};
 
 use rumormill_metrics::{
-    BootStamps, Capabilities, CounterSnapshot, FleetResult, LoadReport, Look, TimedEvent,
+    BootStamps, Capabilities, CounterSnapshot, FleetResult, Histogram, LoadReport, Look, TimedEvent,
 };
 use rumormill_protocol::{Contact, DriverFailure, IpVersion, NodeId, NodeSet, Time};
 use thiserror::Error;
@@ -31,7 +31,7 @@ pub trait Cluster {
     /// The time since the run began.
     fn now(&self) -> Time;
 
-    /// Runs the cluster until `until`. A real cluster sleeps, a simulated cluster computes.
+    /// Runs the cluster until `until`. A cluster in real time sleeps, and all others compute.
     ///
     /// # Errors
     /// If the cluster cannot continue.
@@ -108,6 +108,14 @@ pub trait Cluster {
     /// If the cluster cannot continue.
     fn look(&mut self) -> Result<Look, ClusterError> {
         self.snapshot().map(Look::from)
+    }
+
+    /// Reads how late nodes woke up since the run began, without delaying them. Empty if the cluster cannot tell it immediately.
+    ///
+    /// # Errors
+    /// If the cluster cannot continue.
+    fn lag(&mut self) -> Result<Histogram, ClusterError> {
+        Ok(Histogram::default())
     }
 
     /// Reads the bytes that each node has sent since the run began, with the headers of this IP version. The runner calls it once per

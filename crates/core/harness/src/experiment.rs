@@ -27,6 +27,7 @@ impl Experiment {
     pub fn new(scenario: Scenario, variants: Vec<Variant>) -> Result<Self, Error> {
         scenario.values.require_content()?;
         for variant in &variants {
+            variant.scenario.check_clock()?;
             variant.backend.check(variant)?;
             if let Some(factory) = &variant.factory {
                 factory.check(&variant.scenario, variant.backend.name())?;

@@ -28,6 +28,11 @@ impl NodeFactory {
         self.spec.command()
     }
 
+    /// The way in which the nodes send their messages.
+    pub fn transport(&self) -> Transport {
+        self.spec.transport()
+    }
+
     /// Checks that the protocol can run a scenario on a backend.
     ///
     /// # Errors

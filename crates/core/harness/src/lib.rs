@@ -40,7 +40,7 @@ pub use experiment::Experiment;
 pub use factory::{NodeFactory, how_many};
 pub use failure::Error;
 pub use machine::{
-    LoadMeter, MEMORY_SHARE, Pulse, Resources, SPARE_DESCRIPTORS, busy_share, cores, environment,
+    Contention, LoadMeter, MEMORY_SHARE, Pulse, Resources, SPARE_DESCRIPTORS, busy_share, cores, environment,
     interface_counters, room_for, set_jobs, usable_cores,
 };
 #[cfg(unix)]

@@ -1,5 +1,6 @@
 //! Properties, limits and load of the machine. Unavailable values are `None` or 0.
 
+mod contention;
 mod environment;
 // A browser has no kernel to ask, so a second file has the same functions without values.
 #[cfg_attr(not(unix), path = "machine/no_kernel.rs")]
@@ -13,6 +14,7 @@ mod quota;
 mod resources;
 mod room;
 
+pub use contention::Contention;
 pub use environment::environment;
 pub(crate) use kernel::descriptor_limit;
 #[cfg(unix)]

@@ -1,9 +1,8 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
 use rumormill_metrics::{
-    BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, DROPS_SATURATED_SHARE, Histogram, LAG_SATURATED_US,
-    LAG_WARNING_US, LoadReport, Phase, Recent, STALLED_SATURATED_SHARE, STALLED_WARNING_SHARE, Sample,
-    TimeSeries,
+    BUSY_WARNING_SHARE, DROPS_SATURATED_SHARE, Histogram, LAG_SATURATED_US, LAG_WARNING_US, LoadReport,
+    Phase, Recent, STALLED_SATURATED_SHARE, STALLED_WARNING_SHARE, Sample, TimeSeries,
 };
 use rumormill_protocol::{IpVersion, NodeId, NodeSet, Time};
 use web_time::Instant;
@@ -92,7 +91,7 @@ pub struct LiveStatus {
     pub lag_p99_us: u64,
     /// Live nodes that consider exactly as many members alive as there are.
     pub nodes_agreed: usize,
-    /// The maximum remaining time of this and the later phases. `None` before the warm-up.
+    /// The maximum remaining time of this and the later phases. `None` before the warm-up. The cool-down counts only in real time.
     pub left: Option<Duration>,
     /// The writes since the last status. `None` before the warm-up.
     pub writes: Option<LiveWrites>,
@@ -167,10 +166,11 @@ impl Strain {
         Self {
             busy_share: load.machine_busy_share,
             lag: Light::from_thresholds(lag_p99_us as f64, LAG_WARNING_US as f64, LAG_SATURATED_US as f64),
+            // Busy cores alone spoil no metric.
             cpu: Light::from_thresholds(
                 load.machine_busy_share.unwrap_or(0.0),
                 BUSY_WARNING_SHARE,
-                BUSY_SATURATED_SHARE,
+                f64::INFINITY,
             ),
             drops: Light::from_thresholds(dropped_share, 0.0, DROPS_SATURATED_SHARE),
             memory: match swapped_in {
@@ -395,13 +395,17 @@ impl<'a> Ticker<'a> {
         std::mem::replace(&mut self.series, TimeSeries::new(self.ip))
     }
 
-    /// The longest time until the end of the cool-down. `None` before the warm-up.
+    /// The time of the cluster until the end of the run. `None` before the warm-up.
     fn time_left(&self, now: Time) -> Option<Duration> {
+        // A cool-down has no writes, and usually ends early. So it takes little of the wall clock, except in real time.
+        let is_real_time = self.gauge.is_some();
+        let cool_down = if is_real_time { self.phases.cool_down } else { Duration::ZERO };
         let later = match self.phase {
-            Phase::Boot | Phase::Settle => self.phases.warm_up + self.phases.measure + self.phases.cool_down,
-            Phase::WarmUp => self.phases.measure + self.phases.cool_down,
-            Phase::Measure => self.phases.cool_down,
-            Phase::CoolDown => Duration::ZERO,
+            Phase::Boot | Phase::Settle => self.phases.warm_up + self.phases.measure + cool_down,
+            Phase::WarmUp => self.phases.measure + cool_down,
+            Phase::Measure => cool_down,
+            Phase::CoolDown if is_real_time => Duration::ZERO,
+            Phase::CoolDown => return None,
         };
         Some(self.lasts?.saturating_sub(now - self.began_at) + later)
     }
@@ -486,7 +490,7 @@ mod tests {
         let all = Light::Saturated;
         assert_eq!(
             Strain::from_load(100_001, &swapping, 0.002),
-            Strain { busy_share: Some(0.91), lag: all, cpu: all, drops: all, memory: all }
+            Strain { busy_share: Some(0.91), lag: all, cpu: Light::Warning, drops: all, memory: all }
         );
     }
 }

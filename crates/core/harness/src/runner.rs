@@ -1,7 +1,8 @@
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use rumormill_metrics::{
-    Ending, InitialState, LoadReport, Recorder, Recording, TimedSnapshot, VariantResult, statistics::BATCHES,
+    Ending, InitialState, LAG_WARNING_US, LoadReport, Recorder, Recording, TimedSnapshot, VariantResult,
+    statistics::BATCHES,
 };
 use rumormill_protocol::{Dot, NodeId, NodeSet, Time};
 use rumormill_scenario::Scenario;
@@ -35,6 +36,12 @@ const LEAD: Duration = Duration::from_secs(3);
 /// Actions are sent at most this far ahead of the reports. That limits the queues of a connection that is too slow.
 const UNREPORTED_MAX: Duration = Duration::from_secs(12);
 
+/// Interval at which a cluster in real time is asked whether it has caught up with its first writes.
+const CATCH_UP_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The cluster may need this many times the warm-up to catch up.
+const CATCH_UP_FACTOR: u32 = 6;
+
 /// A cluster that has booted. It can be measured several times.
 pub struct BootedCluster<'a> {
     cluster: ObservedCluster<'a>,
@@ -44,6 +51,8 @@ pub struct BootedCluster<'a> {
     state: InitialState,
     values: WrittenValues<'a>,
     is_interrupted: bool,
+    /// Whether a warm-up has begun before.
+    is_warm: bool,
 }
 
 impl<'a> BootedCluster<'a> {
@@ -58,7 +67,8 @@ impl<'a> BootedCluster<'a> {
         progress: &'a mut dyn Progress,
     ) -> Result<Self, ClusterError> {
         let mut cluster = ObservedCluster::new(scenario, cluster, observers);
-        let mut ticker = Ticker::new(progress, cluster.now(), scenario, cluster.capabilities().real_time);
+        let mut ticker =
+            Ticker::new(progress, cluster.now(), scenario, cluster.capabilities().is_real_time());
         ticker.is_remote = cluster.remote().is_some();
         let mut formed = Formed::default();
         let is_interrupted = was_interrupted(formed.form(scenario, &mut cluster, &mut ticker))?;
@@ -71,7 +81,15 @@ impl<'a> BootedCluster<'a> {
             initial_keys: initial_keys(scenario).collect(),
             ..InitialState::default()
         };
-        Ok(Self { cluster, ticker, formed, state, values: WrittenValues::new(scenario), is_interrupted })
+        Ok(Self {
+            cluster,
+            ticker,
+            formed,
+            state,
+            values: WrittenValues::new(scenario),
+            is_interrupted,
+            is_warm: false,
+        })
     }
 
     /// Runs the warm-up, the measured phase and the cool-down of a scenario. Returns the result with the recorded data behind it. An
@@ -112,8 +130,14 @@ impl<'a> BootedCluster<'a> {
             sent_requests: VecDeque::new(),
             sent_transitions: VecDeque::new(),
         };
+        let is_first = !std::mem::replace(&mut self.is_warm, true);
         if !self.is_interrupted {
-            self.is_interrupted = was_interrupted(run.pass_phases())?;
+            let warm_up = run.warm_up(is_first);
+            if matches!(warm_up, Ok(WarmUp::Overloaded)) {
+                self.state = run.recorder.continued_state(run.cluster.now());
+                return self.measure(scenario, name, protocol);
+            }
+            self.is_interrupted = was_interrupted(warm_up.and_then(|_| run.pass_phases()))?;
         }
         run.drain();
         run.stop_load();
@@ -201,17 +225,64 @@ struct Run<'run, 'a> {
     sent_transitions: VecDeque<(Time, Transition)>,
 }
 
+/// The end of a warm-up.
+enum WarmUp {
+    /// The measured phase can begin.
+    Done,
+    /// The first writes were too much for the machine, and the cluster has had time to catch up. The warm-up must begin again.
+    Overloaded,
+}
+
 impl Run<'_, '_> {
-    /// Runs the warm-up, the measured phase, the cool-down and the final inspection.
-    fn pass_phases(&mut self) -> Result<(), Abort> {
+    /// Runs the warm-up.
+    ///
+    /// The first write of a cluster can cost 15 times as much as later ones, because it builds the tree. In real time, this can last
+    /// longer than the warm-up. A remote cluster cannot wait for it, because its agents already have their timetable.
+    fn warm_up(&mut self, is_first: bool) -> Result<WarmUp, Abort> {
         let phases = &self.scenario.phases;
         if let Some(remote) = self.cluster.remote() {
             remote.order(&self.timetable);
         }
-        let time = self.timetable.measured.clone();
-        self.ticker.begin(Phase::WarmUp, self.timetable.start, Some(phases.warm_up));
-        self.advance(time.start)?;
+        let start = self.timetable.start;
+        self.ticker.begin(Phase::WarmUp, start, Some(phases.warm_up));
+        let can_repeat = is_first
+            && self.cluster.capabilities().is_real_time()
+            && self.cluster.remote().is_none()
+            && self.scenario.workload.writes_per_second > 0.0
+            && phases.head_start.is_zero();
+        if !can_repeat {
+            return self.advance(start + phases.warm_up).map(|()| WarmUp::Done);
+        }
+        self.advance(start + phases.warm_up / 2)?;
+        if !self.is_late_during(|run| run.advance(start + phases.warm_up))? {
+            return Ok(WarmUp::Done);
+        }
+        self.ticker
+            .progress()
+            .say("This machine is behind the first writes. The warm-up begins again when it has caught up.");
+        let deadline = self.cluster.now() + phases.warm_up * CATCH_UP_FACTOR;
+        while self.cluster.now() < deadline && self.is_late_during(Self::pause_writes)? {}
+        Ok(WarmUp::Overloaded)
+    }
 
+    /// Whether nodes wake up late while `work` runs.
+    fn is_late_during(&mut self, work: impl FnOnce(&mut Self) -> Result<(), Abort>) -> Result<bool, Abort> {
+        let before = self.cluster.lag()?;
+        work(self)?;
+        Ok(self.cluster.lag()?.since(&before).summary().p99 > LAG_WARNING_US)
+    }
+
+    /// Runs the cluster for [`CATCH_UP_INTERVAL`] without any action.
+    fn pause_writes(&mut self) -> Result<(), Abort> {
+        let until = self.cluster.now() + CATCH_UP_INTERVAL;
+        self.ticker.advance_cluster(&mut **self.cluster, until)?;
+        Ok(self.collect()?)
+    }
+
+    /// Runs the measured phase, the cool-down and the final inspection.
+    fn pass_phases(&mut self) -> Result<(), Abort> {
+        let phases = &self.scenario.phases;
+        let time = self.timetable.measured.clone();
         self.ticker.begin(Phase::Measure, time.start, Some(phases.measure));
         self.measure()?;
 
@@ -410,7 +481,7 @@ impl Run<'_, '_> {
     fn stop_load(&mut self) {
         if let Some(load) = self.load.take() {
             self.load_report = self.cluster.load(load.stop());
-            if !self.cluster.capabilities().real_time {
+            if !self.cluster.capabilities().is_real_time() {
                 self.load_report.cpu_quota = None;
             }
         }

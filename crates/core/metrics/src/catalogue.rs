@@ -34,7 +34,7 @@ fn catalogue(variants: &[VariantResult]) -> Vec<Section> {
         workload::section(),
         boot::section(variants),
         utilization::section(),
-        load::section(),
+        load::section(variants),
     ]
 }
 

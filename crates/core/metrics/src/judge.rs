@@ -1,5 +1,6 @@
 //! Decides whether metrics can be trusted. Each rule has its limit, and finds a [`Problem`].
 
+mod delay;
 mod hosts;
 mod machine;
 mod unfinished;
@@ -74,7 +75,9 @@ pub struct Conditions {
     pub learning: Option<Learning>,
     /// Number of usual seed nodes, if a fault stopped all of them together and others replaced them.
     pub replaced_seeds: Option<u64>,
-    /// Observations of a cluster in real time. `None` in virtual time, which does not depend on the speed of
+    /// Packets that nodes received since their start, and that no node had sent.
+    pub foreign_packets: u64,
+    /// Observations of a cluster in real time. `None` in virtual and stepped time, which do not depend on the speed of
     /// the machine.
     pub real_time: Option<RealTime>,
 }
@@ -126,8 +129,8 @@ pub struct RealTime {
     pub stall: Option<LongestStall>,
     /// The effect of all stalls on writes and on the detection of failures.
     pub stall_effects: Vec<StallEffect>,
-    /// Packets that nodes received and that no node had sent.
-    pub strange_packets: u64,
+    /// Whether the nodes are programs. Their lag is unknown, so only busy cores show that they wait.
+    pub has_programs: bool,
     /// Whether the agents have their own hosts. Problems then name the host.
     pub has_hosts: bool,
 }
@@ -137,11 +140,13 @@ pub fn judge(variant: &VariantResult, conditions: &Conditions) -> Verdict {
     let mut verdict = Verdict::default();
     judge_completeness(&mut verdict, variant, conditions);
     if let Some(real_time) = &conditions.real_time {
-        machine::judge(&mut verdict, variant, real_time, conditions.held_up);
+        machine::judge(&mut verdict, variant, real_time, conditions);
         if let Some(fleet) = &variant.fleet {
             hosts::judge_actions(&mut verdict, fleet, real_time);
             hosts::judge_loss(&mut verdict, fleet);
         }
+    } else if variant.clock.is_some() {
+        machine::packets(&mut verdict, variant, conditions, None);
     } else {
         variant.utilization.judge_simulation(&mut verdict);
     }
@@ -210,7 +215,7 @@ fn judge_transport(verdict: &mut Verdict, variant: &VariantResult, conditions: &
         verdict.add(Problem::DownlinkDrops { packets: transport.downlink_drops });
     }
     if transport.send_refused > 0 {
-        verdict.add(match conditions.real_time {
+        verdict.add(match variant.clock {
             Some(_) => Problem::RefusedPackets { packets: transport.send_refused },
             None => Problem::LongDatagrams { datagrams: transport.send_refused },
         });

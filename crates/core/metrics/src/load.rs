@@ -1,14 +1,14 @@
 //! Metrics about the load of the machine: their block of `result.json` and their rows of the catalogue.
 
-use rumormill_protocol::Unit::{Bytes, Seconds, Share};
+use rumormill_protocol::Unit::{Bytes, Micros, Seconds, Share};
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Basis,
     Better::{Lower, Neither},
     Family,
-    Level::{Compared, Exported, Full},
-    Percentiles, Section,
+    Level::{Compared, Exported, Full, Subject},
+    Percentiles, Section, Shortcut, VariantResult,
     field::field,
     metric::Cases,
     metric_spec::MetricGroup,
@@ -24,6 +24,9 @@ pub struct LoadReport {
     pub wall_seconds: f64,
     /// CPU time of this process, user and system, over all threads.
     pub cpu_seconds: f64,
+    /// CPU time of the threads or programs of real nodes. The coordinator and the time at the barrier of the stepped clock do not count.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub nodes_cpu_seconds: Option<f64>,
     /// CPU use of all processes on these cores. Missing if it cannot be read.
     pub machine_busy_share: Option<f64>,
     /// CPU use of other processes on these cores.
@@ -41,6 +44,13 @@ pub struct LoadReport {
     /// The limit of CPU time of a container. Missing without a limit, and in virtual time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cpu_quota: Option<CpuQuota>,
+}
+
+impl LoadReport {
+    /// The CPU time of a real node per second, if all nodes together were up for `node_seconds`.
+    pub(crate) fn cpu_us_per_node_second(&self, node_seconds: f64) -> Option<f64> {
+        self.nodes_cpu_seconds.filter(|_| node_seconds > 0.0).map(|seconds| seconds * 1e6 / node_seconds)
+    }
 }
 
 /// A limit of the CPU time of a control group. The kernel throttles the group: it stops all its threads until the end of a period of usually 100 ms.
@@ -63,8 +73,11 @@ pub const SCHEDULER_LAG: Percentiles = MetricGroup { family: Family::Scheduler, 
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
-pub(crate) fn section() -> Section {
+pub(crate) fn section(variants: &[VariantResult]) -> Section {
+    let shares_stores = variants.iter().any(|variant| variant.shortcuts.contains(&Shortcut::SharedStores));
+    let cpu_label = if shares_stores { "CPU per node and second (shared stores)" } else { "CPU per node and second" };
     Section::new("This machine")
+        .with(ROW.one(field!(cpu_us_per_node_per_second), "cpu-per-node", cpu_label, Micros, Lower, Subject))
         .with(SCHEDULER_LAG)
         .with(ROW.one(field!(measured_seconds), "measured", "Measured", Seconds, Neither, Full))
         .with(ROW.one(field!(@ [wall_seconds], |variant| variant.load.wall_seconds), "wall", "Measured, on the wall clock", Seconds, Neither, Full))

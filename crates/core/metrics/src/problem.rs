@@ -88,6 +88,8 @@ pub enum Problem {
     CpuDrops { packets: u64 },
     /// Simulated nodes need no CPU time, but the busiest one would need this share of a real core.
     NoCpuTime { packets_per_second: f64, core_share: f64 },
+    /// The simulation has no congestion control, which would limit a connection to about `limit_bytes_per_second`.
+    NoCongestionControl { limit_bytes_per_second: f64, sent_bytes_per_second: f64 },
     /// Simulated nodes sent datagrams above the limit of UDP.
     LongDatagrams { datagrams: u64 },
     /// Messages about members filled the packets, so writes waited.
@@ -106,6 +108,8 @@ pub enum Problem {
     // The machine of real nodes.
     /// Nodes woke up late. `changes_bytes` means that late nodes share enough packets to lower the bytes.
     Lag { severity: Severity, p99_us: u64, changes_bytes: bool, relief: Relief },
+    /// The machine can have added `delay_us` to the way of a message through the cluster. That is a large part of a measured time.
+    DelayedTimes { delay_us: u64, lag_p99_us: u64, relief: Relief },
     /// A process stood still after the warm-up began. Only a fleet has a `host`.
     Stall { stall: LongestStall, host: Option<String> },
     /// A process stood still before the warm-up.
@@ -189,7 +193,7 @@ impl Problem {
             | Self::NoWriteScheduled
             | Self::NoWriteMade { .. } => Severity::Invalid,
             Self::Stall { .. } => Severity::Saturated,
-            Self::Swap { .. } => Severity::Delayed,
+            Self::Swap { .. } | Self::DelayedTimes { .. } => Severity::Delayed,
             Self::Lag { severity, .. }
             | Self::BusyCores { severity, .. }
             | Self::Throttled { severity, .. }

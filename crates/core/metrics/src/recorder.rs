@@ -99,7 +99,7 @@ impl<'a> Recorder<'a> {
             meter: None,
             writes_due: 0,
             applied_writes: 0,
-            folds: FoldSchedule::new(start.capabilities.real_time, truth.generations.nodes()),
+            folds: FoldSchedule::new(start.capabilities.is_real_time(), truth.generations.nodes()),
             recent: RecentWrites::new(&truth),
             roles: Roles::default(),
             start,

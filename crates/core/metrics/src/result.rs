@@ -16,7 +16,7 @@ mod zones;
 use std::collections::BTreeMap;
 
 use rumormill_protocol::{IpVersion, NodeKind};
-use rumormill_scenario::BackendKind;
+use rumormill_scenario::{BackendKind, Clock};
 use serde::{Deserialize, Serialize};
 
 pub use self::{
@@ -26,7 +26,7 @@ pub use self::{
 use crate::{
     Bandwidth, BootResult, Churn, Conflicts, ConsensusResult, ContentResult, Convergence, Detection,
     Difference, ElectionResult, EpidemicResult, FaultReport, Gap, LimitResult, LoadReport, MembershipResult,
-    QueueDepths, Shards, Throughput, Utilization, WorkloadResult,
+    Metric, QueueDepths, Shards, Throughput, Utilization, WorkloadResult,
 };
 
 /// Version of the field names. It increases if a field is renamed, removed or gets another unit.
@@ -117,6 +117,9 @@ pub struct VariantResult {
     /// Backend in which the nodes ran.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backend: Option<BackendKind>,
+    /// The clock of real nodes. Missing for simulated nodes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock: Option<Clock>,
     /// Level of detail of simulated connections. Missing for real nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fidelity: Option<String>,
@@ -196,6 +199,9 @@ pub struct VariantResult {
     /// The busiest links and CPUs.
     #[serde(default)]
     pub utilization: Utilization,
+    /// The CPU time of one real node in one second of its clock, with the kernel's part. Missing for simulated nodes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cpu_us_per_node_per_second: Option<f64>,
     /// Load of the machine in the measured phase. The fields are part of this object.
     #[serde(flatten)]
     pub load: LoadReport,
@@ -233,6 +239,14 @@ impl VariantResult {
     /// Whether the nodes were a library in another process. A result shows this only in the name of the protocol.
     pub fn is_library(&self) -> bool {
         NodeKind::from_name(&self.protocol) == NodeKind::Library
+    }
+
+    /// Whether the value of a metric describes the protocol. Tables mark all other values.
+    pub fn trusts(&self, metric: &Metric) -> bool {
+        match self.verdict.machine_delay_us {
+            Some(delay_us) => !metric.value(self).is_some_and(|value| metric.is_delayed(value, delay_us)),
+            None => self.verdict.trusts(metric.basis),
+        }
     }
 
     /// The mean number of bytes on the wire per node and second.

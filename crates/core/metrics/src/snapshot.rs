@@ -2,7 +2,7 @@
 
 use rumormill_net::{NodeLook, NodeSnapshot, TrafficCounters};
 use rumormill_protocol::{IpVersion, Time, Unreported};
-use rumormill_scenario::Scenario;
+use rumormill_scenario::{Clock, Scenario};
 use serde::{Deserialize, Serialize};
 
 use crate::{Histogram, Shortcut, Stall};
@@ -107,8 +107,8 @@ pub struct Interface {
 /// Properties of a cluster that the result reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Capabilities {
-    /// Whether the nodes run in real time. If so, a busy machine delays them.
-    pub real_time: bool,
+    /// The clock of real nodes. `None` in a simulation.
+    pub clock: Option<Clock>,
     /// Whether the nodes run only on the thread that calls the cluster. Several clusters can then share a process.
     pub uses_one_thread: bool,
     /// Whether the latency of a write starts when the first node has it, instead of at its scheduled time. True
@@ -129,6 +129,11 @@ pub struct Capabilities {
 }
 
 impl Capabilities {
+    /// Whether the nodes run in real time. If so, a busy machine delays them.
+    pub fn is_real_time(&self) -> bool {
+        self.clock == Some(Clock::Real)
+    }
+
     /// Whether the nodes of this scenario do not know which members are alive.
     pub fn has_partial_views(&self, scenario: &Scenario) -> bool {
         scenario.node.traits.has_partial_view || self.unreported.contains(&Unreported::Deaths)

@@ -438,12 +438,12 @@ macro_rules! settings {
 #[macro_export]
 macro_rules! choices {
     (
-        $(#[doc = $about:literal])+
+        $(#[$attribute:meta])+
         pub enum $Name:ident {
             $($(#[doc = $meaning:literal])+ $Variant:ident = $name:literal,)+
         }
     ) => {
-        $(#[doc = $about])+
+        $(#[$attribute])+
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum $Name {
             $($(#[doc = $meaning])+ $Variant,)+

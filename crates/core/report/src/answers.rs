@@ -138,7 +138,8 @@ fn all_answers(result: &RunResult) -> String {
         VerdictStatus::Valid => None,
         VerdictStatus::Saturated if result.verdict.trusts(Basis::Bytes) => {
             answers.retain(|answer| answer.question == BANDWIDTH);
-            Some("This machine was too busy, so the times are not valid.".to_owned())
+            let which = if result.verdict.machine_delay_us.is_some() { "short" } else { "the" };
+            Some(format!("This machine was too busy, so {which} times are not valid."))
         }
         VerdictStatus::Saturated => {
             return "This machine was too slow for the run. The metrics are not valid.".to_owned();

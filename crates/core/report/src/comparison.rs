@@ -10,6 +10,7 @@ use rumormill_protocol::{
 use crate::{
     answers::in_words,
     bars::bars,
+    clock,
     differences::differences,
     epidemic,
     histograms::histograms,
@@ -93,7 +94,7 @@ fn line_of_zeros(zeros: &[Metric], result: &RunResult) -> String {
     let mut text = String::new();
     let mut line = HEAD.to_owned();
     for (position, metric) in zeros.iter().enumerate() {
-        let mark = if result.verdict.trusts(metric.basis) { "" } else { MARK };
+        let mark = if result.variants.iter().all(|variant| variant.trusts(metric)) { "" } else { MARK };
         let end = if position + 1 < zeros.len() { ";" } else { "" };
         let name = format!(" {}{mark}{end}", metric.label);
         if width(&line) + width(&name) > WIDTH {
@@ -138,7 +139,9 @@ fn title(result: &RunResult, detail: Detail) -> String {
 
 /// The backend, the size and the length of the run, and the versions of the programs that it runs or simulates.
 pub(crate) fn facts(result: &RunResult) -> Vec<String> {
-    let mut facts = vec![backend(result), format!("seed {}", result.seed)];
+    let mut facts = vec![backend(result)];
+    facts.extend(clock::of(result).map(|clock| clock::name(clock).to_owned()));
+    facts.push(format!("seed {}", result.seed));
     if let Some(variant) = result.variants.first() {
         facts.push(format!("{} nodes", units::count(variant.nodes)));
         if variant.epidemic.is_none() {

@@ -46,10 +46,10 @@ pub(crate) fn curves(result: &RunResult) -> Option<String> {
 fn rules(epidemic: &EpidemicResult) -> String {
     let patience = epidemic.k.map(|k| format!(", k {k}")).unwrap_or_default();
     let rules = format!(
-        "{}, fanout {}, clock {}, stop {}{patience}, {} repetitions",
+        "{}, fanout {}, calls {}, stop {}{patience}, {} repetitions",
         epidemic.spread,
         units::count(epidemic.fanout),
-        epidemic.clock,
+        epidemic.calls,
         epidemic.stop,
         units::count(epidemic.repetitions)
     );

@@ -155,8 +155,7 @@ impl VariantRuns<'_> {
 
     /// Whether the estimate of a metric comes only from runs in which it is valid.
     pub(crate) fn trusts(&self, metric: &Metric) -> bool {
-        self.is_valid()
-            || self.runs.iter().all(|(_, outline)| metric.basis.is_valid(outline.verdict, outline.only_times))
+        self.is_valid() || self.runs.iter().all(|(_, outline)| outline.trusts(metric))
     }
 
     /// A metric over the valid runs. If no run is valid, over all runs.

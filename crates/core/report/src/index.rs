@@ -2,6 +2,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rumormill_metrics::{Family, Level, Metric, RunResult, VariantResult, VerdictStatus, metrics};
 use rumormill_protocol::Unit;
+use rumormill_scenario::Clock;
 use serde::{Deserialize, Serialize};
 use serde_json::{Number, Value};
 
@@ -50,6 +51,12 @@ pub struct VariantOutline {
     /// Whether the verdict is `saturated`, but the bytes are valid.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub only_times: bool,
+    /// The delay of the machine, if it is the only reason of the verdict. It spoils only short times.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub machine_delay_us: Option<u64>,
+    /// The clock of real nodes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock: Option<Clock>,
     /// A sentence that says what the model leaves out, if the variant simulates a product.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leaves_out: Option<String>,
@@ -97,10 +104,18 @@ impl Index {
         outlines.any(|outline| outline.metrics.contains_key(&metric.path))
     }
 
-    /// One sentence for each simulated product, which says what its model leaves out.
+    /// The clock of real nodes. All runs have the same one.
+    pub(crate) fn clock(&self) -> Option<Clock> {
+        self.runs.iter().flat_map(|run| &run.variants).find_map(|outline| outline.clock)
+    }
+
+    /// The sentences that say what the runs leave out: one for the clock, and one for the model of each simulated product.
     pub(crate) fn omissions(&self) -> BTreeSet<&str> {
         let outlines = self.runs.iter().flat_map(|run| &run.variants);
-        outlines.filter_map(|outline| outline.leaves_out.as_deref()).collect()
+        outlines
+            .filter_map(|outline| outline.leaves_out.as_deref())
+            .chain(self.clock().map(crate::clock::meaning))
+            .collect()
     }
 
     /// Whether one of these metrics is a lower bound in a finished run.
@@ -169,6 +184,8 @@ fn outline(variant: &VariantResult, metrics: &[&Metric]) -> VariantOutline {
         name: variant.name.clone(),
         verdict: variant.verdict.status,
         only_times: variant.verdict.only_times,
+        machine_delay_us: variant.verdict.machine_delay_us,
+        clock: variant.clock,
         leaves_out: variant.leaves_out.clone(),
         metrics: shown,
         bounds,
@@ -182,6 +199,16 @@ fn pairs(cell: &str) -> impl Iterator<Item = (&str, &str)> {
 }
 
 impl VariantOutline {
+    /// Whether the value of a metric describes the protocol.
+    pub(crate) fn trusts(&self, metric: &Metric) -> bool {
+        match self.machine_delay_us {
+            Some(delay_us) => {
+                !self.metric_value(&metric.path).is_some_and(|value| metric.is_delayed(value, delay_us))
+            }
+            None => metric.basis.is_valid(self.verdict, self.only_times),
+        }
+    }
+
     /// The metric with this path.
     pub(crate) fn metric_value(&self, path: &str) -> Option<f64> {
         self.metrics.get(path)?.as_f64()

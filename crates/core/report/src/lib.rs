@@ -7,6 +7,7 @@ mod answers;
 mod bars;
 pub mod chart;
 mod chart_bar;
+mod clock;
 mod comparison;
 pub mod csv;
 mod curve;

@@ -71,7 +71,7 @@ pub(crate) fn format_metric(variant: &VariantResult, metric: &Metric) -> String 
     }
     let Some(measured) = metric.get(variant) else { return "–".to_owned() };
     let bound = if measured.is_bound { LOWER_BOUND_MARK } else { "" };
-    let mark = if variant.verdict.trusts(metric.basis) { "" } else { MARK };
+    let mark = if variant.trusts(metric) { "" } else { MARK };
     format!("{bound}{}{mark}", metric.unit.show(measured.value))
 }
 

@@ -8,6 +8,8 @@ use rumormill_protocol::{
     units,
 };
 
+use crate::clock;
+
 /// The meaning of a status for the metrics, as a sentence.
 pub(crate) const fn consequence(status: VerdictStatus) -> &'static str {
     match status {
@@ -23,6 +25,11 @@ pub(crate) fn notes(result: &RunResult, detail: Detail) -> String {
     let verdict = &result.verdict;
     let mut notes = match verdict.status {
         VerdictStatus::Valid => "Verdict: valid\n".to_owned(),
+        status if verdict.machine_delay_us.is_some() => {
+            format!(
+                "Verdict: {status}. The machine delayed the times marked !. All other metrics are valid.\n"
+            )
+        }
         status if verdict.only_times => {
             format!(
                 "Verdict: {status}. The bytes are valid. Metrics marked ! depend on times, and are not.\n"
@@ -60,9 +67,10 @@ pub(crate) fn notes(result: &RunResult, detail: Detail) -> String {
     notes
 }
 
-/// One sentence for each simulated product, which says what its model leaves out.
+/// The sentences that say what a result leaves out: one for the clock, and one for the model of each simulated product.
 pub(crate) fn omissions(result: &RunResult) -> BTreeSet<&str> {
-    result.variants.iter().filter_map(|variant| variant.leaves_out.as_deref()).collect()
+    let of_products = result.variants.iter().filter_map(|variant| variant.leaves_out.as_deref());
+    of_products.chain(clock::of(result).map(clock::meaning)).collect()
 }
 
 /// Sentences about each variant. Equal ones appear once.

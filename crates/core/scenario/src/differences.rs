@@ -7,7 +7,7 @@ use toml::{Table, Value};
 use crate::{Protocols, ScenarioBuilder, epidemic::MARK, error::shortened, keys, protocols::PRESET};
 
 /// Keys that every report shows in its title.
-const TITLE_KEYS: [&str; 6] = ["name", "seed", "on", "fidelity", "protocol", "cluster.nodes"];
+const TITLE_KEYS: [&str; 7] = ["name", "seed", "on", "clock", "fidelity", "protocol", "cluster.nodes"];
 
 /// The list of changed keys names single pairs of zones up to this number. A matrix has many.
 const PAIRS_NAMED: usize = 6;
@@ -71,7 +71,8 @@ pub fn changed(text: &str, protocols: &Protocols) -> Vec<String> {
 /// The default scenario for the kind, backend, protocol and node preset of `table`.
 fn defaults(table: &Table, protocols: &Protocols) -> Table {
     let node = table.get("node").and_then(|node| node.get(PRESET)).map(|preset| ("node.preset", preset));
-    let identifying_keys = ["on", "protocol"].into_iter().filter_map(|key| Some((key, table.get(key)?)));
+    let identifying_keys =
+        ["on", "clock", "protocol"].into_iter().filter_map(|key| Some((key, table.get(key)?)));
     let kind = if table.contains_key(MARK) { "epidemic" } else { "idle" };
     let mut builder = ScenarioBuilder::new(protocols.clone());
     builder.apply_preset(kind).expect("the preset exists");

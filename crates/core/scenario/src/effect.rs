@@ -104,7 +104,7 @@ fn has_use(scenario: &Scenario, table: &str, key: &str) -> bool {
     let has_one_size = scenario.cluster.value_bytes == workload.write_bytes;
     match (table, key) {
         ("", "price_per_gb") => !scenario.zones.is_empty(),
-        ("", "fidelity" | "crypto") | ("cluster", "cpu_per_packet") => scenario.run.on.has_virtual_time(),
+        ("", "fidelity") | ("cluster", "cpu_per_packet") => scenario.run.on.has_virtual_time(),
         ("cluster", "seeds") => {
             // Programs get a seed node, even if they do not need it.
             let is_used = !traits.dials_random_members || !scenario.run.on.has_virtual_time();

@@ -24,7 +24,7 @@ settings! {
         /// Number of other nodes that a node calls at each tick of its clock.
         fanout: u32 = 1, Range::whole(1, NODES_MAX as u64 - 1);
         /// When nodes call others.
-        clock: Clock = Clock::Rounds, Clock::RANGE;
+        calls: Calls = Calls::Rounds, Calls::RANGE;
         /// When a node stops spreading the rumor.
         stop: Stop = Stop::Never, Stop::RANGE;
         /// Parameter k of the rule `stop`. A higher value means that nodes spread the rumor longer.
@@ -48,7 +48,7 @@ choices! {
 
 choices! {
     /// When nodes call others. Times are in rounds, which are the periods of a node's clock.
-    pub enum Clock {
+    pub enum Calls {
         /// All nodes call at the same time. A node that learns the rumor spreads it from the next round on.
         Rounds = "rounds",
         /// Each node calls at the events of its own Poisson process, once per period on average.
@@ -175,7 +175,7 @@ mod tests {
     fn an_epidemic_reads_back_unchanged_and_prints_only_its_keys() {
         let settings = [
             "spread=push-pull",
-            "clock=poisson",
+            "calls=poisson",
             "stop=blind-coin",
             "k=3",
             "fanout=2",
@@ -198,7 +198,7 @@ mod tests {
             repetitions: 100,
             spread: Spread::Pull,
             fanout: 1,
-            clock: Clock::Rounds,
+            calls: Calls::Rounds,
             stop: Stop::Never,
             k: 1,
         };
@@ -217,7 +217,7 @@ mod tests {
             (&["k=2"], "k"),
             (&["repetitions=0"], "repetitions"),
             (&["spread=shout"], "spread"),
-            (&["clock=sundial"], "clock"),
+            (&["calls=sundial"], "calls"),
             (&["stop=soon"], "stop"),
             (&["node.fanout=4"], "node.fanout"),
             // This equals the default, but the user expects an effect.

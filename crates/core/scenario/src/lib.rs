@@ -6,6 +6,7 @@
 
 mod backend;
 mod builder;
+mod clock;
 mod differences;
 mod effect;
 mod epidemic;
@@ -44,9 +45,10 @@ mod zones;
 
 pub use backend::BackendKind;
 pub use builder::{ReadText, ReadTextError, ScenarioBuilder};
+pub use clock::Clock;
 pub use differences::{KeyDifference, changed, differences};
 pub use effect::without_effect;
-pub use epidemic::{Clock, EpidemicSettings, NODES_MAX, Spread, Stop};
+pub use epidemic::{Calls, EpidemicSettings, NODES_MAX, Spread, Stop};
 pub use error::{ScenarioError, shortened};
 pub use fault::{Direction, Fault, FaultKind, FaultSettings, FaultWords, Host, RestartAddress, Timing, Verb};
 pub use group::Group;
@@ -60,8 +62,8 @@ pub use rate::{ParseRateError, Rate};
 pub use recurrence::Recurrence;
 pub use search::{MatchingKey, NoMatchingKey, search};
 pub use settings::{
-    Boot, ClusterSettings, CongestionControl, CountedNodes, Crypto, Fidelity, NetworkSettings, Owners,
-    Phases, RunSettings, Scenario, TYPICAL_CPU_PER_PACKET, WRITES_PER_SECOND_MAX, WorkloadSettings,
+    Boot, ClusterSettings, CongestionControl, CountedNodes, Fidelity, NetworkSettings, Owners, Phases,
+    RunSettings, Scenario, TYPICAL_CPU_PER_PACKET, WRITES_PER_SECOND_MAX, WorkloadSettings,
 };
 pub use shipped::PAPERS;
 pub use stages::WriteStage;

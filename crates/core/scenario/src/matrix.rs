@@ -24,8 +24,14 @@ const RUNS_MAX: u64 = 10_000;
 const DIRECTORY_BYTES_MAX: usize = 120;
 
 /// The keys whose values in a cell can follow from other keys.
-const DERIVED: [&str; 5] =
-    [sizes::VALUE_BYTES, sizes::WRITE_BYTES, sizes::KEYS_PER_NODE, sizes::STATE_KEY.path, rate::KEY];
+const DERIVED: [&str; 6] = [
+    "phases.warm_up",
+    sizes::VALUE_BYTES,
+    sizes::WRITE_BYTES,
+    sizes::KEYS_PER_NODE,
+    sizes::STATE_KEY.path,
+    rate::KEY,
+];
 
 /// A key of the matrix with its values.
 #[derive(Clone, Debug, PartialEq)]

@@ -28,6 +28,7 @@ pub(super) fn check(scenario: &mut Scenario) -> Result<(), ScenarioError> {
     }
     cluster(scenario)?;
     scenario.check_zones()?;
+    scenario.check_clock()?;
     network(scenario)?;
     workload(scenario)?;
     newcomers(scenario)?;

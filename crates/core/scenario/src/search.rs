@@ -107,7 +107,7 @@ static TOPICS: &[Topic] = &[
         &["workload.values", "workload.name", "cluster.state_bytes"],
     ),
     topic(&["column", "subnet", "channel"], &["workload.topics", "workload.subscribers"]),
-    topic(&["encryption", "tls"], &["crypto", "node.encrypt"]),
+    topic(&["encryption", "tls"], &["node.encrypt"]),
 ];
 
 /// The keys that a search found.

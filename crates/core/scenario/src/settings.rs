@@ -7,7 +7,7 @@ use rumormill_protocol::{
 use toml::{Table, Value};
 
 use crate::{
-    BackendKind, Between, EpidemicSettings, Fault, FaultPlan, FixedWrites, Group, Move, NODES_MAX,
+    BackendKind, Between, Clock, EpidemicSettings, Fault, FaultPlan, FixedWrites, Group, Move, NODES_MAX,
     ProtocolSettings, Protocols, Rate, ScenarioError, Values, WriteStage, Writers, Zone,
     builder::value_at,
     group,
@@ -25,6 +25,8 @@ pub struct Scenario {
     pub name: String,
     /// Settings of the whole run.
     pub run: RunSettings,
+    /// Whether the scenario has the key `clock`. Otherwise a command may choose the clock.
+    pub names_clock: bool,
     /// Name of the nodes' protocol.
     pub protocol: String,
     /// Set if the scenario is an epidemic instead of a cluster. An epidemic uses only the number of nodes
@@ -95,8 +97,9 @@ settings! {
         price_per_gb: f64 = 0.0, Range::number(0.0, 1_000.0);
         /// In virtual time: the unit of simulation.
         fidelity: Fidelity = Fidelity::Message, Fidelity::RANGE;
-        /// With fidelity = "quic": the encryption of simulated packets.
-        crypto: Crypto = Crypto::Null, Crypto::RANGE;
+        /// The clock of real nodes. Without this key, `compare` uses the stepped clock, and so does `run` if this machine is too small
+        /// for real time. `load`, programs, hosts and several processes always use real time.
+        clock: Clock = Clock::Real, Clock::RANGE;
     }
 }
 
@@ -107,16 +110,6 @@ choices! {
         Message = "message",
         /// A QUIC packet. Each connection runs QUIC's own state machines.
         Quic = "quic",
-    }
-}
-
-choices! {
-    /// The encryption of simulated packets.
-    pub enum Crypto {
-        /// A stand-in for TLS that makes packets of the same size.
-        Null = "null",
-        /// TLS, as between real nodes.
-        Real = "real",
     }
 }
 
@@ -180,7 +173,7 @@ settings! {
     pub struct NetworkSettings {
         /// Version of IP.
         ip: IpVersion = IpVersion::V4, Range::Numbers(&[4, 6]);
-        /// Minimum one-way latency. The default is 1 ms in virtual time, and 0 otherwise.
+        /// Minimum one-way latency. The default is 1 ms in a simulation and with the stepped clock, and 0 in real time.
         latency: Duration = Duration::ZERO, DELAY;
         /// Maximum additional latency. Each packet has its own random value.
         jitter: Duration = Duration::ZERO, DELAY;
@@ -263,7 +256,8 @@ choices! {
 settings! {
     /// `[phases]`: the duration of each phase of a run.
     pub struct Phases {
-        /// Time before the measured phase in which nodes already make writes. These writes do not count.
+        /// Time before the measured phase in which nodes already make writes. These writes do not count. Without this key, `run`
+        /// lengthens it until the traffic of our own node is steady.
         warm_up: Duration = Duration::from_secs(5), PAUSE;
         /// How long before the measured phase faults can begin. Their times count from then. At most `warm_up`.
         head_start: Duration = Duration::ZERO, PAUSE;
@@ -292,7 +286,7 @@ impl Scenario {
         let run: RunSettings = values::declared(Some(explicit));
         let mut network: NetworkSettings = read_table(explicit.get("network"));
         let sets_latency = explicit.get("network").is_some_and(|network| network.get("latency").is_some());
-        if run.on.has_virtual_time() && !sets_latency {
+        if (run.on.has_virtual_time() || run.clock == Clock::Stepped) && !sets_latency {
             network.latency = SIMULATED_LATENCY;
         }
         let name = explicit.get("name").and_then(Value::as_str).unwrap_or("custom").to_owned();
@@ -308,6 +302,7 @@ impl Scenario {
         let between = explicit.get("network").and_then(|network| network.get("between"));
         let mut scenario = Self {
             name,
+            names_clock: explicit.contains_key("clock"),
             epidemic: explicit.contains_key(crate::epidemic::MARK).then(|| values::declared(Some(explicit))),
             cluster: read_table(explicit.get("cluster")),
             seeds: Vec::new(),
@@ -445,7 +440,8 @@ impl Scenario {
             text += &format!("seed = {seed}\n{}", lines(epidemic));
             return text + &format!("\n[cluster]\nnodes = {}\n", self.cluster.nodes);
         }
-        text += &lines(&self.run);
+        let run = lines(&self.run);
+        text += &if self.names_clock { run } else { run.replace("clock = \"real\"\n", "") };
         text += &format!("protocol = {}\n", Value::from(self.protocol.as_str()));
         let mut cluster = lines(&self.cluster);
         let mut workload = lines(&self.workload);

@@ -146,16 +146,18 @@ impl Scenario {
 
     /// The longest latency between any two nodes, without jitter.
     pub fn latency_max(&self) -> Duration {
-        if self.zones.is_empty() {
-            return self.network.latency;
-        }
-        let mut latency_max = Duration::ZERO;
-        for zone in 0..self.zones.len() {
-            for other in 0..self.zones.len() {
-                latency_max = latency_max.max(self.network_between(zone, other).latency);
-            }
-        }
-        latency_max
+        self.zone_latencies().max().unwrap_or(self.network.latency)
+    }
+
+    /// The shortest latency between any two nodes.
+    pub(crate) fn latency_min(&self) -> Duration {
+        self.zone_latencies().min().unwrap_or(self.network.latency)
+    }
+
+    /// The latency from each zone to each zone.
+    fn zone_latencies(&self) -> impl Iterator<Item = Duration> {
+        let zones = self.zones.len();
+        (0..zones).flat_map(move |from| (0..zones).map(move |to| self.network_between(from, to).latency))
     }
 
     /// The position of each node's zone in [`zones`](Self::zones), by node number. Empty without zones.

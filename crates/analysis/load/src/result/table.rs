@@ -97,7 +97,7 @@ impl LoadResult {
             legend += " Link is the busiest link.";
         }
         if self.any_step_has(|step| step.deliveries_per_cpu_second) {
-            legend += " With real nodes, CPU is the load of the machine, and \"per CPU-s\" the deliveries per CPU-second.";
+            legend += " The nodes ran in real time. CPU is the load of the machine, and \"per CPU-s\" the deliveries per CPU-second.";
         } else if self.any_step_has(|step| step.cpu_share) {
             legend += " CPU is that of the busiest node.";
         }

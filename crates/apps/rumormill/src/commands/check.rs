@@ -55,6 +55,9 @@ pub(crate) struct CheckArgs {
     /// Number of processes among which the nodes are divided [default: 1]
     #[arg(long, value_name = "P", value_parser = values::count_up_to(PROCESSES_MAX))]
     processes: Option<usize>,
+    /// Clock of the nodes [default: real if this machine is large enough] (clock)
+    #[arg(long, value_name = "real|stepped", conflicts_with_all = ["program", "library"])]
+    clock: Option<String>,
     /// Prints only the result, as JSON
     #[arg(long)]
     json: bool,
@@ -62,7 +65,7 @@ pub(crate) struct CheckArgs {
 
 /// Checks what the arguments name, prints the answer, and returns the exit code.
 pub(crate) fn run(args: CheckArgs, registry: &Registry) -> Result<u8, Error> {
-    let CheckArgs { subject, preset, protocol, program, library, scenario, processes, json } = args;
+    let CheckArgs { subject, preset, protocol, program, library, scenario, processes, clock, json } = args;
     if let Some(command) = library {
         return library::check(&command, json, registry);
     }
@@ -71,7 +74,7 @@ pub(crate) fn run(args: CheckArgs, registry: &Registry) -> Result<u8, Error> {
         return in_sandbox(|| programs::examine(&program, nodes, json));
     }
     if let Some(recipe) = subject.as_deref().filter(|subject| is_recipe(subject, registry)) {
-        if !scenario.is_empty() || protocol.is_some() || processes.is_some() {
+        if !scenario.is_empty() || protocol.is_some() || processes.is_some() || clock.is_some() {
             return Err(Error::BadInput(format!(
                 "{recipe} is a recipe, whose check takes no scenario: leave the options out, or ask how many nodes fit with --program {recipe}"
             )));
@@ -81,7 +84,7 @@ pub(crate) fn run(args: CheckArgs, registry: &Registry) -> Result<u8, Error> {
     let options = RunOptions {
         source: Source { file: subject.map(Into::into), preset },
         scenario,
-        backend: BackendOptions { processes, ..BackendOptions::default() },
+        backend: BackendOptions { processes, clock, ..BackendOptions::default() },
         ..RunOptions::default()
     };
     machine::check(options, protocol.as_slice(), json, registry)

@@ -10,6 +10,7 @@ use rumormill_sweep::Plan;
 
 use crate::{
     backends::{Backends, fleet::FleetOptions},
+    clock::ClockRule,
     exit_code::DONE,
     options::{RunOptions, refuse_epidemic, values},
     sweep,
@@ -53,8 +54,8 @@ All variants have the same partners, writes and crashes. Each differs from the o
 Bandwidth is the bytes that a node sends per second. Convergence is the time until all nodes have a write. Detection is
 the time until all nodes know that a node is dead.
 
-If this machine cannot keep up with the interval of one second, the first three variants all get a longer one. With --force
-they keep it.";
+Real nodes have the stepped clock, so other programs do not change the answer. With --clock real, this machine may be too
+slow for the interval of one second. The first three variants then all get a longer one, unless you add --force.";
 
 #[derive(Debug, Args)]
 pub(crate) struct CompareArgs {
@@ -89,7 +90,7 @@ impl CompareArgs {
         if self.variants.is_empty() {
             self.variants.variants = Strategy::ALL.to_vec();
         }
-        Ok(self.variants.builder(&mut self.options, registry)?.into_matrix()?)
+        Ok(self.variants.builder(&mut self.options, ClockRule::Stepped, registry)?.into_matrix()?)
     }
 
     /// Chooses a scenario with writes and crashes.
@@ -147,7 +148,7 @@ mod tests {
 
     #[test]
     fn all_periodic_variants_get_the_interval_that_full_state_needs() {
-        let experiment = experiment(&format!("compare {TOO_MUCH}"));
+        let experiment = experiment(&format!("compare --clock real {TOO_MUCH}"));
         let [full, digest, delta, tree] = experiment.variants.as_slice() else { panic!("four variants") };
         let used = Duration::from_micros(full.reduction.expect("it does not fit").used_interval_us);
         assert!(used >= Duration::from_secs(1) && used.subsec_nanos() == 0, "{used:?}");
@@ -166,8 +167,12 @@ mod tests {
     }
 
     #[test]
-    fn small_or_forced_comparisons_keep_their_interval() {
-        for options in ["compare --nodes 3".to_owned(), format!("compare --force {TOO_MUCH}")] {
+    fn small_forced_or_stepped_comparisons_keep_their_interval() {
+        for options in [
+            "compare --clock real --nodes 3".to_owned(),
+            format!("compare --clock real --force {TOO_MUCH}"),
+            format!("compare {TOO_MUCH}"),
+        ] {
             let experiment = experiment(&options);
             let interval = experiment.scenario.node.read::<NodeSettings>().full_interval;
             for variant in &experiment.variants {

@@ -15,6 +15,7 @@ use rumormill_sweep::SweepProgress;
 
 use crate::{
     backends::{Backends, fleet::FleetOptions, programs},
+    clock::ClockRule,
     exit_code::{DONE, LIMIT_BROKEN, NOT_VALID},
     monitor::Monitor,
     options::{RunOptions, refuse_epidemic},
@@ -91,7 +92,7 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
     let limits = LoadLimits::parse(&args.options.require)?;
     args.options.junit.check()?;
     args.fleet.imply_backend(&mut args.options.backend);
-    let mut builder = args.variants.builder(&mut args.options, registry)?;
+    let mut builder = args.variants.builder(&mut args.options, ClockRule::Real("load"), registry)?;
     if !args.options.source.is_given() {
         builder.set("name=load")?;
     }
@@ -232,8 +233,8 @@ impl LoadArgs {
 }
 
 fn hide_unsupported(arg: Arg) -> Arg {
-    let is_unsupported =
-        ["resume", "full", "watch", "jobs", "price_per_gb", "repetitions"].contains(&arg.get_id().as_str());
+    let is_unsupported = ["clock", "resume", "full", "watch", "jobs", "price_per_gb", "repetitions"]
+        .contains(&arg.get_id().as_str());
     if is_unsupported { arg.hide(true) } else { arg }
 }
 

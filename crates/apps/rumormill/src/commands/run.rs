@@ -4,16 +4,18 @@ use clap::Args;
 use rumormill_config::UserConfig;
 use rumormill_harness::{Error, Experiment, Registry};
 use rumormill_protocol::LIBRARY;
-use rumormill_scenario::{Matrix, Scenario};
+use rumormill_scenario::{Clock, Matrix, Scenario};
 use rumormill_sweep::Plan;
 
 use super::presets;
 use crate::{
     backends::{self, BackendChoice, Backends, fleet::FleetOptions, programs},
+    clock::{self, ClockRule},
     exit_code::DONE,
     options::RunOptions,
     sweep,
     terminal::output,
+    warm_up,
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -36,6 +38,7 @@ Examples:
   rumormill run crash.toml --set node.protocol_period=500ms --set node.probe_timeout=200ms
   rumormill run --preset crash --on sim --protocol consul --config /etc/consul.d/consul.hcl
   rumormill run --preset join --nodes 300
+  rumormill run --preset writes --nodes 1000 --clock stepped
   rumormill run --preset epidemic --nodes 1000000 --set spread=push-pull --set repetitions=10
   rumormill run --preset writes --set network.latency=20ms --set network.loss=0.01
 
@@ -53,8 +56,11 @@ Faults are lists in a scenario file. This example cuts off 5 nodes for 20 s, and
 
 rumormill keys fault.kind explains all kinds of faults.";
 
-/// Changes of the scenario of `compare` that make it the default of `run`. Only `compare` lengthens the warm-up by itself.
-const DEFAULT_SETTINGS: [&str; 3] = ["name=default", "phases.warm_up=5s", "fault=[]"];
+/// The scenario of `run` without a file or a preset.
+const DEFAULT_SCENARIO: &str = "\
+name = \"default\"
+phases = { measure = \"10s\", cool_down = \"1m\" }
+workload.writes_per_second = 10.0";
 
 /// The last line after the default scenario.
 const NO_FAULTS: &str = "No node failed in this run. To measure detection, add --preset crash\n";
@@ -85,7 +91,7 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
         return output::print(&presets::list()).map(|()| DONE);
     }
     let is_default = !args.options.source.is_given();
-    let (matrix, user_config) = args.prepare_matrix(registry)?;
+    let Prepared { matrix, user_config, chosen_clock } = args.prepare_matrix(registry)?;
     if args.options.preview.print {
         return output::print(&matrix.to_toml()).map(|()| DONE);
     }
@@ -95,6 +101,9 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
     }
     let plan = Plan::new(&matrix, registry, |scenario| args.experiment(scenario, registry))?;
     let changes = user_config.changes(first, registry.protocols())?;
+    if chosen_clock == Some(Clock::Stepped) && !args.options.output.quiet {
+        output::print_notes(clock::TOO_SMALL);
+    }
     let code = sweep::measure_and_print(plan, &args.options, registry)?;
     // Each cell of a matrix has its own settings.
     if !args.options.output.json && matrix.cells.len() == 1 {
@@ -106,13 +115,17 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
     Ok(code)
 }
 
+/// The scenarios of a command line.
+struct Prepared {
+    matrix: Matrix,
+    user_config: UserConfig,
+    /// The clock of real nodes, if the user has named none.
+    chosen_clock: Option<Clock>,
+}
+
 impl RunArgs {
     /// Fills in the defaults of the command, and reads the scenario and the files of `--config`.
-    fn prepare_matrix(&mut self, registry: &Registry) -> Result<(Matrix, UserConfig), Error> {
-        if !self.options.source.is_given() {
-            self.options.source.preset = Some("compare".to_owned());
-            self.options.scenario.set_defaults(&DEFAULT_SETTINGS);
-        }
+    fn prepare_matrix(&mut self, registry: &Registry) -> Result<Prepared, Error> {
         if let Some(program) = &self.program {
             self.protocol = Some(programs::protocol(program));
             self.options.backend.recipe.clone_from(&self.protocol);
@@ -124,8 +137,13 @@ impl RunArgs {
         }
         self.fleet.imply_backend(&mut self.options.backend);
         let mut builder = self.options.base(self.protocol.as_slice(), registry)?;
+        if !self.options.source.is_given() {
+            builder.overlay(DEFAULT_SCENARIO)?;
+        }
         let user_config = self.options.scenario.apply(&mut builder)?;
-        Ok((builder.into_matrix()?, user_config))
+        let chosen_clock =
+            clock::choose(ClockRule::ByMachine, false, &mut builder, &self.options.backend, registry)?;
+        Ok(Prepared { matrix: warm_up::with_steady_default(builder)?, user_config, chosen_clock })
     }
 
     fn experiment(&self, scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
@@ -135,7 +153,7 @@ impl RunArgs {
         }
         let backends = Backends { options: &self.options.backend, fleet: &self.fleet };
         let variants = vec![backends.variant(&scenario, registry)?];
-        backends.refuse_stray_options(&scenario, &variants)?;
+        backends.refuse_stray_options(&variants)?;
         Experiment::new(scenario, variants)
     }
 }
@@ -162,16 +180,17 @@ mod tests {
     fn experiment(options: &str) -> Result<Experiment, Error> {
         let registry = crate::standard_registry();
         let CliCommand::Run(mut args) = parse(options) else { panic!("another command") };
-        let (matrix, _) = args.prepare_matrix(&registry)?;
+        let matrix = args.prepare_matrix(&registry)?.matrix;
         args.experiment(matrix.cells[0].scenario.clone(), &registry)
     }
 
     #[test]
-    fn run_refuses_too_much_state_without_force() {
+    fn too_much_state_gets_the_stepped_clock_or_needs_force() {
         let much = "run --preset idle --nodes 10 --set cluster.keys_per_node=1024 --set cluster.value_bytes=65536 \
                     --set node.full_interval=1ms";
         let full = format!("{much} --set node.state=full");
-        let refused = experiment(&full).err();
+        assert_eq!(experiment(&full).expect("it fits").scenario.clock(), Some(Clock::Stepped));
+        let refused = experiment(&format!("{full} --clock real")).err();
         assert!(matches!(&refused, Some(Error::BadInput(why)) if why.contains("--force")), "{refused:?}");
         assert!(experiment(&format!("{full} --force")).is_ok());
         assert!(experiment(much).is_ok(), "deltas are not estimated");

@@ -32,6 +32,8 @@ pub(crate) struct Display<W: Write> {
     variant: String,
     /// When the next line is due, counted from the start of the phase.
     next_line: Duration,
+    /// The time of the last line. The clock of a large cluster can be much slower than that of its user.
+    printed_at: Instant,
     /// The start of the variant's warm-up, and the remaining cluster time at that moment.
     course: Option<(Instant, Duration)>,
     /// The present phase, and its last status.
@@ -74,6 +76,7 @@ impl<W: Write> Display<W> {
             bar,
             variant: String::new(),
             next_line: LINE_EVERY,
+            printed_at: Instant::now(),
             course: None,
             phase: Phase::Boot,
             status: None,
@@ -132,13 +135,16 @@ impl<W: Write> Display<W> {
     /// Updates the bar, or prints a line if one is due.
     fn show(&mut self, line: String, elapsed: Duration) {
         self.bar.set_message(printable_lines(&line));
-        if self.style == Style::Lines && elapsed >= self.next_line {
+        if self.style == Style::Lines
+            && (elapsed >= self.next_line || self.printed_at.elapsed() >= 2 * LINE_EVERY)
+        {
             self.next_line = elapsed + LINE_EVERY;
             self.put(&line);
         }
     }
 
     fn put(&mut self, line: &str) {
+        self.printed_at = Instant::now();
         // A closed standard error does not end a run.
         let _ = writeln!(self.out, "{}", printable_lines(line)).and_then(|()| self.out.flush());
     }

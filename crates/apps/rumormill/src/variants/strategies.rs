@@ -11,11 +11,7 @@ use rumormill_node::{DisseminationMode, NodeSettings, Peers, StateMode};
 use rumormill_protocol::SettingValue;
 use rumormill_scenario::Scenario;
 
-/// The time in which the first writes build the tree.
-const TREE_WARM_UP: Duration = Duration::from_secs(2);
-
-/// The longest warm-up that a variant gets unless the scenario asks for more.
-const WARM_UP_MAX: Duration = Duration::from_secs(300);
+use crate::warm_up;
 
 /// The largest value of `node.full_interval`.
 const INTERVAL_MAX: Duration = Duration::from_secs(24 * 3_600);
@@ -54,25 +50,11 @@ pub(super) fn variants(
             warnings: reduction.into_iter().map(Problem::LongerInterval).collect(),
             ..Variant::new(scenario, factory, Arc::clone(backend))
         };
-        lengthen_warm_up(&mut variant, strategy);
+        variant.warnings.extend(warm_up::lengthen(&mut variant.scenario));
         variant.replication = Some(replication(strategy, &variant.scenario));
         variants.push(variant);
     }
     Ok(variants)
-}
-
-fn lengthen_warm_up(variant: &mut Variant, strategy: Strategy) {
-    let mut needed = time_until_steady(strategy, &variant.scenario);
-    let burst_interval = variant.scenario.workload.burst_interval;
-    if !burst_interval.is_zero() {
-        // The bursts of the warm-up then have the size and the rhythm of the measured ones.
-        needed = burst_interval.mul_f64(needed.div_duration_f64(burst_interval).ceil());
-    }
-    let warm_up = &mut variant.scenario.phases.warm_up;
-    *warm_up = needed.min(WARM_UP_MAX).max(*warm_up);
-    if *warm_up < needed {
-        variant.warnings.push(Problem::ShortWarmUp { warm_up: *warm_up, needed });
-    }
 }
 
 /// The settings of our own node.
@@ -121,26 +103,4 @@ fn replication(strategy: Strategy, scenario: &Scenario) -> ReplicationResult {
         state_bytes_per_node: 0,
         write_bytes: 0,
     }
-}
-
-/// The time from the first write until traffic and stale reads are steady.
-///
-/// Exchanges in both directions triple the informed nodes in each round, and exchanges in one direction double them (Karp and others,
-/// "Randomized rumor spreading", 2000). A delta then still has to cross the remaining links, which takes about one round for each partner.
-fn time_until_steady(strategy: Strategy, scenario: &Scenario) -> Duration {
-    if scenario.workload.writes_per_second == 0.0 {
-        return Duration::ZERO;
-    }
-    let node = node_settings(scenario);
-    let nodes = scenario.cluster.nodes;
-    let rounds = match strategy {
-        Strategy::Full => nodes.ilog2() + 1,
-        Strategy::Digest => nodes.ilog(3) + 3,
-        Strategy::Delta => nodes.ilog2() + 1 + node.partners.min(nodes - 1) as u32,
-        Strategy::DeltaTree => {
-            return TREE_WARM_UP
-                .max(Duration::from_secs_f64(1.0 / scenario.workload.writes_per_second.max(0.1)));
-        }
-    };
-    node.full_interval * rounds
 }

@@ -299,7 +299,7 @@ fn invalid_scenarios() {
     refused(&["compare", "--set", "node.state=full"], &["node.state", "compare"]);
     refused(&["run", "--preset", "idle", "--print", "--set", "node.partners=3"], &["node.partners", "even"]);
     refused(&["compare", "--set", "name=two\nlines"], &["name is"]);
-    refused(&["run", "--preset", "idle", "--on", "sim", "--crypto", "real"], &["--fidelity quic"]);
+    refused(&["run", "--preset", "idle", "--on", "sim", "--clock", "real"], &["--on local"]);
     let fleet = ["run", "--preset", "idle", "--on", "fleet", "--engine", "ssh", "--hosts", "a,b"];
     refused(&[&fleet[..], &["--srun=-p"]].concat(), &["--srun is an option of --engine slurm"]);
     refused(&["compare", "--set", "x\ny=1"], &["unknown key"]);

@@ -19,9 +19,7 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
     let complaint = String::from_utf8_lossy(&output.stderr);
     let result: Value =
         serde_json::from_slice(&output.stdout).expect("standard output is the result and nothing else");
-    // The machine may be saturated by other tests. The exit code must then say so.
-    let code = if result["verdict"]["status"] == "valid" { 0 } else { 3 };
-    assert_eq!(output.status.code(), Some(code), "{complaint}");
+    assert_eq!(output.status.code(), Some(0), "{complaint}");
     assert_eq!(complaint, "");
 
     assert_eq!(
@@ -33,6 +31,7 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
     assert_eq!(names, ["full", "digest", "delta", "delta-tree"]);
     for variant in variants {
         assert_eq!(variant["nodes"], 6);
+        assert_eq!(variant["clock"], "stepped");
         assert_eq!(variant["detection"]["failures"], 3);
         assert_eq!(variant["convergence"]["writes"], 30);
         let samples = &variant["bandwidth"]["sent_bytes_per_second"];

@@ -80,7 +80,7 @@ fn writes_on_their_way_raise_no_alarm() {
 fn real_nodes_show_their_content_in_one_process_and_in_several() {
     let _machine = share_machine();
     let home = TempDir::new().expect("a directory");
-    for backend in ["--on local", "--on local --processes 2"] {
+    for backend in ["--clock stepped", "--on local --processes 2"] {
         let options = "--nodes 4 --seconds 1 --set workload.writes_per_second=10 --set phases.warm_up=500ms";
         let ended = output(home.path(), &format!("run {backend} {options} --overwrite --out out"));
         let path = home.path().join("out/result.json");

@@ -70,7 +70,7 @@ fn the_same_seed_and_the_saved_scenario_repeat_the_result() {
         fs::read(home.path().join(out).join("result.json")).expect("the result is saved")
     };
     let options =
-        "--preset epidemic --nodes 500 --set clock=periodic --set stop=blind-coin --set k=3 --seed 4";
+        "--preset epidemic --nodes 500 --set calls=periodic --set stop=blind-coin --set k=3 --seed 4";
     let first = result(options, "first");
     assert_eq!(first, result(options, "again"));
     assert_eq!(first, result("first/scenario.toml", "file"));

@@ -15,8 +15,17 @@ use serde_json::Value;
 use crate::support::{BINARY, share_machine};
 
 /// A run that only ends when it is interrupted.
-const LONG: [&str; 8] =
-    ["compare", "--nodes", "10", "--seconds", "3600", "--out", "result", "--set=phases.warm_up=100ms"];
+const LONG: [&str; 9] = [
+    "compare",
+    "--clock=real",
+    "--nodes",
+    "10",
+    "--seconds",
+    "3600",
+    "--out",
+    "result",
+    "--set=phases.warm_up=100ms",
+];
 
 fn command(home: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new(BINARY);
@@ -167,4 +176,16 @@ fn a_run_under_nohup_ignores_sighup() {
     lines.for_each(drop);
     assert_eq!(run.wait().expect("it was begun").code(), Some(3));
     assert!(home.path().join("result/result.json").exists());
+}
+
+#[test]
+fn a_signal_ends_the_stepped_clock() {
+    let _machine = share_machine();
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let mut run = begin(home.path(), &["run", "--clock=stepped", "--nodes=30", "--duration=24h"]);
+    let mut lines = BufReader::new(run.stderr.take().expect("it is piped")).lines();
+    assert!(lines.any(|line| line.expect("text").contains(" left")), "progress shows the remaining time");
+    send("-INT", &run);
+    lines.for_each(drop);
+    assert_eq!(run.wait().expect("it was begun").code(), Some(3));
 }

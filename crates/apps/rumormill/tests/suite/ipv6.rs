@@ -111,7 +111,8 @@ fn the_kernel_counts_the_same_bytes_for_real_nodes() {
     let _machine = reserve_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
     // With --force, the program does not measure the machine with IPv4 packets.
-    let counted = has_ipv6().then(|| alone(home.path(), "--set network.ip=6 --force")).flatten();
+    let counted =
+        has_ipv6().then(|| alone(home.path(), "--set network.ip=6 --force --clock stepped")).flatten();
     let Some(counted) = counted else {
         eprintln!("not checked: there is no IPv6 here, or no network namespace can be made");
         return;
@@ -120,8 +121,7 @@ fn the_kernel_counts_the_same_bytes_for_real_nodes() {
     assert_eq!(variant["ip"], 6);
     let kernel = number(&variant, "/bandwidth/kernel_wire_bytes");
     let own = number(&variant, "/bandwidth/handed_over_wire_bytes");
-    // With IPv4 headers the difference would be about 15 %. The counters of all nodes are not read at exactly
-    // the same time.
+    // With IPv4 headers the difference would be about 15 %. Some packets are on their way when the counters are read.
     assert!((own / kernel - 1.0).abs() < 0.05, "{own} B, and the kernel counted {kernel} B");
     let column = |name: &str| {
         let line = counted.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<u64>().ok());

@@ -5,6 +5,7 @@ mod bad_input;
 mod bandwidth;
 mod bytes;
 mod churn;
+mod clock;
 mod command_line;
 mod compare;
 mod config;

@@ -181,7 +181,7 @@ fn a_saved_scenario_repeats_a_simulated_run_without_options() {
     for options in [
         "--preset crash --nodes 20 --seed 9 --set network.loss=0.1",
         "--preset crash --nodes 20 --protocol foca --set node.gossip_members=4",
-        "--preset idle --nodes 5 --seconds 5 --fidelity quic --crypto real",
+        "--preset idle --nodes 5 --seconds 5 --fidelity quic",
     ] {
         let words: Vec<_> = ["run", "--on", "sim"].into_iter().chain(options.split_whitespace()).collect();
         let (first, file) = run(&words, &options.replace(' ', "_"));

@@ -1,14 +1,14 @@
 //! Runs the presets and the files in `tests/scenarios/` in every backend that they name, with few nodes and short phases.
 
-use std::{fs, path::Path, process::Command, thread};
+use std::{fs, path::Path};
 
 use toml::{Table, Value};
 
-use crate::support::{BINARY, reserve_machine};
+use crate::support::{output, share_machine};
 
 const NODES: i64 = 12;
 
-/// The length of the measured phase in real time, in seconds.
+/// The length of the measured phase of real nodes, in seconds.
 const SECONDS_LOCAL: f64 = 3.0;
 
 /// All scenario files of clusters, with their names.
@@ -104,7 +104,7 @@ fn shrunk(text: &str, pace: f64) -> String {
 
 #[test]
 fn each_scenario_file_runs_in_its_backends() {
-    let _machine = reserve_machine();
+    let _machine = share_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
     let home = home.path();
     let mut runs = Vec::new();
@@ -122,27 +122,12 @@ fn each_scenario_file_runs_in_its_backends() {
         }
     }
     assert!(runs.len() >= 20, "{runs:?}");
-    // Real nodes are mostly idle, so their runs can overlap.
-    thread::scope(|scope| {
-        let (real, simulated): (Vec<_>, Vec<_>) = runs.iter().partition(|(_, backend)| backend == "local");
-        real.chunks(1).map(<[_]>::to_vec).chain([simulated]).for_each(|lane| {
-            scope.spawn(move || {
-                for (file, backend) in lane {
-                    let out = file.replace(".toml", "");
-                    let arguments =
-                        ["run", file.as_str(), "--on", backend.as_str(), "--quiet", "--out", out.as_str()];
-                    let run = Command::new(BINARY)
-                        .current_dir(home)
-                        .args(arguments)
-                        .output()
-                        .expect("the binary runs");
-                    let printed = String::from_utf8_lossy(&run.stderr);
-                    // A busy machine may saturate, but there must be a result.
-                    let done =
-                        run.status.code().is_some_and(|code| code == 0 || (code == 3 && backend == "local"));
-                    assert!(done, "{file}: {:?} {printed}", run.status);
-                }
-            });
-        });
-    });
+    for (file, backend) in runs {
+        let clock = if backend == "local" { "--clock stepped" } else { "" };
+        let run = output(
+            home,
+            &format!("run {file} --on {backend} {clock} --quiet --out {}", file.replace(".toml", "")),
+        );
+        assert!(run.status.success(), "{file}: {run:?}");
+    }
 }

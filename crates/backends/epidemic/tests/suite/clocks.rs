@@ -5,7 +5,7 @@ use std::{cmp::Reverse, collections::BinaryHeap};
 use rand::{Rng, SeedableRng};
 use rumormill_epidemic::{Course, Epidemic};
 use rumormill_protocol::Random;
-use rumormill_scenario::{Clock, Spread, Stop};
+use rumormill_scenario::{Calls, Spread, Stop};
 
 fn courses(epidemic: Epidemic, repetitions: u64) -> Vec<Course> {
     (0..repetitions).map(|number| epidemic.repetition(5, number)).collect()
@@ -19,15 +19,15 @@ fn mean(values: &[f64]) -> (f64, f64) {
     (mean, (variance / count).sqrt())
 }
 
-fn never(nodes: u32, spread: Spread, clock: Clock) -> Epidemic {
-    Epidemic { nodes, spread, fanout: 1, clock, stop: Stop::Never, k: 1 }
+fn never(nodes: u32, spread: Spread, calls: Calls) -> Epidemic {
+    Epidemic { nodes, spread, fanout: 1, calls, stop: Stop::Never, k: 1 }
 }
 
 #[test]
 fn poisson_clocks_reach_each_share_at_the_calculated_time() {
     for (nodes, repetitions) in [(300, 3_000), (10_000, 50)] {
         for spread in [Spread::Push, Spread::Pull, Spread::PushPull] {
-            let epidemic = never(nodes, spread, Clock::Poisson);
+            let epidemic = never(nodes, spread, Calls::Poisson);
             let courses = courses(epidemic, repetitions);
             for (index, theory) in epidemic.theory().reached.iter().enumerate() {
                 let times: Vec<_> = courses.iter().filter_map(|course| course.reached[index]).collect();
@@ -44,7 +44,7 @@ fn poisson_clocks_reach_each_share_at_the_calculated_time() {
 fn timers_with_random_phases_are_a_little_faster_than_poisson_clocks() {
     const NODES: u32 = 1_000;
     const REPETITIONS: u64 = 2_000;
-    let courses = courses(never(NODES, Spread::Push, Clock::Periodic), REPETITIONS);
+    let courses = courses(never(NODES, Spread::Push, Calls::Periodic), REPETITIONS);
     let times: Vec<_> = courses.iter().map(|course| course.last_arrival).collect();
     let mut random = Random::seed_from_u64(99);
     let others: Vec<_> = (0..REPETITIONS).map(|_| push_by_timers(NODES as usize, &mut random)).collect();
@@ -85,7 +85,7 @@ fn push_by_timers(nodes: usize, random: &mut Random) -> f64 {
 #[test]
 fn feedback_with_a_coin_leaves_the_residue_of_the_differential_equation() {
     for k in [1, 2, 3] {
-        let epidemic = Epidemic { stop: Stop::FeedbackCoin, k, ..never(4_000, Spread::Push, Clock::Poisson) };
+        let epidemic = Epidemic { stop: Stop::FeedbackCoin, k, ..never(4_000, Spread::Push, Calls::Poisson) };
         let residues: Vec<_> =
             courses(epidemic, 300).iter().map(|course| 1.0 - f64::from(course.knew) / 4_000.0).collect();
         let (mean, error) = mean(&residues);
@@ -96,8 +96,8 @@ fn feedback_with_a_coin_leaves_the_residue_of_the_differential_equation() {
 
 #[test]
 fn a_repetition_depends_only_on_seed_and_number() {
-    for clock in [Clock::Rounds, Clock::Poisson, Clock::Periodic] {
-        let epidemic = never(500, Spread::PushPull, clock);
+    for calls in [Calls::Rounds, Calls::Poisson, Calls::Periodic] {
+        let epidemic = never(500, Spread::PushPull, calls);
         assert_eq!(epidemic.repetition(1, 7), epidemic.repetition(1, 7));
         assert_ne!(epidemic.repetition(1, 7).copies, epidemic.repetition(1, 8).copies);
         assert_ne!(epidemic.repetition(1, 7).copies, epidemic.repetition(2, 7).copies);

@@ -3,7 +3,7 @@
 //! binomial distributions.
 
 use rumormill_epidemic::Epidemic;
-use rumormill_scenario::{Clock, Spread, Stop};
+use rumormill_scenario::{Calls, Spread, Stop};
 
 #[test]
 fn push_at_1_000_nodes() {
@@ -46,7 +46,7 @@ fn the_smallest_cluster_and_the_largest_fanout() {
 fn push_and_push_pull_at_10_000_nodes_have_the_published_means() {
     for (spread, mean, sd) in [(Spread::Push, 23.66, 1.35), (Spread::PushPull, 11.60, 0.54)] {
         let epidemic =
-            Epidemic { nodes: 10_000, spread, fanout: 1, clock: Clock::Rounds, stop: Stop::Never, k: 1 };
+            Epidemic { nodes: 10_000, spread, fanout: 1, calls: Calls::Rounds, stop: Stop::Never, k: 1 };
         let tolerance = 0.005 + 4.0 * sd / 200.0_f64.sqrt();
         let times = (0..200).map(|number| epidemic.repetition(3, number).last_arrival);
         let measured = times.sum::<f64>() / 200.0;
@@ -84,7 +84,7 @@ impl Chain {
         }
         let nodes = nodes as u32;
         let fanout = fanout as u32;
-        let epidemic = Epidemic { nodes, spread, fanout, clock: Clock::Rounds, stop: Stop::Never, k: 1 };
+        let epidemic = Epidemic { nodes, spread, fanout, calls: Calls::Rounds, stop: Stop::Never, k: 1 };
         Self { epidemic, rounds }
     }
 

@@ -2,7 +2,7 @@
 //! Maintenance" (PODC 1987). They use 1,000 nodes and a fanout of 1, without a connection limit.
 
 use rumormill_epidemic::{Course, Epidemic};
-use rumormill_scenario::{Clock, Spread, Stop};
+use rumormill_scenario::{Calls, Spread, Stop};
 
 const NODES: u32 = 1_000;
 
@@ -54,9 +54,9 @@ fn pull_with_feedback_and_counter() {
 #[test]
 fn push_pull_costs_four_copies_at_a_million_nodes() {
     let spread = Spread::PushPull;
-    let clock = Clock::Rounds;
+    let calls = Calls::Rounds;
     let stop = Stop::Never;
-    let epidemic = Epidemic { nodes: 1_000_000, spread, fanout: 1, clock, stop, k: 1 };
+    let epidemic = Epidemic { nodes: 1_000_000, spread, fanout: 1, calls, stop, k: 1 };
     let copies = (0..6).map(|number| epidemic.repetition(1, number).copies_until_last as f64 / 1e6);
     let mean = copies.sum::<f64>() / 6.0;
     assert!((mean - 4.27).abs() < 4.0 * 0.5 / 6.0_f64.sqrt(), "{mean}");
@@ -96,7 +96,7 @@ fn hold(name: &str, values: impl Iterator<Item = f64>, [published, half_digit]: 
 }
 
 fn courses(spread: Spread, stop: Stop, k: u32, repetitions: u64) -> Vec<Course> {
-    let epidemic = Epidemic { nodes: NODES, spread, fanout: 1, clock: Clock::Rounds, stop, k };
+    let epidemic = Epidemic { nodes: NODES, spread, fanout: 1, calls: Calls::Rounds, stop, k };
     (0..repetitions).map(|number| epidemic.repetition(1, number)).collect()
 }
 

@@ -146,12 +146,13 @@ impl Running {
             Question::BeginLoad => {
                 debug!("the measured phase begins");
                 self.commands_late = Histogram::default();
+                self.cluster.begin_load();
                 self.load_meter = Some(LoadMeter::start());
                 Answer::BeginLoad
             }
             Question::Load => {
                 // The coordinator of an interrupted run can ask twice.
-                self.load = self.load_meter.take().map_or(self.load, LoadMeter::stop);
+                self.load = self.load_meter.take().map_or(self.load, |meter| self.cluster.load(meter.stop()));
                 Answer::Load(LoadForm::new(&self.load)?)
             }
             Question::BootStamps => {

@@ -10,7 +10,7 @@ use std::{
 use rumormill_harness::{Capabilities, Cluster, ClusterError, RemoteCluster};
 use rumormill_net::tls::real;
 use rumormill_protocol::{Time, Value};
-use rumormill_scenario::ValueFile;
+use rumormill_scenario::{Clock, ValueFile};
 use tracing::info;
 
 use super::{
@@ -77,7 +77,7 @@ impl FleetCluster {
             look_times: LookTimes::new(spec.nodes.div_ceil(agents.len().max(1))),
             agents,
             on_loss: OnLoss::End,
-            capabilities: Capabilities { real_time: true, ..Capabilities::default() },
+            capabilities: Capabilities { clock: Some(Clock::Real), ..Capabilities::default() },
             latency: LATENCY_RESERVE + LATENCY_RESERVE_PER_NODE * spec.nodes as u32,
             now: Time::ZERO,
             started_at: Time::ZERO,

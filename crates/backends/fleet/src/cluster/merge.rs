@@ -61,6 +61,7 @@ pub(super) fn merge(reports: &[(String, LoadReport)]) -> LoadReport {
             Some(others) => LoadReport {
                 wall_seconds: others.wall_seconds.max(all.wall_seconds),
                 cpu_seconds: others.cpu_seconds + all.cpu_seconds,
+                nodes_cpu_seconds: nodes_cpu_seconds([&others, &all]),
                 machine_busy_share: max_of_options(others.machine_busy_share, all.machine_busy_share),
                 foreign_share: max_of_options(others.foreign_share, all.foreign_share),
                 swapped_in_pages: others.swapped_in_pages.max(all.swapped_in_pages),
@@ -87,6 +88,7 @@ fn merge_machine_load(reports: &[&LoadReport]) -> LoadReport {
     LoadReport {
         wall_seconds: reports.iter().map(|report| report.wall_seconds).fold(0.0, f64::max),
         cpu_seconds: reports.iter().map(|report| report.cpu_seconds).sum(),
+        nodes_cpu_seconds: nodes_cpu_seconds(reports.iter().copied()),
         machine_busy_share: busy,
         foreign_share: busy.map(|busy| (busy - own).max(0.0)),
         swapped_in_pages: reports.iter().filter_map(|report| report.swapped_in_pages).max(),
@@ -98,6 +100,10 @@ fn merge_machine_load(reports: &[&LoadReport]) -> LoadReport {
         peak_rss_bytes: reports.iter().map(|report| report.peak_rss_bytes).sum(),
         cpu_quota: most_throttled(reports.iter().copied()),
     }
+}
+
+fn nodes_cpu_seconds<'a>(reports: impl IntoIterator<Item = &'a LoadReport>) -> Option<f64> {
+    reports.into_iter().filter_map(|report| report.nodes_cpu_seconds).reduce(|sum, seconds| sum + seconds)
 }
 
 fn most_throttled<'a>(reports: impl IntoIterator<Item = &'a LoadReport>) -> Option<CpuQuota> {

@@ -19,6 +19,7 @@ use rumormill_harness::{
 use rumormill_local::BoundSockets;
 use rumormill_node::NodeSettings;
 use rumormill_protocol::{Command, Dot, Event, NodeId, Status, Time};
+use rumormill_scenario::Clock;
 use rumormill_scenario::{Protocols, RUMORMILL, Scenario, ScenarioBuilder};
 
 /// Longer than any step takes, even on a busy machine.
@@ -55,7 +56,11 @@ impl Cluster for Still {
     }
 
     fn capabilities(&self) -> Capabilities {
-        Capabilities { real_time: true, crypto_provider: Some("none".into()), ..Capabilities::default() }
+        Capabilities {
+            clock: Some(Clock::Real),
+            crypto_provider: Some("none".into()),
+            ..Capabilities::default()
+        }
     }
 
     fn now(&self) -> Time {

@@ -10,18 +10,19 @@ use rumormill_harness::{Action, Cluster, ClusterError, CounterSnapshot};
 use rumormill_local::LocalCluster;
 use rumormill_net::{frame, server_name, tls::real::Authority};
 use rumormill_protocol::{Cause, Command, Event, IpVersion, LinkEvent, NodeId, Status, Time};
+use rumormill_scenario::Clock;
 
 use crate::chatter::{BUSY, FRIENDS, Greeting, Input, InputLog};
 use crate::outsider;
-use crate::support::{command_all, is_greeting, launch, run_until, snapshot, warm};
+use crate::support::{CLOCKS, command_all, is_greeting, launch, run_until, snapshot, warm};
 
 #[test]
 fn ten_nodes_boot_and_exchange_messages() {
     let inputs = InputLog::default();
-    let mut cluster = launch(10, &inputs);
+    let mut cluster = launch(Clock::Real, 10, &inputs);
     assert!(inputs.entries().is_empty(), "nodes send nothing before they are started");
     let capabilities = cluster.capabilities();
-    assert!(capabilities.real_time && capabilities.crypto_provider.is_some());
+    assert!(capabilities.is_real_time() && capabilities.crypto_provider.is_some());
     assert!(
         capabilities.socket_receive_buffer_bytes > Some(0) && capabilities.socket_send_buffer_bytes > Some(0)
     );
@@ -70,38 +71,40 @@ fn ten_nodes_boot_and_exchange_messages() {
 
 #[test]
 fn nodes_receive_all_sent_packets() {
-    let inputs = InputLog::default();
-    let mut cluster = launch(8, &inputs);
-    warm(&mut cluster);
-    run_until(&mut cluster, |_| inputs.entries().len() > 500);
-    command_all(&mut cluster, &Command::Leave);
-    let totals = |snapshot: &CounterSnapshot| {
-        let sum = |count: fn(&rumormill_harness::NodeSnapshot) -> u64| {
-            snapshot.nodes.iter().map(count).sum::<u64>()
+    for clock in CLOCKS {
+        let inputs = InputLog::default();
+        let mut cluster = launch(clock, 8, &inputs);
+        warm(&mut cluster);
+        run_until(&mut cluster, |_| inputs.entries().len() > 500);
+        command_all(&mut cluster, &Command::Leave);
+        let totals = |snapshot: &CounterSnapshot| {
+            let sum = |count: fn(&rumormill_harness::NodeSnapshot) -> u64| {
+                snapshot.nodes.iter().map(count).sum::<u64>()
+            };
+            let sent = (
+                sum(|node| node.traffic_counters.packets),
+                sum(|node| node.traffic_counters.wire_bytes(IpVersion::V4)),
+            );
+            let received = (
+                sum(|node| node.traffic_counters.packets_received),
+                sum(|node| node.traffic_counters.wire_bytes_received),
+            );
+            let lost = sum(|node| node.traffic_counters.send_refused) + snapshot.kernel_drops;
+            (sent, received, lost)
         };
-        let sent = (
-            sum(|node| node.traffic_counters.packets),
-            sum(|node| node.traffic_counters.wire_bytes(IpVersion::V4)),
-        );
-        let received = (
-            sum(|node| node.traffic_counters.packets_received),
-            sum(|node| node.traffic_counters.wire_bytes_received),
-        );
-        let lost = sum(|node| node.traffic_counters.send_refused) + snapshot.kernel_drops;
-        (sent, received, lost)
-    };
-    // Wait until all acknowledgements have arrived, which takes about 25 ms. The idle timeout is later.
-    run_until(&mut cluster, |cluster| {
-        let (sent, received, lost) = totals(&snapshot(cluster));
-        assert_eq!(lost, 0, "a few packets fit into every buffer");
-        sent == received
-    });
+        // Wait until all acknowledgements have arrived, which takes about 25 ms. The idle timeout is later.
+        run_until(&mut cluster, |cluster| {
+            let (sent, received, lost) = totals(&snapshot(cluster));
+            assert_eq!(lost, 0, "a few packets fit into every buffer");
+            sent == received
+        });
+    }
 }
 
 #[test]
 fn a_crashed_node_sends_nothing() {
     let inputs = InputLog::default();
-    let mut cluster = launch(5, &inputs);
+    let mut cluster = launch(Clock::Stepped, 5, &inputs);
     warm(&mut cluster);
     run_until(&mut cluster, |_| (1..=FRIENDS).all(|step| inputs.count(step, 0, is_greeting) > 0));
     cluster.act(NodeId(0), Action::Crash).expect("the cluster runs");
@@ -127,18 +130,21 @@ fn a_crashed_node_sends_nothing() {
 
 #[test]
 fn a_panic_in_a_node_is_reported() {
-    let mut cluster = launch(4, &InputLog::default());
-    let put = Command::Put { number: 1, key: "key".into(), value: Arc::new([]) };
-    cluster.act(NodeId(2), Action::Command(put)).expect("the cluster runs");
-    let lost = cluster.advance_to(cluster.now() + Duration::from_secs(60)).expect_err("the shard has ended");
-    assert!(matches!(lost, ClusterError::Lost(_)), "{lost}");
-    assert!(cluster.snapshot().is_err());
+    for clock in CLOCKS {
+        let mut cluster = launch(clock, 4, &InputLog::default());
+        let put = Command::Put { number: 1, key: "key".into(), value: Arc::new([]) };
+        cluster.act(NodeId(2), Action::Command(put)).expect("the cluster runs");
+        let lost =
+            cluster.advance_to(cluster.now() + Duration::from_secs(60)).expect_err("the shard has ended");
+        assert!(matches!(lost, ClusterError::Lost(_)), "{lost}");
+        assert!(cluster.snapshot().is_err());
+    }
 }
 
 #[test]
 fn invalid_packets_are_counted_and_ignored() {
     let inputs = InputLog::default();
-    let mut cluster = launch(1, &inputs);
+    let mut cluster = launch(Clock::Real, 1, &inputs);
     let socket = UdpSocket::bind("127.0.0.1:0").expect("a free port");
     let garbage: [&[u8]; 4] = [&[], &[0; 1], &[0xff; 1_200], &[0x40; 2_000]];
     for bytes in garbage {
@@ -211,7 +217,7 @@ fn a_quinn_endpoint_with_a_certificate_of_the_run_connects() {
 #[test]
 fn a_node_refuses_connections_before_its_start() {
     let inputs = InputLog::default();
-    let cluster = launch(1, &inputs);
+    let cluster = launch(Clock::Real, 1, &inputs);
     let credentials = cluster.authority().credentials(NodeId(7)).expect("the cryptography works");
     runtime().block_on(async {
         let endpoint = outsider::endpoint(credentials.client);
@@ -225,7 +231,7 @@ fn a_node_refuses_connections_before_its_start() {
 
 /// A cluster with one node that has started and knows no other node.
 fn started(inputs: &InputLog) -> LocalCluster {
-    let mut cluster = launch(1, inputs);
+    let mut cluster = launch(Clock::Real, 1, inputs);
     cluster.act(NodeId(0), Action::Command(Command::Join { seeds: Vec::new() })).expect("the cluster runs");
     // The answer comes after the command was executed.
     snapshot(&mut cluster);
@@ -238,7 +244,7 @@ fn runtime() -> tokio::runtime::Runtime {
 
 #[test]
 fn a_busy_thread_is_reported_as_a_stall() {
-    let mut cluster = launch(2, &InputLog::default());
+    let mut cluster = launch(Clock::Real, 2, &InputLog::default());
     run_until(&mut cluster, |cluster| cluster.now() > Time::ZERO + Duration::from_millis(100));
     let begun = cluster.now();
     cluster
@@ -254,7 +260,7 @@ fn a_busy_thread_is_reported_as_a_stall() {
 #[test]
 fn an_overloaded_shard_loses_writes_and_still_answers() {
     let inputs = InputLog::default();
-    let mut cluster = launch(1, &inputs);
+    let mut cluster = launch(Clock::Real, 1, &inputs);
     let begun = Instant::now();
     // Each of these commands keeps the shard busy.
     let writes = 10_000;

@@ -6,9 +6,10 @@ use rumormill_harness::{Action, Cluster, Impairment, Pace};
 use rumormill_local::LocalCluster;
 use rumormill_net::{NetworkConfig, TrafficCounters};
 use rumormill_protocol::{Command, IpVersion, LinkEvent, NodeId, WarmBoot};
+use rumormill_scenario::Clock;
 
 use crate::chatter::{FRIENDS, Greeting, Input, InputLog};
-use crate::support::{command_all, is_greeting, launch, launch_on, run_until, snapshot, warm};
+use crate::support::{CLOCKS, command_all, is_greeting, launch, launch_on, run_until, snapshot, warm};
 
 const ZERO: NodeId = NodeId(0);
 
@@ -35,8 +36,8 @@ fn greetings(inputs: &InputLog, at: u32, from: u32, generation: u8) -> usize {
 }
 
 /// A cluster in which node 0 has sent greetings to its friends.
-fn acquainted(nodes: usize, inputs: &InputLog) -> LocalCluster {
-    let mut cluster = launch(nodes, inputs);
+fn acquainted(clock: Clock, nodes: usize, inputs: &InputLog) -> LocalCluster {
+    let mut cluster = launch(clock, nodes, inputs);
     warm(&mut cluster);
     run_until(&mut cluster, |_| (1..=FRIENDS).all(|friend| inputs.count(friend, 0, is_greeting) > 2));
     cluster
@@ -44,33 +45,38 @@ fn acquainted(nodes: usize, inputs: &InputLog) -> LocalCluster {
 
 #[test]
 fn a_restarted_node_has_no_state_but_keeps_its_traffic_counters() {
-    let inputs = InputLog::default();
-    let mut cluster = acquainted(5, &inputs);
-    let mut before = traffic_counters(&mut cluster, ZERO);
-    for (generation, crash_first) in [(1, false), (2, true)] {
-        if crash_first {
-            act(&mut cluster, ZERO, Action::Crash);
-            assert!(snapshot(&mut cluster).nodes[0].crashed);
+    for clock in CLOCKS {
+        let inputs = InputLog::default();
+        let mut cluster = acquainted(clock, 5, &inputs);
+        let mut before = traffic_counters(&mut cluster, ZERO);
+        for (generation, crash_first) in [(1, false), (2, true)] {
+            if crash_first {
+                act(&mut cluster, ZERO, Action::Crash);
+                assert!(snapshot(&mut cluster).nodes[0].crashed);
+            }
+            act(&mut cluster, ZERO, Action::Restart { moves: 0 });
+            let restarted = snapshot(&mut cluster).nodes[0].clone();
+            assert!(!restarted.crashed);
+            assert_eq!(restarted.alive, 1, "a restarted node knows only itself");
+            assert!(
+                (1..5).all(|peer| greetings(&inputs, peer, 0, generation) == 0),
+                "a restarted node is idle"
+            );
+            warm_again(&mut cluster, ZERO);
+            run_until(&mut cluster, |_| {
+                (1..=FRIENDS).all(|friend| greetings(&inputs, friend, 0, generation) > 2)
+            });
+            let after = traffic_counters(&mut cluster, ZERO);
+            assert!(after.packets > before.packets && after.quic_bytes > before.quic_bytes);
+            assert!(after.dials >= before.dials + u64::from(FRIENDS));
+            assert!(after.packets_received > before.packets_received);
+            before = after;
+            for friend in 1..=FRIENDS {
+                assert_eq!(turns(&inputs, friend, generation), (1, 1), "friend {friend}, life {generation}");
+            }
+            let views = cluster.inspect(&[ZERO, NodeId(4)], &[ZERO]).expect("the cluster runs");
+            assert_eq!(views[1].lives, [u32::from(generation), 0]);
         }
-        act(&mut cluster, ZERO, Action::Restart { moves: 0 });
-        let restarted = snapshot(&mut cluster).nodes[0].clone();
-        assert!(!restarted.crashed);
-        assert_eq!(restarted.alive, 1, "a restarted node knows only itself");
-        assert!((1..5).all(|peer| greetings(&inputs, peer, 0, generation) == 0), "a restarted node is idle");
-        warm_again(&mut cluster, ZERO);
-        run_until(&mut cluster, |_| {
-            (1..=FRIENDS).all(|friend| greetings(&inputs, friend, 0, generation) > 2)
-        });
-        let after = traffic_counters(&mut cluster, ZERO);
-        assert!(after.packets > before.packets && after.quic_bytes > before.quic_bytes);
-        assert!(after.dials >= before.dials + u64::from(FRIENDS));
-        assert!(after.packets_received > before.packets_received);
-        before = after;
-        for friend in 1..=FRIENDS {
-            assert_eq!(turns(&inputs, friend, generation), (1, 1), "friend {friend}, life {generation}");
-        }
-        let views = cluster.inspect(&[ZERO, NodeId(4)], &[ZERO]).expect("the cluster runs");
-        assert_eq!(views[1].lives, [u32::from(generation), 0]);
     }
 }
 
@@ -98,33 +104,35 @@ fn turns(inputs: &InputLog, at: u32, generation: u8) -> (usize, usize) {
 
 #[test]
 fn a_paused_node_handles_waiting_packets_afterwards() {
-    let inputs = InputLog::default();
-    let mut cluster = acquainted(5, &inputs);
-    run_until(&mut cluster, |_| inputs.count(0, 2, is_greeting) > 2);
-    act(&mut cluster, ZERO, Action::Pause);
-    act(&mut cluster, ZERO, Action::Command(Command::Leave));
-    let still = snapshot(&mut cluster).nodes[0].clone();
-    let received = inputs.count(0, 2, is_greeting);
-    rest(&mut cluster, Duration::from_millis(300));
-    for peer in 1..5 {
-        act(&mut cluster, NodeId(peer), Action::Command(Command::Leave));
+    for clock in CLOCKS {
+        let inputs = InputLog::default();
+        let mut cluster = acquainted(clock, 5, &inputs);
+        run_until(&mut cluster, |_| inputs.count(0, 2, is_greeting) > 2);
+        act(&mut cluster, ZERO, Action::Pause);
+        act(&mut cluster, ZERO, Action::Command(Command::Leave));
+        let still = snapshot(&mut cluster).nodes[0].clone();
+        let received = inputs.count(0, 2, is_greeting);
+        rest(&mut cluster, Duration::from_millis(300));
+        for peer in 1..5 {
+            act(&mut cluster, NodeId(peer), Action::Command(Command::Leave));
+        }
+        let now = snapshot(&mut cluster).nodes[0].clone();
+        assert_eq!(
+            (&now.traffic_counters, now.alive, now.crashed),
+            (&still.traffic_counters, 1 + FRIENDS as usize, false)
+        );
+        assert_eq!(inputs.count(0, 2, is_greeting), received);
+        // No node sends greetings any more. So later messages were sent during the pause.
+        act(&mut cluster, ZERO, Action::Resume);
+        run_until(&mut cluster, |_| inputs.count(0, 2, is_greeting) > received);
+        assert_eq!(snapshot(&mut cluster).nodes[0].alive, 1, "the leave command was executed");
     }
-    let now = snapshot(&mut cluster).nodes[0].clone();
-    assert_eq!(
-        (&now.traffic_counters, now.alive, now.crashed),
-        (&still.traffic_counters, 1 + FRIENDS as usize, false)
-    );
-    assert_eq!(inputs.count(0, 2, is_greeting), received);
-    // No node sends greetings any more. So later messages were sent during the pause.
-    act(&mut cluster, ZERO, Action::Resume);
-    run_until(&mut cluster, |_| inputs.count(0, 2, is_greeting) > received);
-    assert_eq!(snapshot(&mut cluster).nodes[0].alive, 1, "the leave command was executed");
 }
 
 #[test]
 fn a_node_with_a_slow_clock_sends_at_the_rate_of_its_clock() {
     let inputs = InputLog::default();
-    let mut cluster = acquainted(5, &inputs);
+    let mut cluster = acquainted(Clock::Stepped, 5, &inputs);
     act(&mut cluster, ZERO, Action::Pace(Pace::from_share(0.1)));
     let before = traffic_counters(&mut cluster, ZERO);
     let begun = cluster.now();
@@ -140,41 +148,45 @@ fn a_node_with_a_slow_clock_sends_at_the_rate_of_its_clock() {
 
 #[test]
 fn waiting_packets_of_a_blocked_node_are_delivered_afterwards() {
-    let inputs = InputLog::default();
-    let mut cluster = acquainted(5, &inputs);
-    run_until(&mut cluster, |_| inputs.count(0, 2, is_greeting) > 2);
-    act(&mut cluster, ZERO, Action::Block { reading: Duration::ZERO });
-    rest(&mut cluster, Duration::from_millis(100));
-    let received = [inputs.count(0, 2, is_greeting), inputs.count(2, 0, is_greeting)];
-    rest(&mut cluster, Duration::from_millis(300));
-    assert_eq!([inputs.count(0, 2, is_greeting), inputs.count(2, 0, is_greeting)], received);
-    act(&mut cluster, ZERO, Action::Unblock);
-    run_until(&mut cluster, |_| {
-        inputs.count(0, 2, is_greeting) > received[0] && inputs.count(2, 0, is_greeting) > received[1]
-    });
+    for clock in CLOCKS {
+        let inputs = InputLog::default();
+        let mut cluster = acquainted(clock, 5, &inputs);
+        run_until(&mut cluster, |_| inputs.count(0, 2, is_greeting) > 2);
+        act(&mut cluster, ZERO, Action::Block { reading: Duration::ZERO });
+        rest(&mut cluster, Duration::from_millis(100));
+        let received = [inputs.count(0, 2, is_greeting), inputs.count(2, 0, is_greeting)];
+        rest(&mut cluster, Duration::from_millis(300));
+        assert_eq!([inputs.count(0, 2, is_greeting), inputs.count(2, 0, is_greeting)], received);
+        act(&mut cluster, ZERO, Action::Unblock);
+        run_until(&mut cluster, |_| {
+            inputs.count(0, 2, is_greeting) > received[0] && inputs.count(2, 0, is_greeting) > received[1]
+        });
+    }
 }
 
 #[test]
 fn a_node_may_crash_or_restart_while_it_is_paused() {
-    let inputs = InputLog::default();
-    let mut cluster = acquainted(5, &inputs);
-    act(&mut cluster, ZERO, Action::Pause);
-    act(&mut cluster, ZERO, Action::Crash);
-    act(&mut cluster, ZERO, Action::Resume);
-    let crashed = snapshot(&mut cluster).nodes[0].clone();
-    assert!(crashed.crashed);
-    act(&mut cluster, ZERO, Action::Restart { moves: 0 });
-    act(&mut cluster, ZERO, Action::Pause);
-    act(&mut cluster, ZERO, Action::Restart { moves: 0 });
-    warm_again(&mut cluster, ZERO);
-    run_until(&mut cluster, |_| greetings(&inputs, 1, 0, 2) > 0);
-    assert_eq!(greetings(&inputs, 1, 0, 1), 0);
+    for clock in CLOCKS {
+        let inputs = InputLog::default();
+        let mut cluster = acquainted(clock, 5, &inputs);
+        act(&mut cluster, ZERO, Action::Pause);
+        act(&mut cluster, ZERO, Action::Crash);
+        act(&mut cluster, ZERO, Action::Resume);
+        let crashed = snapshot(&mut cluster).nodes[0].clone();
+        assert!(crashed.crashed);
+        act(&mut cluster, ZERO, Action::Restart { moves: 0 });
+        act(&mut cluster, ZERO, Action::Pause);
+        act(&mut cluster, ZERO, Action::Restart { moves: 0 });
+        warm_again(&mut cluster, ZERO);
+        run_until(&mut cluster, |_| greetings(&inputs, 1, 0, 2) > 0);
+        assert_eq!(greetings(&inputs, 1, 0, 1), 0);
+    }
 }
 
 #[test]
 fn a_one_way_partition_blocks_one_direction() {
     let inputs = InputLog::default();
-    let mut cluster = acquainted(4, &inputs);
+    let mut cluster = acquainted(Clock::Stepped, 4, &inputs);
     run_until(&mut cluster, |_| inputs.count(0, 1, is_greeting) > 2);
     let impairment = Impairment {
         toward: Some(Arc::new([NodeId(1)].into_iter().collect())),
@@ -199,40 +211,48 @@ fn a_one_way_partition_blocks_one_direction() {
 
 #[test]
 fn the_first_message_takes_three_times_the_latency() {
-    let inputs = InputLog::default();
-    let latency = Duration::from_millis(60);
-    let mut cluster = launch_on(NetworkConfig { latency, ..NetworkConfig::default() }, 5, &inputs);
-    let begun = cluster.now();
-    warm(&mut cluster);
-    run_until(&mut cluster, |_| !inputs.entries().is_empty());
-    assert!(cluster.now() - begun >= 2 * latency, "a connection takes a round trip");
-    run_until(&mut cluster, |_| inputs.entries().iter().any(|entry| is_greeting(&entry.input)));
-    assert!(cluster.now() - begun >= 3 * latency, "a message takes one more way");
+    for clock in CLOCKS {
+        let inputs = InputLog::default();
+        let latency = Duration::from_millis(60);
+        let mut cluster = launch_on(clock, NetworkConfig { latency, ..NetworkConfig::default() }, 5, &inputs);
+        let begun = cluster.now();
+        warm(&mut cluster);
+        run_until(&mut cluster, |_| !inputs.entries().is_empty());
+        assert!(cluster.now() - begun >= 2 * latency, "a connection takes a round trip");
+        run_until(&mut cluster, |_| inputs.entries().iter().any(|entry| is_greeting(&entry.input)));
+        assert!(cluster.now() - begun >= 3 * latency, "a message takes one more way");
+    }
 }
 
 #[test]
 fn packets_that_were_not_lost_are_received() {
-    let inputs = InputLog::default();
-    let network = NetworkConfig {
-        latency: Duration::from_millis(1),
-        jitter: Duration::from_millis(2),
-        loss: 0.05,
-        duplicate: 0.05,
-        ..NetworkConfig::default()
-    };
-    let mut cluster = launch_on(network, 5, &inputs);
-    warm(&mut cluster);
-    run_until(&mut cluster, |_| inputs.entries().len() > 500);
-    command_all(&mut cluster, &Command::Leave);
-    run_until(&mut cluster, |cluster| {
-        let snapshot = snapshot(cluster);
-        let mut sum = TrafficCounters::default();
-        snapshot.nodes.iter().for_each(|node| sum.add(&node.traffic_counters));
-        assert_eq!((sum.send_refused, snapshot.kernel_drops), (0, 0), "a few packets fit into every buffer");
-        assert!(sum.lost_packets > 0 && sum.copied_packets > 0);
-        sum.packets + sum.copied_packets == sum.packets_received + sum.lost_packets
-            && sum.kernel_bytes(IpVersion::V4) == sum.wire_bytes_received
-    });
+    for clock in CLOCKS {
+        let inputs = InputLog::default();
+        let network = NetworkConfig {
+            latency: Duration::from_millis(1),
+            jitter: Duration::from_millis(2),
+            loss: 0.05,
+            duplicate: 0.05,
+            ..NetworkConfig::default()
+        };
+        let mut cluster = launch_on(clock, network, 5, &inputs);
+        warm(&mut cluster);
+        run_until(&mut cluster, |_| inputs.entries().len() > 500);
+        command_all(&mut cluster, &Command::Leave);
+        run_until(&mut cluster, |cluster| {
+            let snapshot = snapshot(cluster);
+            let mut sum = TrafficCounters::default();
+            snapshot.nodes.iter().for_each(|node| sum.add(&node.traffic_counters));
+            assert_eq!(
+                (sum.send_refused, snapshot.kernel_drops),
+                (0, 0),
+                "a few packets fit into every buffer"
+            );
+            assert!(sum.lost_packets > 0 && sum.copied_packets > 0);
+            sum.packets + sum.copied_packets == sum.packets_received + sum.lost_packets
+                && sum.kernel_bytes(IpVersion::V4) == sum.wire_bytes_received
+        });
+    }
 }
 
 #[test]
@@ -243,7 +263,8 @@ fn the_interface_carries_at_least_what_the_nodes_sent() {
             continue;
         }
         let inputs = InputLog::default();
-        let mut cluster = launch_on(NetworkConfig { ip, ..NetworkConfig::default() }, 5, &inputs);
+        let mut cluster =
+            launch_on(Clock::Real, NetworkConfig { ip, ..NetworkConfig::default() }, 5, &inputs);
         assert!(cluster.contacts().iter().all(|contact| contact.address.ip() == ip.loopback()));
         // Without the kernel's counters there is nothing to compare.
         let Some(before) = snapshot(&mut cluster).interface else { return };

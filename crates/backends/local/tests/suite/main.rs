@@ -4,4 +4,5 @@ mod chatter;
 mod cluster;
 mod faults;
 mod outsider;
+mod stepped;
 mod support;

@@ -9,22 +9,37 @@ use rumormill_harness::{Action, Cluster, CounterSnapshot};
 use rumormill_local::{LocalCluster, LocalSpec};
 use rumormill_net::NetworkConfig;
 use rumormill_protocol::{Command, NodeId, WarmBoot, make_nodes};
+use rumormill_scenario::Clock;
 
 use crate::chatter::{Chatter, Input, InputLog};
 
-/// Nodes on a perfect network.
-pub(crate) fn launch(nodes: usize, inputs: &InputLog) -> LocalCluster {
-    launch_on(NetworkConfig::default(), nodes, inputs)
+/// Both clocks, for tests of the code in which they differ.
+pub(crate) const CLOCKS: [Clock; 2] = [Clock::Real, Clock::Stepped];
+
+/// Nodes on two threads, with the default latency of the clock.
+pub(crate) fn launch(clock: Clock, nodes: usize, inputs: &InputLog) -> LocalCluster {
+    let latency = Duration::from_millis((clock == Clock::Stepped).into());
+    launch_on(clock, NetworkConfig { latency, ..NetworkConfig::default() }, nodes, inputs)
 }
 
-pub(crate) fn launch_on(network: NetworkConfig, nodes: usize, inputs: &InputLog) -> LocalCluster {
+pub(crate) fn launch_on(
+    clock: Clock,
+    network: NetworkConfig,
+    nodes: usize,
+    inputs: &InputLog,
+) -> LocalCluster {
+    LocalCluster::launch(spec(clock, network, nodes, inputs)).expect("every machine can run a few nodes")
+}
+
+pub(crate) fn spec(clock: Clock, network: NetworkConfig, nodes: usize, inputs: &InputLog) -> LocalSpec {
     let idle_timeout = Duration::from_secs(2);
-    let spec = LocalSpec {
+    LocalSpec {
+        clock,
+        shards: 2,
         idle_timeout,
         network,
         ..LocalSpec::new(nodes, 1, make_nodes::<Chatter>(inputs.clone()))
-    };
-    LocalCluster::launch(spec).expect("every machine can run a few nodes")
+    }
 }
 
 pub(crate) fn command_all(cluster: &mut LocalCluster, command: &Command) {

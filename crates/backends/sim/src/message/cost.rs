@@ -14,7 +14,11 @@ pub(super) const PACKET_OVERHEAD_BYTES: usize = 1 + 8 + 1 + 16;
 /// Additional packets per lost packet, besides its retransmission. The sender misses the acknowledgement and
 /// sends two probes, which the peer acknowledges (RFC 9002, section 6.2.4). Acknowledgements are lost as
 /// often as other packets.
-pub(super) const PACKETS_PER_LOSS: usize = 2 * (2 + 1);
+pub(super) const PACKETS_PER_LOSS: usize = 2 * (PROBES + 1);
+/// The bytes that a connection with little traffic can send without an acknowledgement (RFC 9002, section 7.2).
+pub(super) const INITIAL_WINDOW_BYTES: usize = 10 * MAX_PACKET_BYTES as usize;
+/// The probes that a sender sends after a timeout.
+pub(super) const PROBES: usize = 2;
 /// Size of a probe packet.
 pub(super) const PROBE_PACKET_BYTES: usize = PACKET_OVERHEAD_BYTES + 3;
 /// Size of a packet that closes a connection.
@@ -115,8 +119,15 @@ impl QuicTimeouts {
         }
     }
 
-    /// The time until a sender tries again after this number of failed retransmissions. QUIC doubles it without a limit, but sends
-    /// again as soon as any acknowledgement arrives. The limit stands for these acknowledgements.
+    /// The time until the next probes, after this number of timeouts without an answer (RFC 9002, section 6.2.1).
+    pub(super) fn until_probes(&self, failures: u32) -> Duration {
+        /// The limit of quinn.
+        const DOUBLINGS_MAX: u32 = 16;
+        self.probe_timeout * (1 << failures.min(DOUBLINGS_MAX))
+    }
+
+    /// For packets that a full queue has dropped: the time until a sender tries again after this number of failures.
+    /// QUIC doubles it without a limit, but sends again as soon as any acknowledgement arrives. The limit stands for these acknowledgements.
     pub(super) fn backed_off(&self, failures: u32) -> Duration {
         let longest = (self.probe_timeout * (1 << BACK_OFF_MAX)).max(BACK_OFF_UNTIL);
         (self.probe_timeout * (1 << failures.min(2 * BACK_OFF_MAX))).min(longest)

@@ -76,7 +76,9 @@ pub(super) struct Retransmission<M> {
     pub(super) again_at: Time,
     /// When the data was sent first.
     pub(super) since: Time,
-    /// Number of failed retransmissions.
+    /// Whether the sender knows of the loss at `again_at`, and sends the data. Otherwise it only sends probes then.
+    pub(super) is_detected: bool,
+    /// Number of failed retransmissions and probes.
     pub(super) failures: u32,
     /// Number and size of the packets to send again.
     pub(super) lost: FlightSize,

@@ -38,6 +38,8 @@ pub(super) enum FlightContent {
     },
     /// Only an acknowledgement. Most of them are counted and not simulated. This one keeps a connection from being idle.
     Ack,
+    /// A packet whose acknowledgement reveals the loss of earlier ones.
+    Probe,
     /// The receiver's downlink or CPU had no room for a flight. Its sender gets the stream messages back.
     Lost(LostFlight),
     /// The sender has closed the connection.
@@ -66,7 +68,7 @@ impl FlightContent {
             Self::Welcome => cost::SERVER_HANDSHAKE.packets,
             Self::Data { packets: 0, .. } => cost::CLIENT_HANDSHAKE.packets,
             Self::Data { packets, .. } => *packets as usize,
-            Self::Ack | Self::Refusal | Self::Close | Self::Unknown => 1,
+            Self::Ack | Self::Probe | Self::Refusal | Self::Close | Self::Unknown => 1,
             Self::Lost(_) => 0,
         }
     }

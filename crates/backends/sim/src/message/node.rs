@@ -242,7 +242,7 @@ impl Simulated for MessageNode {
                     self.wake_by(now + self.model.idle_timeout);
                 }
             }
-            FlightContent::Ack => {
+            FlightContent::Ack | FlightContent::Probe => {
                 if let Some(end) = self.ends.get_mut(&connection_id) {
                     end.record_activity(now);
                 }

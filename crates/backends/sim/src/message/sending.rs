@@ -168,6 +168,7 @@ impl MessageNode {
             self.transport.acks.push((end.peer, bytes));
         }
         if end.stall.is_some() {
+            self.detect_loss(now, connection_id, !flush.is_empty(), outbox);
             let mut stream = flush.messages.split_off(flush.datagrams);
             if !self.continue_stall(now, connection_id, &mut stream, outbox) {
                 return self.abort(now, connection_id, CloseReason::Overflow);
@@ -262,9 +263,14 @@ impl MessageNode {
         self.traffic_counters.quic_bytes += bytes as u64;
         let sent = outbox.send(end.peer, packets, bytes, MessageFlight { connection_id, content });
         let Err(Undelivered { lost, crowded_out, flight }) = sent else { return };
-        let again_at = now + self.model.timeouts(self.me, end.peer).probe_timeout;
-        // If the rate limit dropped the packets, it would also drop probes.
-        let probes = ((lost - crowded_out) * cost::PACKETS_PER_LOSS) as u64;
+        let timeouts = self.model.timeouts(self.me, end.peer);
+        // The acknowledgement of another packet of the flight reveals the loss.
+        let is_revealed = crowded_out == 0 && lost < packets;
+        let again_at = now + if is_revealed { timeouts.ack_round_trip } else { timeouts.probe_timeout };
+        let is_detected = is_revealed || crowded_out > 0;
+        // If the rate limit dropped the packets, it would also drop probes. `detect_loss` sends some of them.
+        let simulated_probes = if has_stream && !is_detected { cost::PROBES } else { 0 };
+        let probes = ((lost - crowded_out) * cost::PACKETS_PER_LOSS - simulated_probes) as u64;
         let probe_bytes = probes * cost::PROBE_PACKET_BYTES as u64;
         self.shortcut.send(&mut self.traffic_counters, end.peer, probes, probe_bytes);
         let FlightContent::Data { mut messages, .. } = flight.content else { return };
@@ -275,6 +281,7 @@ impl MessageNode {
         end.stall = Some(Box::new(Retransmission {
             again_at,
             since: now,
+            is_detected,
             failures: 0,
             lost: FlightSize { packets: lost, bytes: bytes / packets * lost },
             messages,
@@ -282,6 +289,39 @@ impl MessageNode {
             queued: VecDeque::new(),
             queued_bytes: 0,
         }));
+        self.wake_by(again_at);
+    }
+
+    /// Sends probes for a stalled stream. quinn repeats data only after the acknowledgement of a later packet has revealed its loss
+    /// (RFC 9002, section 6.1). Such a packet follows a timeout, or has new messages for which the congestion window has room.
+    fn detect_loss(
+        &mut self,
+        now: Time,
+        connection_id: ConnectionId,
+        has_messages: bool,
+        outbox: &mut Outbox<'_, MessageFlight>,
+    ) {
+        let Some(end) = self.ends.get_mut(&connection_id) else { return };
+        let Some(stall) = end.stall.as_mut().filter(|stall| !stall.is_detected) else { return };
+        let is_timeout = stall.again_at <= now;
+        let in_flight_bytes =
+            stall.lost.bytes + stall.queued_bytes + stall.queued.len() * cost::PROBE_PACKET_BYTES;
+        let sends_messages = has_messages && in_flight_bytes < cost::INITIAL_WINDOW_BYTES;
+        if !is_timeout && !sends_messages {
+            return;
+        }
+        for _ in 0..if is_timeout { cost::PROBES } else { 1 } {
+            self.traffic_counters.packets += 1;
+            self.traffic_counters.quic_bytes += cost::PROBE_PACKET_BYTES as u64;
+            let probe = MessageFlight { connection_id, content: FlightContent::Probe };
+            stall.is_detected |= outbox.send(end.peer, 1, cost::PROBE_PACKET_BYTES, probe).is_ok();
+        }
+        stall.failures = if stall.is_detected { 0 } else { stall.failures + u32::from(is_timeout) };
+        let timeouts = self.model.timeouts(self.me, end.peer);
+        let again_at =
+            now + if stall.is_detected { timeouts.round_trip } else { timeouts.until_probes(stall.failures) };
+        stall.again_at = again_at;
+        end.record_sent(now);
         self.wake_by(again_at);
     }
 
@@ -322,9 +362,10 @@ impl MessageNode {
         match outbox.send(end.peer, packets, bytes, MessageFlight { connection_id, content }) {
             // The messages after the lost flight are next.
             Ok(()) => messages.extend(stall.queued),
-            Err(Undelivered { lost, flight, .. }) => {
+            Err(Undelivered { lost, crowded_out, flight }) => {
                 let FlightContent::Data { messages, .. } = flight.content else { return true };
-                stall.failures += 1;
+                stall.is_detected = crowded_out > 0;
+                stall.failures += u32::from(stall.is_detected);
                 stall.again_at = now + self.model.timeouts(self.me, end.peer).backed_off(stall.failures);
                 stall.lost = FlightSize { packets: lost, bytes: bytes / packets * lost };
                 stall.messages = messages;

@@ -18,7 +18,7 @@ const COMMON: [&str; 9] = [
     "phases.cool_down=3s",
 ];
 
-/// Keys with another value than the default. `crypto` is not in the list, because its packets have the same size.
+/// Keys with another value than the default.
 const CHANGES: [&str; 18] = [
     "price_per_gb=1",
     "fidelity=quic",

@@ -6,7 +6,7 @@ use rumormill_metrics::{
     differences,
 };
 use rumormill_protocol::units;
-use rumormill_scenario::changed;
+use rumormill_scenario::{Clock, changed};
 
 use crate::{Capabilities, Error, Experiment, MeasuredVariant, Progress, Registry, busy_share, environment};
 
@@ -61,17 +61,22 @@ impl Experiment {
             false => format!("on {}", self.variants[0].backend.name()),
         };
         let duration_max = format_duration(self.duration_max());
+        let of_clock =
+            if self.scenario.clock() == Some(Clock::Stepped) { " of the stepped clock" } else { "" };
         progress.say(&format!(
-            "{name}: {nodes} nodes {place}, at most {duration_max} besides booting and settling"
+            "{name}: {nodes} nodes {place}, at most {duration_max}{of_clock} besides booting and settling"
         ));
         if let Some(problem) = self.idle_settings(registry) {
             progress.say(&format!("{name}: {problem}"));
         }
-        let mut backends = self.variants.iter().map(|variant| variant.backend.name());
-        let has_real_nodes = backends.any(|backend| !backend.has_virtual_time() && !backend.has_hosts());
-        if has_real_nodes && let Some(share) = busy_share().filter(|&share| share > BUSY_BEFORE_START_SHARE) {
+        let mut scenarios = self.variants.iter().map(|variant| &variant.scenario);
+        let needs_this_machine =
+            scenarios.any(|scenario| scenario.clock() == Some(Clock::Real) && !scenario.run.on.has_hosts());
+        if needs_this_machine
+            && let Some(share) = busy_share().filter(|&share| share > BUSY_BEFORE_START_SHARE)
+        {
             progress.say(&format!(
-                "{name}: other programs use {} of this machine's CPU, which can make the measured times invalid. Stop them, or use --on sim.",
+                "{name}: other programs use {} of this machine's CPU, which can make the measured times invalid. Stop them, or use --clock stepped or --on sim.",
                 units::percent(share)
             ));
         }

@@ -115,6 +115,7 @@ impl Reading {
         LoadReport {
             wall_seconds: wall.as_secs_f64(),
             cpu_seconds,
+            nodes_cpu_seconds: None,
             machine_busy_share: shares.map(|(busy, _)| busy.max(of_granted)),
             foreign_share: shares.map(|(_, foreign)| foreign),
             swapped_in_pages: self.swapped_in.zip(now.swapped_in).map(|(then, now)| now.saturating_sub(then)),

@@ -13,7 +13,9 @@ use rumormill_harness::{
     Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Impairment, Inspection, NodeSnapshot,
     Stall, TimedEvent,
 };
+use rumormill_metrics::Histogram;
 use rumormill_protocol::{Cause, Command, Dot, Event, NodeId, Refusal, Sizes, Status, Time};
+use rumormill_scenario::Clock;
 
 /// From a write until all nodes have applied it.
 pub(crate) const SPREAD: Duration = Duration::from_millis(100);
@@ -43,6 +45,8 @@ pub(crate) struct Clockwork {
     pub(crate) slowness: u32,
     /// A stall of the process that runs the nodes. If set, the nodes run in real time.
     pub(crate) stall: Option<Stall>,
+    /// Nodes wake up 1 s late until this time. If set, they run in real time.
+    pub(crate) late_until: Option<Time>,
     pub(crate) did: Rc<Cell<usize>>,
     nodes: u32,
     written: BTreeMap<NodeId, u64>,
@@ -72,6 +76,7 @@ impl Clockwork {
             elects: false,
             slowness: 0,
             stall: None,
+            late_until: None,
             did: Rc::default(),
             nodes,
             written: BTreeMap::new(),
@@ -206,7 +211,14 @@ impl Cluster for Clockwork {
     }
 
     fn capabilities(&self) -> Capabilities {
-        Capabilities { real_time: self.stall.is_some(), ..Capabilities::default() }
+        let is_real_time = self.stall.is_some() || self.late_until.is_some();
+        Capabilities { clock: is_real_time.then_some(Clock::Real), ..Capabilities::default() }
+    }
+
+    fn lag(&mut self) -> Result<Histogram, ClusterError> {
+        let mut lag = Histogram::default();
+        lag.add_entries(self.late_until.map(|until| (1_000_000, until.min(self.now()).nanos())));
+        Ok(lag)
     }
 
     fn now(&self) -> Time {

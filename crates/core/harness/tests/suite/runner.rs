@@ -466,3 +466,17 @@ fn nodes_join_and_leave_at_the_configured_rates() {
     let repeated = run_with(&scenario, Clockwork::with_newcomers(10, newcomers), &mut Seen::default());
     assert_eq!(repeated.churn, churn);
 }
+
+#[test]
+fn a_warm_up_that_overloads_the_machine_begins_again_once() {
+    // The warm-up begins after about 4 s, and lasts 5 s.
+    for (late_seconds, warm_ups) in [(5, 1), (20, 2), (3_600, 2)] {
+        let mut cluster = Clockwork::new(10);
+        cluster.late_until = Some(Time::ZERO + Duration::from_secs(late_seconds));
+        let mut seen = Seen::default();
+        let variant = run_with(&scenario("warm", CRASH), cluster, &mut seen);
+        assert_eq!(seen.phases.iter().filter(|&&phase| phase == Phase::WarmUp).count(), warm_ups);
+        assert_eq!((variant.convergence.writes, variant.convergence.unconverged_writes), (200, 0));
+        assert_eq!((variant.detection.failures, variant.measured_seconds), (1, 40.0));
+    }
+}

@@ -57,7 +57,11 @@ pub(crate) fn finish(
         total.add(traffic_counters);
     }
     let offloaded_header_bytes = total.offloaded_packets * scenario.network.ip.header_bytes();
-    match kernel_wire_bytes(&traffic.before.snapshot, &traffic.after.snapshot, end.capabilities.real_time) {
+    match kernel_wire_bytes(
+        &traffic.before.snapshot,
+        &traffic.after.snapshot,
+        end.capabilities.clock.is_some(),
+    ) {
         Ok(bytes) => bandwidth.kernel_wire_bytes = Some(bytes + offloaded_header_bytes),
         Err(why) => bandwidth.kernel_wire_bytes_reason = Some(why.to_string()),
     }
@@ -169,10 +173,10 @@ enum NoKernelCount {
 fn kernel_wire_bytes(
     before: &CounterSnapshot,
     after: &CounterSnapshot,
-    real_time: bool,
+    has_real_nodes: bool,
 ) -> Result<u64, NoKernelCount> {
     let Some((before, after)) = before.interface.as_ref().zip(after.interface.as_ref()) else {
-        return Err(if real_time { NoKernelCount::NoInterface } else { NoKernelCount::Simulated });
+        return Err(if has_real_nodes { NoKernelCount::NoInterface } else { NoKernelCount::Simulated });
     };
     match &after.others {
         None => Ok(after.wire_bytes.saturating_sub(before.wire_bytes)),

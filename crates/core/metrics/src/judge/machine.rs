@@ -1,6 +1,6 @@
 //! Disturbances of a cluster in real time.
 
-use super::{RealTime, hosts};
+use super::{Conditions, RealTime, delay, hosts};
 use crate::{LoadReport, Problem, Relief, Severity, StallEffect, VariantResult, Verdict};
 
 /// Scheduler lag (p99, in µs) above which a run on real nodes is saturated.
@@ -11,7 +11,7 @@ pub const LAG_WARNING_US: u64 = 25_000;
 const LAG_OF_BYTES_US: u64 = 50_000;
 /// Share of packets dropped by the kernel above which bytes can differ by as much.
 const DROPS_OF_BYTES_SHARE: f64 = 0.01;
-/// CPU use of the machine above which a run on real nodes is saturated.
+/// CPU use of the machine above which a run of programs is saturated. Real nodes do not start if their estimate exceeds it.
 pub const BUSY_SATURATED_SHARE: f64 = 0.90;
 /// CPU use of the machine above which a run on real nodes gets a warning. Late nodes cause retries, so an
 /// overload grows by itself.
@@ -34,8 +34,8 @@ const MEMORY_LEFT_WARNING_SHARE: f64 = 0.10;
 /// Share of the available memory that a run should use at most. The advice after a lack of memory is based on
 /// it.
 const MEMORY_FITTING_SHARE: f64 = 0.80;
-/// Packets from other programs, relative to the packets that nodes sent, above which there is a warning. A
-/// smaller number may have been in flight when the phase began.
+/// Packets from other programs, relative to the packets that nodes sent, above which there is a warning. Nodes
+/// keep sending while their counters are read, which explains a smaller number.
 const STRANGE_WARNING_SHARE: f64 = 0.01;
 /// Up to this many packets from other programs cause no warning.
 const STRANGE_PACKETS_MIN: f64 = 100.0;
@@ -54,35 +54,51 @@ pub(super) struct Machine<'a> {
 /// A rule that finds the problems of one machine.
 pub(super) type MachineRule = fn(Machine<'_>) -> Vec<Problem>;
 
-pub(super) fn judge(verdict: &mut Verdict, variant: &VariantResult, conditions: &RealTime, held_up: bool) {
+pub(super) fn judge(
+    verdict: &mut Verdict,
+    variant: &VariantResult,
+    real_time: &RealTime,
+    conditions: &Conditions,
+) {
     let load = &variant.load;
     let machine = Machine { nodes: variant.nodes, lag_p99_us: variant.scheduler_lag_us.p99, load };
-    let fleet = variant.fleet.as_ref().filter(|_| conditions.has_hosts);
+    let fleet = variant.fleet.as_ref().filter(|_| real_time.has_hosts);
     let apply = |verdict: &mut Verdict, rule: MachineRule| {
         for problem in fleet.map_or_else(|| rule(machine), |fleet| hosts::worst_problems(fleet, rule)) {
             verdict.add(problem);
         }
     };
-    if let Some(stall) = conditions.stall {
+    if let Some(stall) = real_time.stall {
         verdict.add(Problem::Stall { stall, host: fleet.and_then(hosts::stalled).map(str::to_owned) });
     } else {
         // A stall delays all nodes, and is already named.
         apply(verdict, lag);
-        short_stalls(verdict, &conditions.stall_effects);
+        short_stalls(verdict, &real_time.stall_effects);
+        let delay_us = delay::machine_delay_us(variant, &real_time.stall_effects);
+        if machine.lag_p99_us <= LAG_SATURATED_US && delay::spoils_a_time(variant, delay_us) {
+            verdict.add(Problem::DelayedTimes {
+                delay_us,
+                lag_p99_us: machine.lag_p99_us,
+                relief: relief(machine),
+            });
+        }
     }
-    if let Some(stall) = conditions.boot_stall {
+    if let Some(stall) = real_time.boot_stall {
         verdict.add(Problem::BootStall(stall));
     }
     // A run that was interrupted before the measured phase has no load report.
     if variant.measured_seconds > 0.0 || load.machine_busy_share.is_some() {
-        apply(verdict, cpu);
+        apply(verdict, if real_time.has_programs { cpu_of_programs } else { cpu });
     }
     apply(verdict, throttling);
     apply(verdict, memory);
     let fits = fitting_by_cpu(variant.nodes, load).filter(|_| fleet.is_none());
-    packets(verdict, variant, conditions.strange_packets, held_up, fits);
+    packets(verdict, variant, conditions, fits);
     // This lag alone only causes a warning. But a run that is saturated for another reason must not vouch for its bytes.
-    verdict.only_times &= variant.scheduler_lag_us.p99 <= LAG_OF_BYTES_US;
+    if machine.lag_p99_us > LAG_OF_BYTES_US {
+        verdict.only_times = false;
+        verdict.machine_delay_us = None;
+    }
 }
 
 fn lag(machine: Machine<'_>) -> Vec<Problem> {
@@ -102,12 +118,21 @@ fn short_stalls(verdict: &mut Verdict, stalls: &[StallEffect]) {
     }
 }
 
+/// The lag shows whether nodes wait, so busy cores only cause a warning.
 fn cpu(machine: Machine<'_>) -> Vec<Problem> {
+    busy_cores(machine, Severity::Warning)
+}
+
+fn cpu_of_programs(machine: Machine<'_>) -> Vec<Problem> {
+    busy_cores(machine, Severity::Delayed)
+}
+
+fn busy_cores(machine: Machine<'_>, if_full: Severity) -> Vec<Problem> {
     let load = machine.load;
     let Some(busy) = load.machine_busy_share else { return vec![Problem::UnknownLoad] };
     let mut problems = Vec::new();
     if busy > BUSY_WARNING_SHARE {
-        let severity = if busy > BUSY_SATURATED_SHARE { Severity::Delayed } else { Severity::Warning };
+        let severity = if busy > BUSY_SATURATED_SHARE { if_full } else { Severity::Warning };
         problems.push(Problem::BusyCores { severity, share: busy, relief: relief(machine) });
     }
     // The advice above can already name the other programs.
@@ -147,11 +172,11 @@ fn memory(Machine { nodes, load, .. }: Machine<'_>) -> Vec<Problem> {
     problems
 }
 
-fn packets(
+/// The rules about the kernel's packets, which hold with each clock.
+pub(super) fn packets(
     verdict: &mut Verdict,
     variant: &VariantResult,
-    strange: u64,
-    held_up: bool,
+    conditions: &Conditions,
     fitting_nodes: Option<u64>,
 ) {
     let dropped = variant.transport.kernel_drops;
@@ -159,7 +184,7 @@ fn packets(
     let sent = variant.transport.packets_sent.saturating_sub(variant.transport.offloaded_packets);
     if dropped > 0 {
         // The kernel also drops packets to nodes that a fault paused.
-        let severity = if held_up || dropped as f64 <= sent as f64 * DROPS_SATURATED_SHARE {
+        let severity = if conditions.held_up || dropped as f64 <= sent as f64 * DROPS_SATURATED_SHARE {
             Severity::Warning
         } else if dropped as f64 <= sent as f64 * DROPS_OF_BYTES_SHARE {
             Severity::Delayed
@@ -168,8 +193,8 @@ fn packets(
         };
         verdict.add(Problem::KernelDrops { severity, dropped, sent, fitting_nodes });
     }
-    if strange as f64 > STRANGE_PACKETS_MIN.max(sent as f64 * STRANGE_WARNING_SHARE) {
-        verdict.add(Problem::ForeignPackets { packets: strange });
+    if conditions.foreign_packets as f64 > STRANGE_PACKETS_MIN.max(sent as f64 * STRANGE_WARNING_SHARE) {
+        verdict.add(Problem::ForeignPackets { packets: conditions.foreign_packets });
     }
 }
 

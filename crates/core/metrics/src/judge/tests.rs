@@ -1,4 +1,5 @@
 use expect_test::expect;
+use rumormill_scenario::Clock;
 
 use super::{machine::rounded_down, *};
 use crate::{
@@ -8,6 +9,7 @@ use crate::{
 
 fn calm() -> (VariantResult, Conditions) {
     let mut variant = VariantResult { nodes: 100, measured_seconds: 60.0, ..VariantResult::default() };
+    variant.clock = Some(Clock::Real);
     variant.transport.packets_sent = 100_000;
     variant.convergence.writes = 60;
     variant.scheduler_lag_us.p99 = 2_000;
@@ -17,6 +19,7 @@ fn calm() -> (VariantResult, Conditions) {
     variant.load = LoadReport {
         wall_seconds: 60.0,
         cpu_seconds: 12.0,
+        nodes_cpu_seconds: Some(11.0),
         machine_busy_share: Some(0.12),
         foreign_share: Some(0.02),
         swapped_in_pages: Some(0),
@@ -76,6 +79,50 @@ fn lag_warns_above_25_ms_and_saturates_above_100_ms() {
     }
 }
 
+/// The first three rows are measured runs. With the stepped clock, they converge after 16 ms, 10.5 s and at most 10 ms.
+#[test]
+fn a_time_is_marked_if_the_machine_explains_a_quarter_of_it_and_20_ms() {
+    let times = |us| Summary { count: 60, p50: us, p99: us, max: us, ..Summary::default() };
+    for (nodes, lag_us, convergence_us, is_marked) in [
+        (3_000, 31_000, 142_000, true),
+        (100, 8_000, 10_500_000, false),
+        (100, 2_000, 4_000, false),
+        (100, 8_000, 20_000, false),
+        (100, 8_000, 21_000, true),
+    ] {
+        let (mut variant, mut conditions) = calm();
+        variant.nodes = nodes;
+        conditions.booted = nodes;
+        variant.scheduler_lag_us.p99 = lag_us;
+        variant.convergence.t100_us = times(convergence_us);
+        variant.detection.failures = 60;
+        variant.detection.all_dead_us = times(8_000_000);
+        variant.verdict = judge(&variant, &conditions);
+        let trusts = |name| variant.trusts(&crate::Metric::find(name).expect("a metric"));
+        assert_eq!(
+            ["convergence", "detection", "bandwidth"].map(trusts),
+            [!is_marked, true, true],
+            "{convergence_us}"
+        );
+        assert_eq!(outcome(&variant.verdict).starts_with("saturated delayed-times"), is_marked);
+    }
+}
+
+#[test]
+fn the_stepped_clock_ignores_the_load_but_not_the_kernel() {
+    let stepped = |kernel_drops, kernel_bytes| {
+        outcome(&with(|variant, conditions| {
+            variant.clock = Some(Clock::Stepped);
+            conditions.real_time = None;
+            variant.load.machine_busy_share = Some(1.0);
+            variant.transport.kernel_drops = kernel_drops;
+            variant.bandwidth.kernel_wire_bytes = Some(kernel_bytes);
+        }))
+    };
+    assert_eq!(stepped(0, 10_000), VALID);
+    assert_eq!(stepped(101, 11_000), "saturated kernel-drops kernel-disagrees");
+}
+
 #[test]
 fn short_stalls_warn_if_they_change_a_percentile() {
     let changed = |p99_us, without_us| {
@@ -99,15 +146,17 @@ fn one_stall_makes_a_run_saturated() {
 }
 
 #[test]
-fn a_busy_machine_warns_above_65_percent_and_saturates_above_90() {
-    for (share, expected) in [
-        (0.65, VALID),
-        (0.66, "valid busy-cores"),
-        (0.90, "valid busy-cores"),
-        (0.91, "saturated busy-cores"),
-    ] {
+fn a_busy_machine_warns_above_65_percent_and_saturates_only_programs() {
+    for (share, expected) in
+        [(0.65, VALID), (0.66, "valid busy-cores"), (0.90, "valid busy-cores"), (1.0, "valid busy-cores")]
+    {
         assert_eq!(outcome(&with(|variant, _| variant.load.machine_busy_share = Some(share))), expected);
     }
+    let programs = with(|variant, conditions| {
+        variant.load.machine_busy_share = Some(0.91);
+        conditions.real_time = Some(RealTime { has_programs: true, ..RealTime::default() });
+    });
+    assert_eq!(outcome(&programs), "saturated busy-cores");
     assert_eq!(outcome(&with(|variant, _| variant.load.machine_busy_share = None)), "valid unknown-load");
     assert_eq!(outcome(&with(|variant, _| variant.load.foreign_share = Some(0.11))), "valid other-programs");
 }
@@ -179,8 +228,8 @@ fn kernel_drops_warn_from_the_first_and_saturate_above_one_in_a_thousand() {
 
 #[test]
 fn many_packets_from_other_programs_cause_a_warning() {
-    assert_eq!(outcome(&on_machine(|machine| machine.strange_packets = 1_000)), VALID);
-    assert_eq!(outcome(&on_machine(|machine| machine.strange_packets = 1_001)), "valid foreign-packets");
+    assert_eq!(outcome(&with(|_, conditions| conditions.foreign_packets = 1_000)), VALID);
+    assert_eq!(outcome(&with(|_, conditions| conditions.foreign_packets = 1_001)), "valid foreign-packets");
 }
 
 #[test]

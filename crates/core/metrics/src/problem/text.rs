@@ -63,7 +63,7 @@ impl fmt::Display for Problem {
                 settings.join(" and ")),
             Self::LongerInterval(reduction) => write!(out,
                 "Nodes exchanged state every {} instead of every {}. With the requested interval, the largest variant needs about {} in the \
-                 whole cluster. This machine can handle about {}. Run fewer nodes, or use --force to try the requested interval.",
+                 whole cluster. This machine can handle about {}. Use --clock stepped, fewer nodes, or --force to try the requested interval.",
                 duration_us(reduction.used_interval_us), duration_us(reduction.asked_interval_us),
                 bytes_per_second(reduction.asked_bytes_per_second), bytes_per_second(reduction.fitting_bytes_per_second)),
             Self::ShortWarmUp { warm_up, needed } => write!(out,
@@ -148,6 +148,10 @@ impl fmt::Display for Problem {
                  real node would need {} of a core, and may not keep up. Set cluster.cpu_per_packet={}us to simulate this.",
                 count(*packets_per_second as u64), duration_us(micros(TYPICAL_CPU_PER_PACKET)), percent(*core_share),
                 micros(TYPICAL_CPU_PER_PACKET)),
+            Self::NoCongestionControl { limit_bytes_per_second, sent_bytes_per_second } => write!(out,
+                "This simulation has no congestion control, so its times can be much too short. With this loss and latency, a QUIC \
+                 connection carries about {}, and a node sent {}. Use --fidelity quic.",
+                bytes_per_second(*limit_bytes_per_second), bytes_per_second(*sent_bytes_per_second)),
             Self::LongDatagrams { datagrams } => write!(out,
                 "{} datagrams were longer than 65,507 B, the limit of UDP. They were dropped, as on a real network. Send less \
                  at once, or use TCP.",
@@ -187,8 +191,12 @@ impl fmt::Display for Problem {
                 duration_us(*p99_us), if *changes_bytes { " Late nodes share packets, which can lower the bytes by 3 % or more." } else { "" },
                 advice(*relief)),
             Self::Lag { p99_us, relief, .. } => write!(out,
-                "Nodes woke up {} late (p99), so the measured times and bytes depend on this machine. {}, or use a machine with more cores.",
+                "Nodes woke up {} late (p99), so the measured times and bytes depend on this machine. {}, or use --clock stepped in one process.",
                 duration_us(*p99_us), advice(*relief)),
+            Self::DelayedTimes { delay_us, lag_p99_us, relief } => write!(out,
+                "Nodes woke up {} late (p99), and a message waits at each hop. So the machine explains up to {} of a time, which is \
+                 more than a quarter of each marked one. {}, or use --clock stepped in one process.",
+                duration_us(*lag_p99_us), duration_us(*delay_us), advice(*relief)),
             Self::Stall { stall, host } => write!(out,
                 "A process {} {}. The measured times include this stall, and it may have caused false suspicions. Repeat \
                  the run, and do not pause its processes or suspend the machine.",
@@ -233,7 +241,7 @@ impl fmt::Display for Problem {
                 "The kernel dropped {} of {} packets because socket buffers were full. Raise net.core.rmem_max to avoid this.",
                 count(*dropped), count(*sent)),
             Self::KernelDrops { dropped, sent, fitting_nodes, .. } => write!(out,
-                "The kernel dropped {} of {} packets because socket buffers were full. The scenario did not ask for this loss. Raise \
+                "The kernel dropped {} of {} packets because of full socket buffers or a firewall. The scenario did not ask for this loss. Raise \
                  net.core.rmem_max, or run {}.",
                 count(*dropped), count(*sent), fewer_nodes(*fitting_nodes)),
             Self::RefusedPackets { packets } => write!(out,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rumormill_net::TrafficCounters;
 use rumormill_protocol::{Cause, NodeId, TextEncoding, connections_kept};
-use rumormill_scenario::{Boot, PlannedFault, Scenario};
+use rumormill_scenario::{BackendKind, Boot, PlannedFault, Scenario};
 
 use super::{Ending, Recorder};
 use crate::{
@@ -77,11 +77,12 @@ impl Recorder<'_> {
             probe_timeout_too_short: probe_timeout_too_short(traffic, variant.detection.false_suspicions),
             learning: self.learning(ending),
             replaced_seeds: scenario.replaced_seeds(),
-            real_time: ending.capabilities.real_time.then(|| RealTime {
+            foreign_packets: foreign_packets(&traffic.after.snapshot.total()),
+            real_time: ending.capabilities.is_real_time().then(|| RealTime {
                 boot_stall: longest_stall(&last.stalls, &ending.timeline, |phase| phase < Phase::WarmUp),
                 stall: longest_stall(&last.stalls, &ending.timeline, |phase| phase >= Phase::WarmUp),
                 stall_effects: self.stall_effects(&stall::merge_overlapping(last.stalls.clone())),
-                strange_packets: strange_packets(traffic),
+                has_programs: scenario.run.on == BackendKind::Programs,
                 has_hosts: scenario.run.on.has_hosts(),
             }),
         }
@@ -198,12 +199,8 @@ fn keeps_new_connections(traffic: &Traffic<'_>, opened: u64) -> bool {
     connections_kept(nodes) + 1 >= nodes && 2 * kept > opened
 }
 
-/// Packets that these nodes received but did not send to each other.
-fn strange_packets(traffic: &Traffic<'_>) -> u64 {
-    let mut total = TrafficCounters::default();
-    for traffic_counters in &traffic.counters_by_node {
-        total.add(traffic_counters);
-    }
+/// Packets that the nodes received but did not send to each other. `total` counts from their start, because a packet can wait for seconds.
+const fn foreign_packets(total: &TrafficCounters) -> u64 {
     let arrived_at_most = (total.packets + total.copied_packets).saturating_sub(total.lost_packets);
     total.packets_received.saturating_sub(arrived_at_most)
 }

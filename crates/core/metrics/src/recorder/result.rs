@@ -106,6 +106,8 @@ impl Recorder<'_> {
             boot: ending.boot.clone(),
             anomalies,
             load: ending.load,
+            clock: ending.capabilities.clock,
+            cpu_us_per_node_per_second: ending.load.cpu_us_per_node_second(traffic.live_seconds.iter().sum()),
             standard_errors: std::mem::take(&mut details.standard_errors),
             event_hash: ending.snapshot.snapshot.event_hash.clone(),
             packet_hash: ending.snapshot.snapshot.packet_hash.clone(),

@@ -21,6 +21,10 @@ pub struct Verdict {
     /// Whether the status is `saturated`, but the reasons affect only times. The bytes are then valid. Missing otherwise.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub only_times: bool,
+    /// The time that the machine can have added to the way of a message through the cluster, if this is the only reason. It spoils
+    /// only times between 20 ms and four times this delay.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub machine_delay_us: Option<u64>,
 }
 
 /// A reason or a warning, as a result keeps it.
@@ -104,7 +108,9 @@ impl Verdict {
     /// Adds a problem. The verdict is as bad as the worst one.
     pub fn add(&mut self, problem: Problem) {
         let severity = problem.severity();
-        self.worsen(severity.status(), severity == Severity::Delayed);
+        let delay_us =
+            if let Problem::DelayedTimes { delay_us, .. } = problem { Some(delay_us) } else { None };
+        self.worsen(severity.status(), severity == Severity::Delayed, delay_us);
         self.unfinished |= problem.is_unfinished();
         let remarks = if severity == Severity::Warning { &mut self.warnings } else { &mut self.reasons };
         remarks.push(Remark { code: problem.code().to_owned(), text: problem.to_string() });
@@ -115,8 +121,10 @@ impl Verdict {
         basis.is_valid(self.status, self.only_times)
     }
 
-    fn worsen(&mut self, status: VerdictStatus, only_times: bool) {
+    fn worsen(&mut self, status: VerdictStatus, only_times: bool, delay_us: Option<u64>) {
         if !status.is_valid() {
+            let earlier_us = if self.status.is_valid() { Some(0) } else { self.machine_delay_us };
+            self.machine_delay_us = earlier_us.zip(delay_us).map(|(earlier, later)| earlier.max(later));
             self.only_times = only_times && self.trusts(Basis::Bytes);
             self.status = self.status.max(status);
         }
@@ -130,7 +138,7 @@ impl Verdict {
         }
         let mut all = Self::default();
         for VariantResult { name, verdict, .. } in variants {
-            all.worsen(verdict.status, verdict.only_times);
+            all.worsen(verdict.status, verdict.only_times, verdict.machine_delay_us);
             all.reasons.extend(verdict.reasons.iter().map(|remark| remark.of_variant(name)));
             all.warnings.extend(verdict.warnings.iter().map(|remark| remark.of_variant(name)));
             all.unfinished |= verdict.unfinished;

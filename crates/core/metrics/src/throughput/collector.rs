@@ -94,7 +94,7 @@ impl Collector for ThroughputCollector {
             backlog_grows: backlog.grows,
             backlog_growth: backlog.growth,
             recovery_us: has_recovered.then(|| micros(totals.last_arrival - measured.end)),
-            deliveries_per_cpu_second: (end.capabilities.real_time && cpu_seconds > 0.0)
+            deliveries_per_cpu_second: (end.capabilities.clock.is_some() && cpu_seconds > 0.0)
                 .then(|| totals.deliveries_in_phase as f64 / cpu_seconds),
         })
     }

@@ -22,7 +22,7 @@ struct Usage {
 pub(crate) fn finish(end: &End<'_>) -> Utilization {
     let traffic = end.traffic;
     let links = LinkRates::from_scenario(end.scenario);
-    let has_cpu = !end.capabilities.real_time && !end.scenario.cluster.cpu_per_packet.is_zero();
+    let has_cpu = end.capabilities.clock.is_none() && !end.scenario.cluster.cpu_per_packet.is_zero();
     let mut packets_per_second_max = 0.0f64;
     for (_, counters, seconds) in lasting_nodes(traffic) {
         let packets = counters.packets + counters.packets_received;

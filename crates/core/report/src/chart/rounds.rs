@@ -56,7 +56,7 @@ pub(crate) fn rounds(variants: &[VariantResult], records: &[Record]) -> Option<C
 /// steps, because no node learns the rumor between rounds.
 fn curve(epidemic: &EpidemicResult) -> impl Iterator<Item = (f64, f64)> {
     let known = &epidemic.known_by_round;
-    let in_steps = epidemic.clock == "rounds";
+    let in_steps = epidemic.calls == "rounds";
     (0..known.len()).flat_map(move |round| {
         let before = (in_steps && round > 0).then(|| (round as f64, known[round - 1]));
         before.into_iter().chain([(round as f64, known[round])])

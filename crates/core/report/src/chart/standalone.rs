@@ -11,6 +11,7 @@ use super::{
 use crate::{
     Distribution, Index,
     answers::{Answer, answers, in_words, strong_colour_meaning, summarise_index},
+    clock,
     comparison::facts,
     estimates::cells,
     story::story,
@@ -73,7 +74,8 @@ pub fn answers_chart(result: &RunResult, records: &[Record]) -> Option<String> {
 
 /// The warning about a result that is not valid.
 fn validity_warning(result: &RunResult) -> Option<String> {
-    let which = if result.verdict.trusts(Basis::Bytes) { "times" } else { "metrics" };
+    let times = if result.verdict.machine_delay_us.is_some() { "short times" } else { "times" };
+    let which = if result.verdict.trusts(Basis::Bytes) { times } else { "metrics" };
     match result.verdict.status {
         VerdictStatus::Valid => None,
         VerdictStatus::Saturated => Some(format!("The {which} are not valid: the run is saturated.")),
@@ -87,7 +89,7 @@ pub fn distribution_chart(which: Distribution, result: &RunResult, records: &[Re
     let chart = distribution(which, &result.variants, records, inner)?;
     let mut above: Vec<_> = lines(&story(result), inner).into_iter().map(|line| ("words", line)).collect();
     above.extend(validity_warning(result).map(|doubt| ("doubt", doubt)));
-    let below = lines(&format!("{} {}, {}.", chart.caption, result.tool, facts(result).join(", ")), inner);
+    let below = lines(&format!("{} {}", chart.caption, source(result)), inner);
     let top = MARGIN + 34.0 + WORDS * above.len() as f64;
     let bottom = top + chart.svg.height();
     let mut svg = Svg::new(SLIDE_WIDTH, bottom + WORDS * below.len() as f64 + MARGIN);
@@ -117,8 +119,7 @@ pub(super) fn page(
     intro.extend(doubt.map(|doubt| ("doubt", doubt)));
     let mut top = MARGIN + 34.0 + WORDS * intro.len() as f64;
     let height: f64 = sections.iter().map(ChartSection::height).sum();
-    let source = format!("{}, {}.", result.tool, facts(result).join(", "));
-    let source = lines(&format!("{colour} {source}"), WIDTH - 2.0 * MARGIN);
+    let source = lines(&format!("{colour} {}", source(result)), WIDTH - 2.0 * MARGIN);
     let mut svg = Svg::new(WIDTH, top + height + WORDS * source.len() as f64 + MARGIN / 2.0);
     svg.background("card");
     svg.text("title", Anchor::Start, (MARGIN, MARGIN + 16.0), &result.scenario);
@@ -149,6 +150,12 @@ pub(super) fn page(
         svg.text("small", Anchor::Start, (MARGIN, top + 20.0 + WORDS * line as f64), text);
     }
     inline_styles(&svg.finish_alone(label, FONTS))
+}
+
+/// The conditions of a result, for the lines below a chart.
+fn source(result: &RunResult) -> String {
+    let meaning = clock::of(result).map(|clock| format!(" {}", clock::meaning(clock))).unwrap_or_default();
+    format!("{}, {}.{meaning}", result.tool, facts(result).join(", "))
 }
 
 /// Breaks a text into lines of this width.
@@ -200,7 +207,8 @@ pub fn matrix_chart(index: &Index, wanted: &[Metric]) -> Option<String> {
     let legend = panels.first().map_or_else(Vec::new, |(_, lines)| lines.legend());
     let is_repeated = cells.iter().flatten().any(|row| row.runs.len() > 1);
     let kind = if is_repeated { ": means of the runs, with 95 % confidence intervals" } else { "" };
-    let heading = format!("{}{kind}", index.scenario);
+    let clock = index.clock().map(|clock| format!(", {}", clock::name(clock))).unwrap_or_default();
+    let heading = format!("{}{clock}{kind}", index.scenario);
     if panels.len() < 2 {
         // Single charts fill two columns.
         rows = rows.concat().chunks(2).map(<[Chart]>::to_vec).collect();

@@ -87,6 +87,7 @@ fn variant(name: &str, wire: f64, cause: &str, verdict: Verdict) -> VariantResul
             cpu_quota: None,
             wall_seconds: 30.0,
             cpu_seconds: 6.0,
+            nodes_cpu_seconds: Some(5.0),
             machine_busy_share: Some(0.12),
             foreign_share: Some(0.02),
             swapped_in_pages: Some(0),

@@ -36,7 +36,7 @@ fn measured_and_theoretical_values_are_in_the_same_row() {
     let result = result(EpidemicResult {
         spread: "push".into(),
         fanout: 1,
-        clock: "rounds".into(),
+        calls: "rounds".into(),
         stop: "never".into(),
         repetitions: 2,
         rounds_to_100: Rounds::over(vec![18.0, 19.0]),
@@ -49,7 +49,7 @@ fn measured_and_theoretical_values_are_in_the_same_row() {
         ..EpidemicResult::default()
     });
     let text = comparison(&result, &[], Detail::Main);
-    assert!(text.contains("push, fanout 1, clock rounds, stop never, 2 repetitions"), "{text}");
+    assert!(text.contains("push, fanout 1, calls rounds, stop never, 2 repetitions"), "{text}");
     assert_eq!(row(&text, "all knew"), ["18.50", "0.5000", "0.7071", "19.00", "2", "17.87"]);
     assert_eq!(row(&text, "50 % of the nodes knew"), ["–", "–", "–", "–", "0", "–"]);
     assert_eq!(row(&text, "until the last knew"), ["7.960", "0", "–"]);

@@ -18,6 +18,8 @@ fn run(cell: &str, repetition: u64, verdict: VerdictStatus, metrics: &[(&str, f6
         name: "delta".into(),
         verdict,
         only_times: false,
+        machine_delay_us: None,
+        clock: None,
         leaves_out: None,
         metrics,
         bounds: Default::default(),

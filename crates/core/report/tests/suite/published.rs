@@ -186,17 +186,17 @@ fn the_table_of_epidemics_equals_the_kept_results() {
         (
             "push",
             [
-                kept!("epidemics/001-clock=rounds-spread=push"),
-                kept!("epidemics/003-clock=poisson-spread=push"),
-                kept!("epidemics/005-clock=periodic-spread=push"),
+                kept!("epidemics/001-calls=rounds-spread=push"),
+                kept!("epidemics/003-calls=poisson-spread=push"),
+                kept!("epidemics/005-calls=periodic-spread=push"),
             ],
         ),
         (
             "push-pull",
             [
-                kept!("epidemics/002-clock=rounds-spread=push-pull"),
-                kept!("epidemics/004-clock=poisson-spread=push-pull"),
-                kept!("epidemics/006-clock=periodic-spread=push-pull"),
+                kept!("epidemics/002-calls=rounds-spread=push-pull"),
+                kept!("epidemics/004-calls=poisson-spread=push-pull"),
+                kept!("epidemics/006-calls=periodic-spread=push-pull"),
             ],
         ),
     ];
@@ -232,12 +232,11 @@ fn the_table_of_backends_equals_the_kept_result() {
     is_shown(&table(&["metric", "local", "sim", "difference"], rows));
 }
 
-/// The table shows the load of the machine, which also counts in a run that is not valid.
 #[test]
 fn the_table_of_10_000_real_nodes_equals_the_kept_results() {
     let runs = [
         ("idle", kept!("real-10000/idle")),
-        ("one write of 1 kB per second", kept!("real-10000/writes")),
+        ("10 writes of 1 kB per second", kept!("real-10000/writes")),
         ("100 crashes", kept!("real-10000/crash")),
     ];
     let rows = runs.map(|(name, text)| {
@@ -246,13 +245,14 @@ fn the_table_of_10_000_real_nodes_equals_the_kept_results() {
         let number = |path| variant.pointer(path).and_then(serde_json::Value::as_f64).expect("a number");
         row([
             name.to_owned(),
+            variant["clock"].as_str().expect("a text").to_owned(),
             result["verdict"]["status"].as_str().expect("a text").to_owned(),
-            format!("{:.2}", number("/cpu_seconds") / number("/wall_seconds")),
+            units::bytes_per_second(number("/bandwidth/wire_bytes_per_node_per_second/mean")),
             units::bytes(number("/peak_rss_bytes")),
-            units::duration_us(number("/scheduler_lag_us/p99") as u64),
+            units::seconds(number("/wall_seconds")),
         ])
     });
-    is_shown(&table(&["scenario", "verdict", "cores", "memory", "lag, p99"], rows));
+    is_shown(&table(&["scenario", "clock", "verdict", "bandwidth", "memory", "wall clock"], rows));
 }
 
 /// Over TCP, times differ by at most 15 %, and copies and bytes by at most 10 %. Over QUIC, all differ by at most 25 %, except the last node of

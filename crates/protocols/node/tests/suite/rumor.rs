@@ -6,7 +6,7 @@ use crate::world::{World, put};
 use rumormill_epidemic::Epidemic;
 use rumormill_node::{Config, Dissemination, Peers};
 use rumormill_protocol::{Event, NodeId};
-use rumormill_scenario::{Clock, Spread, Stop};
+use rumormill_scenario::{Calls, Spread, Stop};
 
 const NODES: u32 = 150;
 const WRITES: u32 = 16;
@@ -60,7 +60,7 @@ fn writes_take_as_many_periods_as_rumors_in_the_model() {
     ] {
         let (measured, error) = mean(&last_arrivals(dissemination));
         let model =
-            Epidemic { nodes: NODES, spread, fanout: 1, clock: Clock::Periodic, stop: Stop::Never, k: 1 };
+            Epidemic { nodes: NODES, spread, fanout: 1, calls: Calls::Periodic, stop: Stop::Never, k: 1 };
         let courses: Vec<f64> = (0..400).map(|number| model.repetition(5, number).last_arrival).collect();
         let (expected, its_error) = mean(&courses);
         let bound = 4.0 * error.hypot(its_error);

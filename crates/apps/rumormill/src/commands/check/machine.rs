@@ -5,14 +5,16 @@ use std::cmp::Ordering;
 use rumormill_harness::{Backend, Error, NodeFactory, Registry, Resources};
 use rumormill_local::{Capacity, Grade, Local, Needs, PacketCost, ResourceCheck, check_processes};
 use rumormill_protocol::units;
-use rumormill_scenario::MatrixCell;
+use rumormill_scenario::{Clock, MatrixCell};
 use serde_json::json;
 
 use crate::{
     backends,
+    clock::{self, ClockRule},
     exit_code::DONE,
     options::{RunOptions, refuse_epidemic},
     terminal::output,
+    warm_up,
 };
 
 /// The default scenario.
@@ -33,7 +35,9 @@ pub(super) fn check(
     }
     let capacity = backends::capacity(&options.backend);
     let available = Resources::here();
-    let matrix = options.matrix(protocols, registry)?;
+    let mut builder = options.builder(protocols, registry)?;
+    clock::choose(ClockRule::ByMachine, true, &mut builder, &options.backend, registry)?;
+    let matrix = warm_up::with_steady_default(builder)?;
     let mut findings = Vec::new();
     for cell in &matrix.cells {
         refuse_epidemic(&cell.scenario, "check")?;
@@ -58,6 +62,7 @@ struct MachineCheck {
     nodes: usize,
     /// The name of the scenario, and the cell of the matrix if there are several.
     scenario: String,
+    clock: Clock,
     cores: f64,
     needs: Needs,
     rows: Vec<ResourceCheck>,
@@ -77,6 +82,7 @@ impl MachineCheck {
         Self {
             nodes: scenario.cluster.nodes,
             scenario: scenario.name.clone() + &cell_name,
+            clock: scenario.run.clock,
             cores: available.cores,
             needs: Needs::new(scenario, &footprint, capacity.processes, cost),
             rows: capacity.examine(scenario, &footprint, available, cost),
@@ -129,6 +135,7 @@ impl MachineCheck {
         let object = json!({
             "nodes": self.nodes,
             "scenario": self.scenario,
+            "clock": self.clock,
             "fits": self.lacking_resources().is_empty(),
             "rows": self.rows,
             "estimate": {

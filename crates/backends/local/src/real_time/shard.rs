@@ -9,10 +9,9 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Action, Pulse, Stall, TimedEvent};
-use rumormill_metrics::{Histogram, INITIAL_WRITE};
-use rumormill_net::{Egress, NetworkConfig, QuicTemplate};
-use rumormill_protocol::{Command, NodeId, Purpose, Time, stream};
+use rumormill_harness::{Action, Pulse};
+use rumormill_metrics::INITIAL_WRITE;
+use rumormill_protocol::{Command, Time};
 use tokio::{
     runtime::Builder,
     sync::mpsc::{UnboundedReceiver, error::TryRecvError},
@@ -21,11 +20,10 @@ use tokio::{
 };
 
 use crate::{
-    BootGoal,
-    batch::NodeSocket,
     node::LocalNode,
-    port::{Numbers, Port},
+    port::Reader,
     shard_state::ShardState,
+    shards::{ClusterContext, ShardCounters, ShardRequest, thread_cpu_time},
     survey::Survey,
     wakeups::Wakeups,
 };
@@ -48,39 +46,10 @@ const UNSENT_BYTES_MAX: usize = 16 << 20;
 /// The shortest time between two counts of these bytes.
 const UNSENT_COUNT_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Requests from the cluster to a shard.
-pub(crate) enum ShardRequest {
-    /// Acts on the node at the position `index`.
-    Act {
-        index: usize,
-        action: Action,
-        sent_at: Time,
-    },
-    Events(SyncSender<Vec<TimedEvent>>),
-    Timing(SyncSender<Timing>),
-    Survey(Box<dyn Survey>),
-}
-
-/// How late the thread of a shard has been since its start.
-#[derive(Default)]
-pub(crate) struct Timing {
-    pub(crate) lag: Histogram,
-    pub(crate) stalls: Vec<Stall>,
-}
-
-/// The data that all nodes share.
-pub(crate) struct ClusterContext {
-    pub(crate) template: QuicTemplate,
-    pub(crate) boot_goal: Option<BootGoal>,
-    pub(crate) network: Arc<NetworkConfig>,
-    /// All nodes by their addresses.
-    pub(crate) numbers: Arc<Numbers>,
-}
-
 /// Runs the nodes of a shard on this thread until `requests` closes. `ready` receives the result of the start.
-pub(crate) fn run(
+pub(super) fn run(
     context: Arc<ClusterContext>,
-    sockets: Vec<(NodeId, NodeSocket)>,
+    number: usize,
     requests: UnboundedReceiver<ShardRequest>,
     ready: &SyncSender<io::Result<()>>,
 ) {
@@ -88,7 +57,7 @@ pub(crate) fn run(
     let outcome = Builder::new_current_thread().enable_io().enable_time().build().and_then(|runtime| {
         // The loop shares its time itself, so tokio must not interrupt it after some sockets.
         runtime.block_on(unconstrained(async {
-            let shard = Shard::new(context, sockets)?;
+            let shard = Shard::new(context, number)?;
             let _ = ready.send(Ok(()));
             shard.serve(requests).await;
             Ok(())
@@ -123,16 +92,15 @@ struct UnsentCount {
 }
 
 impl Shard {
-    fn new(context: Arc<ClusterContext>, sockets: Vec<(NodeId, NodeSocket)>) -> io::Result<Self> {
-        let ClusterContext { template, boot_goal, network, numbers } = &*context;
-        let wakeups = Wakeups::new(sockets.len());
-        let mut nodes = Vec::with_capacity(sockets.len());
-        for (index, (id, socket)) in sockets.into_iter().enumerate() {
-            let egress = Egress::new(network.clone(), id, stream(template.seed, Purpose::Network, Some(id)));
-            let port = Port::new(socket, wakeups.socket_waker(index), egress, numbers.clone())?;
-            nodes.push(LocalNode::new(index, port, template, id));
+    fn new(context: Arc<ClusterContext>, number: usize) -> io::Result<Self> {
+        let wakeups = Wakeups::new(context.members(number).len());
+        let mut nodes = Vec::new();
+        for (index, id) in context.members(number).enumerate() {
+            nodes.push(
+                context.node(id, Reader::polled(context.socket(id).clone(), wakeups.socket_waker(index))?),
+            );
         }
-        let state = ShardState::new(*boot_goal);
+        let state = ShardState::new(context.boot_goal);
         let unsent = UnsentCount::default();
         Ok(Self {
             context,
@@ -227,12 +195,18 @@ impl Shard {
             ShardRequest::Events(reply) => {
                 let _ = reply.send(std::mem::take(&mut self.state.events));
             }
-            ShardRequest::Timing(reply) => {
+            ShardRequest::Counters(reply) => {
                 // This includes a stall that has just ended.
                 let now = self.now();
                 self.state.pulse.beat(now);
                 let stalls = self.state.pulse.stalls().to_vec();
-                let _ = reply.send(Timing { lag: self.state.lag.clone(), stalls });
+                let lag = self.state.lag.clone().unwrap_or_default();
+                let _ = reply.send(ShardCounters {
+                    lag,
+                    stalls,
+                    cpu_time: thread_cpu_time(),
+                    missing_packets: 0,
+                });
             }
             ShardRequest::Survey(survey) => self.surveys.push_back(survey),
         }

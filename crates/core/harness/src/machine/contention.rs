@@ -9,7 +9,7 @@ const GAIN_MIN: f64 = 1.25;
 /// Finds out whether the threads of a run spend their time waiting for each other. That happens if other programs need the
 /// cores: the operating system then stops one thread after the other, and the others wait for it.
 #[derive(Debug, Default)]
-pub(crate) struct Contention {
+pub struct Contention {
     elapsed: Duration,
     /// The sum over all threads.
     waited: Duration,
@@ -17,7 +17,7 @@ pub(crate) struct Contention {
 
 impl Contention {
     /// Adds a time in which the threads together waited this long. Returns whether one thread would be faster.
-    pub(crate) fn add(&mut self, threads: usize, elapsed: Duration, waited: Duration) -> bool {
+    pub fn add(&mut self, threads: usize, elapsed: Duration, waited: Duration) -> bool {
         self.elapsed += elapsed;
         self.waited += waited;
         if self.elapsed < JUDGED_AFTER {

@@ -1,0 +1,68 @@
+//! Lengthens the warm-up of our own node until its traffic with writes is steady.
+
+use std::time::Duration;
+
+use rumormill_harness::Error;
+use rumormill_metrics::Problem;
+use rumormill_node::{DisseminationMode, NodeSettings, StateMode};
+use rumormill_scenario::{Matrix, Scenario, ScenarioBuilder};
+
+const KEY: &str = "phases.warm_up";
+
+/// The time in which the first writes build the tree.
+const TREE_WARM_UP: Duration = Duration::from_secs(2);
+
+/// The longest warm-up, unless the scenario asks for more.
+const WARM_UP_MAX: Duration = Duration::from_secs(300);
+
+/// The scenarios of a builder. Those without the key `phases.warm_up` get the time that they need.
+pub(crate) fn with_steady_default(builder: ScenarioBuilder) -> Result<Matrix, Error> {
+    let is_given = builder.get(KEY).is_some();
+    let mut matrix = builder.into_matrix()?;
+    for cell in &mut matrix.cells {
+        if !is_given
+            && cell.values.iter().all(|(key, _)| key != KEY)
+            && cell.scenario.node.is::<NodeSettings>()
+        {
+            lengthen(&mut cell.scenario);
+        }
+    }
+    Ok(matrix)
+}
+
+/// Lengthens the warm-up of a scenario with our own node. Returns a warning if the longest one is too short.
+pub(crate) fn lengthen(scenario: &mut Scenario) -> Option<Problem> {
+    let mut needed = time_until_steady(scenario);
+    let burst_interval = scenario.workload.burst_interval;
+    if !burst_interval.is_zero() {
+        // The bursts of the warm-up then have the size and the rhythm of the measured ones.
+        needed = burst_interval.mul_f64(needed.div_duration_f64(burst_interval).ceil());
+    }
+    let warm_up = &mut scenario.phases.warm_up;
+    *warm_up = needed.min(WARM_UP_MAX).max(*warm_up);
+    (*warm_up < needed).then_some(Problem::ShortWarmUp { warm_up: *warm_up, needed })
+}
+
+/// The time from the start of the writes until traffic and stale reads are steady.
+///
+/// Exchanges in both directions triple the informed nodes in each round, and exchanges in one direction double them (Karp and others,
+/// "Randomized rumor spreading", 2000). A delta then still has to cross the remaining links, which takes about one round for each partner.
+fn time_until_steady(scenario: &Scenario) -> Duration {
+    let writes_per_second = scenario.workload.writes_per_second;
+    if writes_per_second == 0.0 {
+        return Duration::ZERO;
+    }
+    let node: NodeSettings = scenario.node.read();
+    let nodes = scenario.cluster.nodes;
+    let rounds = match node.state {
+        StateMode::Full => nodes.ilog2() + 1,
+        StateMode::Digest => nodes.ilog(3) + 3,
+        StateMode::Delta if node.dissemination == DisseminationMode::Periodic => {
+            nodes.ilog2() + 1 + node.partners.min(nodes - 1) as u32
+        }
+        StateMode::Delta => {
+            return TREE_WARM_UP.max(Duration::from_secs((writes_per_second.recip().ceil() as u32).into()));
+        }
+    };
+    node.full_interval * rounds
+}

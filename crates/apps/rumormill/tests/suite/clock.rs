@@ -1,0 +1,147 @@
+//! The two clocks of real nodes.
+
+use std::{fs, path::Path, process::Command};
+
+use serde_json::Value;
+
+use crate::support::{BINARY, codes, command, count, output, share_machine, words};
+
+const BANDWIDTH: &str = "/bandwidth/wire_bytes_per_node_per_second/mean";
+const CONVERGENCE: &str = "/convergence/t100_us/p50";
+
+fn variants(home: &Path, arguments: &str) -> Vec<Value> {
+    let text = words(&mut command(home, &format!("{arguments} --json --quiet")), 0);
+    serde_json::from_str::<Value>(&text).expect("JSON")["variants"].as_array().expect("a list").clone()
+}
+
+/// The relative difference of a metric between two variants.
+fn difference(variants: &[Value], path: &str) -> f64 {
+    let number = |variant: &Value| variant.pointer(path).and_then(Value::as_f64).expect("a number");
+    (number(&variants[0]) / number(&variants[1]) - 1.0).abs()
+}
+
+#[test]
+fn stepped_nodes_agree_with_simulated_packets() {
+    let _machine = share_machine();
+    let home = tempfile::tempdir().expect("a temporary directory");
+    for network in ["", "--set network.latency=2500us", "--topology three-zones", "--set network.rate=1mbit"]
+    {
+        let both = variants(home.path(), &format!("compare --backends sim-quic,local --nodes 20 {network}"));
+        assert_eq!((&both[0]["clock"], &both[1]["clock"]), (&Value::Null, &"stepped".into()));
+        for metric in [BANDWIDTH, CONVERGENCE, "/detection/all_dead_us/p50"] {
+            assert!(difference(&both, metric) < 0.02, "{network}: {metric}");
+        }
+    }
+}
+
+#[test]
+fn simulated_messages_recover_from_loss_like_packets_or_warn() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let lossy = "compare --backends sim-message,sim-quic --preset writes --nodes 40 --set network.latency=20ms --set network.loss=3%";
+    let both = variants(home.path(), lossy);
+    assert!(difference(&both, CONVERGENCE) < 0.05, "{}", difference(&both, CONVERGENCE));
+    assert_eq!(codes(&both[0]), [""; 0]);
+    let both = variants(home.path(), &format!("{lossy} --rate 100 --duration 1s --set phases.warm_up=1s"));
+    assert_eq!([0, 1].map(|index| codes(&both[index]).contains(&"no-congestion-control")), [true, false]);
+}
+
+#[test]
+fn each_command_keeps_its_clock_in_the_scenario() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    for (arguments, clock) in [
+        ("compare", "stepped"),
+        ("compare --clock real", "real"),
+        ("compare --processes 2", "real"),
+        ("compare --hosts a,b", "real"),
+        ("load", "real"),
+        ("run --nodes 3", "real"),
+        ("run --rate 10000 --set matrix.nodes=[3,100000]", "stepped"),
+    ] {
+        let text = words(&mut command(home.path(), &format!("{arguments} --print")), 0);
+        assert!(text.contains(&format!("clock = \"{clock}\"")), "{arguments}: {text}");
+        assert_eq!(text.contains("latency = \"1ms\""), clock == "stepped", "{arguments}");
+    }
+}
+
+#[test]
+fn an_impossible_clock_is_refused() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    for arguments in [
+        "compare --set network.latency=0s",
+        "compare --backends sim,local --set network.latency=0s",
+        "load --clock stepped",
+        "run --clock stepped --processes 2",
+        "run --clock stepped --hosts a,b",
+        r#"run --set matrix.clock=["real","stepped"]"#,
+    ] {
+        let ended = output(home.path(), arguments);
+        assert_eq!(ended.status.code(), Some(2), "{arguments}");
+        assert!(String::from_utf8_lossy(&ended.stderr).contains("--clock"), "{ended:?}");
+    }
+}
+
+#[test]
+fn each_table_page_and_chart_names_the_clock() {
+    let _machine = share_machine();
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let home = home.path();
+    let run = "run --clock stepped --nodes 5 --duration 2s --quiet";
+    let table = words(&mut command(home, &format!("{run} --out one")), 0);
+    assert!(
+        table.contains("stepped clock") && table.contains("CPU per node and second (shared stores)"),
+        "{table}"
+    );
+    words(&mut command(home, &format!("{run} --out many --set matrix.nodes=[4,5]")), 0);
+    words(&mut command(home, "report one --picture one.svg"), 0);
+    words(&mut command(home, "report many --picture many.svg"), 0);
+    for file in
+        ["one/report.html", "one/result.md", "one.svg", "many/index.html", "many/summary.txt", "many.svg"]
+    {
+        assert!(
+            fs::read_to_string(home.join(file)).expect("it was written").contains("stepped clock"),
+            "{file}"
+        );
+    }
+}
+
+#[test]
+fn run_warms_up_until_the_traffic_with_writes_is_steady() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let run = |options| variants(home.path(), &format!("run --on sim --nodes 50 {options}")).remove(0);
+    let rare = "--rate 0.05 --duration 1m --value-size 10kB";
+    let both = [run(rare.to_owned()), run(format!("{rare} --set phases.warm_up=2m"))];
+    assert!(difference(&both, BANDWIDTH) < 0.05, "{}", difference(&both, BANDWIDTH));
+}
+
+/// The variant of a stepped run in a network of its own, after `setup` has changed its loopback interface. `None` without the rights.
+fn on_loopback(setup: &str) -> Option<Value> {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let script = format!(
+        "ip link set lo up && {setup} && echo ready && {BINARY} run --clock stepped --nodes 8 --duration 3s --value-size 5kB --force --quiet --json"
+    );
+    let ended =
+        Command::new("unshare").current_dir(home.path()).args(["-rn", "sh", "-c", &script]).output().ok()?;
+    let mut result: Value = serde_json::from_slice(ended.stdout.strip_prefix(b"ready")?).expect("JSON");
+    Some(result["variants"][0].take())
+}
+
+#[test]
+fn a_slow_kernel_changes_nothing_and_a_lossy_one_is_noticed() {
+    let _machine = share_machine();
+    let Some(usual) = on_loopback("true") else {
+        return eprintln!("not checked: no network namespace can be made");
+    };
+    assert_eq!(count(&usual["transport"]["kernel_drops"]), 0);
+    match on_loopback("tc qdisc add dev lo root tbf rate 20mbit burst 2kb limit 1mb") {
+        Some(slow) => assert_eq!(
+            (&slow["convergence"], &slow["transport"]),
+            (&usual["convergence"], &usual["transport"])
+        ),
+        None => eprintln!("not checked: this kernel cannot delay packets"),
+    }
+    let firewall = "nft 'add table ip t; add chain ip t c { type filter hook input priority 0; }; add rule ip t c numgen inc mod 50 0 drop'";
+    match on_loopback(firewall) {
+        Some(lossy) => assert_eq!(lossy["verdict"]["reasons"][0]["code"], "kernel-drops"),
+        None => eprintln!("not checked: this kernel has no firewall"),
+    }
+}

@@ -1,0 +1,175 @@
+//! Nodes with the stepped clock, which waits for them. docs/design/CLOCK.md explains the design.
+//!
+//! A step lasts at most the shortest latency. So all packets that arrive in a step were sent before it, and the shards need not hear
+//! of each other until its end.
+
+mod barrier;
+mod crossing;
+mod shard;
+
+use std::{
+    panic::{AssertUnwindSafe, catch_unwind},
+    sync::Arc,
+    thread,
+    time::{Duration, Instant},
+};
+
+use rumormill_harness::{ClusterError, Contention};
+use rumormill_protocol::Time;
+
+use crate::shards::{ClusterContext, ShardRequest, Shards, lost, thread_name};
+use barrier::Barrier;
+use shard::{Mailbox, SteppedShard};
+
+/// The time of an event that does not exist.
+const NEVER: Time = Time(u64::MAX);
+
+/// If the threads mostly wait for each other, one continues alone for this long.
+const ALONE_FOR: Duration = Duration::from_secs(1);
+
+/// All shards. They run only during [`advance_to`](Shards::advance_to).
+pub(crate) struct SteppedShards {
+    context: Arc<ClusterContext>,
+    shards: Vec<SteppedShard>,
+    now: Time,
+    /// The longest step.
+    step: Duration,
+    contention: Contention,
+    /// One thread runs all shards until then. The result does not depend on it.
+    alone_until: Instant,
+    /// The shard that has panicked.
+    lost_shard: Option<usize>,
+}
+
+impl SteppedShards {
+    /// Creates the nodes. All nodes of the cluster must be in this process, and each path must have a latency.
+    pub(crate) fn new(context: &Arc<ClusterContext>, buffer_bytes: usize) -> Self {
+        let step = context.network.latency_min();
+        assert!(!step.is_zero(), "a scenario with the stepped clock has a latency");
+        let mail: Arc<[Mailbox]> = (0..context.shards).map(|_| Mailbox::default()).collect();
+        let shard = |number| SteppedShard::new(context.clone(), number, mail.clone(), buffer_bytes);
+        Self {
+            context: context.clone(),
+            shards: (0..context.shards).map(shard).collect(),
+            now: Time::ZERO,
+            step,
+            contention: Contention::default(),
+            alone_until: Instant::now(),
+            lost_shard: None,
+        }
+    }
+
+    /// The time of the next packet or timer.
+    fn next_at(&self) -> Time {
+        self.shards.iter().map(SteppedShard::next_at).min().unwrap_or(NEVER)
+    }
+
+    /// Makes all steps before `end` on this thread.
+    fn run_alone(&mut self, end: Time) -> Result<(), ClusterError> {
+        while let Some(step_end) = end_of_step(self.next_at(), self.step, end) {
+            for number in 0..self.shards.len() {
+                self.with_shard(number, |shard| shard.run_step(step_end))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes all steps before `end` with one thread for each shard.
+    fn run_together(&mut self, end: Time) -> Result<(), ClusterError> {
+        let began = Instant::now();
+        let barrier = &Barrier::new(self.shards.len());
+        let step = self.step;
+        let mut waited = Duration::ZERO;
+        thread::scope(|scope| {
+            // If a thread cannot start, the others must not wait for it.
+            let _guard = barrier.guard();
+            let mut threads = Vec::new();
+            for (number, shard) in self.shards.iter_mut().enumerate() {
+                let builder = thread::Builder::new().name(thread_name(number));
+                let thread = builder.spawn_scoped(scope, move || run_thread(shard, barrier, step, end));
+                threads.push(thread.map_err(ClusterError::NoThread)?);
+            }
+            for (number, thread) in threads.into_iter().enumerate() {
+                match thread.join() {
+                    Ok(time) => waited += time,
+                    Err(_) => self.lost_shard = Some(number),
+                }
+            }
+            Ok(())
+        })?;
+        if self.contention.add(self.shards.len(), began.elapsed(), waited) {
+            self.alone_until = Instant::now() + ALONE_FOR;
+        }
+        self.check()
+    }
+
+    /// Works on a shard with this thread. A panic has the same effect as that of another thread.
+    fn with_shard(
+        &mut self,
+        number: usize,
+        work: impl FnOnce(&mut SteppedShard),
+    ) -> Result<(), ClusterError> {
+        self.check()?;
+        if catch_unwind(AssertUnwindSafe(|| work(&mut self.shards[number]))).is_err() {
+            self.lost_shard = Some(number);
+        }
+        self.check()
+    }
+
+    fn check(&self) -> Result<(), ClusterError> {
+        self.lost_shard.map_or(Ok(()), |number| Err(lost(number)))
+    }
+
+    /// Tells the senders what the kernel did with their packets.
+    fn return_receipts(&mut self) {
+        let receipts: Vec<_> = self.shards.iter_mut().flat_map(SteppedShard::take_receipts).collect();
+        for (sender, departure) in receipts {
+            let place = self.context.place(sender);
+            self.shards[place.shard].nodes[place.index].port.count(departure);
+        }
+    }
+}
+
+impl Shards for SteppedShards {
+    fn now(&self) -> Time {
+        self.now
+    }
+
+    fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
+        self.check()?;
+        let end = Time(until.nanos().saturating_add(1));
+        if self.shards.len() == 1 || self.next_at() >= end || Instant::now() < self.alone_until {
+            self.run_alone(end)?;
+        } else {
+            self.run_together(end)?;
+        }
+        self.return_receipts();
+        self.now = self.now.max(until);
+        Ok(())
+    }
+
+    fn send(&mut self, shard: usize, request: ShardRequest) -> Result<(), ClusterError> {
+        let now = self.now;
+        self.with_shard(shard, |shard| shard.handle(now, request))
+    }
+}
+
+/// The end of the step that begins with the next event. `None` if there is none before `end`.
+fn end_of_step(next_at: Time, step: Duration, end: Time) -> Option<Time> {
+    (next_at < end).then(|| end.min(next_at + step))
+}
+
+/// Makes the steps of one shard before `end`. Returns the time that the thread has waited for the others.
+fn run_thread(shard: &mut SteppedShard, barrier: &Barrier, step: Duration, end: Time) -> Duration {
+    let _guard = barrier.guard();
+    let mut waited = Duration::ZERO;
+    loop {
+        let arrived = Instant::now();
+        let next_at = barrier.earliest(shard.next_at());
+        waited += arrived.elapsed();
+        match next_at.and_then(|next_at| end_of_step(next_at, step, end)) {
+            Some(step_end) => shard.run_step(step_end),
+            None => return waited,
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! Passes packets through the kernel, and accounts for each one: it was read, it was dropped, or it waits at a paused node.
+//!
+//! The thread of the receiver sends a packet from the socket of its sender, and reads it immediately. So no buffer fills up.
+
+use std::{
+    collections::BTreeMap,
+    net::SocketAddr,
+    sync::Arc,
+    thread,
+    time::{Duration, Instant},
+};
+
+use bytes::BytesMut;
+use rumormill_protocol::{NodeId, Time};
+
+use crate::{
+    batch::{Departure, Inbox, SLOTS, Train},
+    port::WAITING_MAX,
+    shards::ClusterContext,
+};
+
+/// The most room that one packet takes in a socket buffer, with the kernel's overhead.
+const BUFFERED_PACKET_BYTES: usize = 4_096;
+
+/// The most packets of one shard in the kernel. Its queue in front of all sockets has 1,000 places for each core.
+const UNREAD_MAX: usize = 48;
+
+/// A packet counts as dropped if it has not arrived after this time. Each drop halves the time, so that a firewall cannot stop the
+/// run. A packet that comes too late restores it.
+const PATIENCE_MAX: Duration = Duration::from_secs(1);
+const PATIENCE_MIN: Duration = Duration::from_millis(1);
+
+/// The time that the last packets to a paused node get. Its full buffer is the usual reason if some are missing.
+const PATIENCE_AFTER_PAUSE: Duration = Duration::from_millis(20);
+
+/// The interval between two looks for a packet that the kernel still has.
+const POLL_INTERVAL: Duration = Duration::from_micros(50);
+
+/// The way of a packet through the modelled network. Ways sort by their time of arrival.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Way {
+    pub(super) arrives_at: Time,
+    pub(super) to: NodeId,
+    pub(super) from: NodeId,
+}
+
+/// A packet that has come out of a socket.
+pub(super) struct Arrival {
+    pub(super) way: Way,
+    pub(super) source: SocketAddr,
+    pub(super) packet: BytesMut,
+}
+
+/// The packets between the sockets of all nodes and the sockets of one shard.
+pub(super) struct Crossing {
+    context: Arc<ClusterContext>,
+    train: Train,
+    inbox: Inbox,
+    /// The number of packets that fit into each buffer of the kernel.
+    room: usize,
+    /// The packets that the kernel has, in the order of sending.
+    unread: Vec<Way>,
+    /// The number of packets that were sent to each paused node.
+    waiting: BTreeMap<NodeId, usize>,
+    patience: Duration,
+    arrivals: Vec<Arrival>,
+    /// The kernel's answers that change the counters of a sender.
+    pub(super) receipts: Vec<(NodeId, Departure)>,
+    /// Packets to running nodes that the kernel took and did not deliver.
+    pub(super) missing_packets: u64,
+}
+
+impl Crossing {
+    pub(super) fn new(context: Arc<ClusterContext>, buffer_bytes: usize) -> Self {
+        Self {
+            context,
+            train: Train::default(),
+            inbox: Inbox::new(),
+            room: (buffer_bytes / BUFFERED_PACKET_BYTES).clamp(1, UNREAD_MAX),
+            unread: Vec::new(),
+            waiting: BTreeMap::new(),
+            patience: PATIENCE_MAX,
+            arrivals: Vec::new(),
+            receipts: Vec::new(),
+            missing_packets: 0,
+        }
+    }
+
+    /// Sends packets that have the same way. They stay in the socket unless their receiver `reads`.
+    pub(super) fn send<'a>(&mut self, way: Way, packets: impl Iterator<Item = &'a [u8]>, reads: bool) {
+        let destination = self.context.socket(way.to).address;
+        for packet in packets {
+            let sender = self.context.socket(way.from);
+            if self.train.packets() == self.room || !self.train.has_room(sender, destination, packet) {
+                self.hand_over(way, reads);
+            }
+            self.train.push(destination, packet);
+        }
+        self.hand_over(way, reads);
+    }
+
+    /// Waits until the kernel has no packet to a running node. Returns the packets that have arrived, in the order of their ways.
+    pub(super) fn finish(&mut self) -> Vec<Arrival> {
+        self.await_unread();
+        self.arrivals.sort_by_key(|arrival| arrival.way);
+        std::mem::take(&mut self.arrivals)
+    }
+
+    /// Passes on the packets that have waited at a paused node. The kernel's own counter has those that found no room.
+    pub(super) fn read_waiting(&mut self, node: NodeId, mut deliver: impl FnMut(SocketAddr, BytesMut)) {
+        let Some(mut left) = self.waiting.remove(&node) else { return };
+        let socket = self.context.socket(node);
+        poll_until(PATIENCE_AFTER_PAUSE, || {
+            self.inbox.read(socket, WAITING_MAX / SLOTS, |source, packet| {
+                left = left.saturating_sub(usize::from(self.context.numbers.contains_key(&source)));
+                deliver(source, packet);
+            });
+            left == 0
+        });
+    }
+
+    fn hand_over(&mut self, way: Way, reads: bool) {
+        let packets = self.train.packets();
+        if self.unread.len() + packets > self.room {
+            self.await_unread();
+        }
+        let Some(departure) = self.train.depart(self.context.socket(way.from)) else { return };
+        let is_accepted = matches!(departure, Departure::Accepted { .. });
+        if packets > 1 || !is_accepted {
+            self.receipts.push((way.from, departure));
+        }
+        if is_accepted && reads {
+            self.unread.extend(std::iter::repeat_n(way, packets));
+            self.read(way);
+        } else if is_accepted {
+            *self.waiting.entry(way.to).or_default() += packets;
+        }
+    }
+
+    /// Empties the socket at the end of a way. Packets of other programs get its time.
+    fn read(&mut self, way: Way) {
+        let context = &self.context;
+        self.inbox.read(context.socket(way.to), WAITING_MAX / SLOTS, |source, packet| {
+            let is_sent = |sent: &Way| sent.to == way.to && context.socket(sent.from).address == source;
+            if let Some(position) = self.unread.iter().position(is_sent) {
+                self.arrivals.push(Arrival { way: self.unread.remove(position), source, packet });
+            } else if context.numbers.contains_key(&source) {
+                // This packet already counts as dropped.
+                self.patience = PATIENCE_MAX;
+            } else {
+                self.arrivals.push(Arrival { way, source, packet });
+            }
+        });
+    }
+
+    /// Reads the packets that the kernel did not deliver within the call that sent them.
+    fn await_unread(&mut self) {
+        if self.unread.is_empty() {
+            return;
+        }
+        poll_until(self.patience, || {
+            let mut ways = self.unread.clone();
+            ways.dedup();
+            ways.into_iter().for_each(|way| self.read(way));
+            self.unread.is_empty()
+        });
+        if !self.unread.is_empty() {
+            self.missing_packets += self.unread.drain(..).count() as u64;
+            self.patience = (self.patience / 2).max(PATIENCE_MIN);
+        }
+    }
+}
+
+/// Calls `is_done` until it returns true. The last call comes after `patience`, even if this process stands still in between.
+fn poll_until(patience: Duration, mut is_done: impl FnMut() -> bool) {
+    let began = Instant::now();
+    loop {
+        let is_last = began.elapsed() >= patience;
+        if is_done() || is_last {
+            return;
+        }
+        thread::sleep(POLL_INTERVAL);
+    }
+}

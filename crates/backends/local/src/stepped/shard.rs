@@ -1,0 +1,208 @@
+//! The steps of one shard. Each packet and each timer has its exact time, so a step adds nothing to a latency.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use rumormill_harness::Action;
+use rumormill_protocol::{NodeId, Time};
+
+use super::{
+    NEVER,
+    crossing::{Arrival, Crossing, Way},
+};
+use crate::{
+    batch::Departure,
+    node::LocalNode,
+    port::Reader,
+    shard_state::ShardState,
+    shards::{ClusterContext, ShardCounters, ShardRequest, thread_cpu_time},
+    wakeups::Wakeups,
+};
+
+/// The most dials of the whole cluster at its start. This limits the memory of the handshakes, and the duration of one step.
+const FIRST_DIALS_MAX: usize = 2_048;
+
+/// A packet in the modelled network.
+type Packet = (Way, Box<[u8]>);
+
+/// The packets to the nodes of one shard, until it begins its next step.
+pub(super) type Mailbox = Mutex<Vec<Packet>>;
+
+/// The nodes of one shard, with the packets on the way to them.
+pub(super) struct SteppedShard {
+    context: Arc<ClusterContext>,
+    number: usize,
+    pub(super) nodes: Vec<LocalNode>,
+    state: ShardState,
+    wakeups: Wakeups,
+    /// The mailboxes of all shards.
+    mail: Arc<[Mailbox]>,
+    /// The first arrival of the packets that this shard has sent since its last step began.
+    posted_at: Time,
+    /// Packets with the same way are in the order of sending.
+    under_way: BTreeMap<Way, Vec<Box<[u8]>>>,
+    crossing: Crossing,
+    cpu_time: Duration,
+}
+
+impl SteppedShard {
+    pub(super) fn new(
+        context: Arc<ClusterContext>,
+        number: usize,
+        mail: Arc<[Mailbox]>,
+        buffer_bytes: usize,
+    ) -> Self {
+        let nodes: Vec<_> =
+            context.members(number).map(|id| context.node(id, Reader::Fed(Vec::new()))).collect();
+        let mut state = ShardState::new(context.boot_goal);
+        state.lag = None;
+        state.dials_max = FIRST_DIALS_MAX.div_ceil(context.shards);
+        Self {
+            number,
+            state,
+            wakeups: Wakeups::new(nodes.len()),
+            nodes,
+            mail,
+            posted_at: NEVER,
+            under_way: BTreeMap::new(),
+            crossing: Crossing::new(context.clone(), buffer_bytes),
+            cpu_time: Duration::ZERO,
+            context,
+        }
+    }
+
+    /// The time of the next timer or packet that this shard knows of. The packet can be one to another shard.
+    pub(super) fn next_at(&self) -> Time {
+        let arrival = self.under_way.keys().next().map(|way| way.arrives_at);
+        self.wakeups.next_deadline().into_iter().chain(arrival).fold(self.posted_at, Time::min)
+    }
+
+    /// Handles all packets and timers before `end`. Each shard must make each step.
+    pub(super) fn run_step(&mut self, end: Time) {
+        self.posted_at = NEVER;
+        let mail = std::mem::take(&mut *lock(&self.mail[self.number]));
+        for (way, packet) in mail {
+            self.under_way.entry(way).or_default().push(packet);
+        }
+        if self.next_at() < end {
+            self.count_cpu_time(|shard| {
+                let arrivals = shard.cross_kernel(end);
+                shard.run_nodes(arrivals, end);
+            });
+        }
+    }
+
+    pub(super) fn handle(&mut self, now: Time, request: ShardRequest) {
+        // The cluster keeps each receiver until this call returns.
+        match request {
+            ShardRequest::Act { index, action, .. } => {
+                self.count_cpu_time(|shard| shard.act(now, index, action))
+            }
+            ShardRequest::Events(reply) => {
+                let _ = reply.send(std::mem::take(&mut self.state.events));
+            }
+            ShardRequest::Counters(reply) => {
+                let missing_packets = self.crossing.missing_packets;
+                let _ = reply.send(ShardCounters {
+                    cpu_time: self.cpu_time,
+                    missing_packets,
+                    ..ShardCounters::default()
+                });
+            }
+            ShardRequest::Survey(mut survey) => {
+                self.nodes.iter().for_each(|node| survey.visit(now, node));
+                survey.finish();
+            }
+        }
+    }
+
+    /// The kernel's answers to the packets of any node, since the last call.
+    pub(super) fn take_receipts(&mut self) -> Vec<(NodeId, Departure)> {
+        std::mem::take(&mut self.crossing.receipts)
+    }
+
+    fn count_cpu_time(&mut self, work: impl FnOnce(&mut Self)) {
+        let before = thread_cpu_time();
+        work(self);
+        self.cpu_time += thread_cpu_time().saturating_sub(before);
+    }
+
+    /// Passes the packets that arrive before `end` through the kernel.
+    fn cross_kernel(&mut self, end: Time) -> Vec<Arrival> {
+        while let Some(due) = self.under_way.first_entry().filter(|first| first.key().arrives_at < end) {
+            let (way, packets) = due.remove_entry();
+            let reads = self.nodes[self.context.place(way.to).index].reads();
+            self.crossing.send(way, packets.iter().map(AsRef::as_ref), reads);
+        }
+        self.crossing.finish()
+    }
+
+    fn run_nodes(&mut self, arrivals: Vec<Arrival>, end: Time) {
+        let mut arrivals = arrivals.into_iter().peekable();
+        loop {
+            let arrives_at = arrivals.peek().map_or(NEVER, |arrival| arrival.way.arrives_at);
+            let now = self.wakeups.next_deadline().map_or(arrives_at, |deadline| deadline.min(arrives_at));
+            if now >= end {
+                return;
+            }
+            while let Some(Arrival { way, source, packet }) =
+                arrivals.next_if(|next| next.way.arrives_at == now)
+            {
+                let index = self.context.place(way.to).index;
+                self.nodes[index].port.feed(source, packet);
+                self.wakeups.push(index);
+            }
+            self.wakeups.collect(now);
+            while let Some(index) = self.wakeups.pop() {
+                self.nodes[index].wake(now, &mut self.state);
+                self.finish(now, index);
+            }
+            self.dial(now);
+        }
+    }
+
+    fn act(&mut self, now: Time, index: usize, action: Action) {
+        let node = &mut self.nodes[index];
+        let can_end_pause = matches!(
+            action,
+            Action::Resume | Action::Unblock | Action::Crash | Action::Kill | Action::Restart { .. }
+        );
+        if can_end_pause {
+            self.crossing
+                .read_waiting(node.lifecycle.node(), |source, packet| node.port.feed(source, packet));
+        }
+        node.handle(now, &self.context.template, action, &mut self.state);
+        self.finish(now, index);
+    }
+
+    /// Lets the nodes dial that have waited at the start. After them, no dial waits.
+    fn dial(&mut self, now: Time) {
+        while self.state.may_dial() {
+            let Some(index) = self.state.dialers.pop_front() else {
+                self.state.dials_max = usize::MAX;
+                return;
+            };
+            self.nodes[index].dial(now, &mut self.state);
+            self.finish(now, index);
+        }
+    }
+
+    /// Posts the packets of a node that has acted, and sets its timer.
+    fn finish(&mut self, now: Time, index: usize) {
+        let node = &mut self.nodes[index];
+        let from = node.lifecycle.node();
+        while let Some((arrives_at, to, packet)) = node.port.take_under_way(&mut self.state.train) {
+            self.posted_at = self.posted_at.min(arrives_at);
+            lock(&self.mail[self.context.place(to).shard]).push((Way { arrives_at, to, from }, packet));
+        }
+        let deadline = node.finish(&mut self.state);
+        self.wakeups.set_deadline(index, deadline.map(|deadline| deadline.max(now)));
+    }
+}
+
+fn lock(mailbox: &Mailbox) -> MutexGuard<'_, Vec<Packet>> {
+    mailbox.lock().unwrap_or_else(PoisonError::into_inner)
+}
