@@ -212,12 +212,11 @@ impl<M> End<M> {
 
     /// Returns the size of the ACK frame in a packet that is sent now, and clears the owed acknowledgements.
     /// Like quinn, an endpoint acknowledges all
-    /// received packets, including pure acknowledgements. It skips this if its last ACK frame is too recent
+    /// received packets, including pure acknowledgements. It skips this if it owes none, and its last ACK frame is too recent
     /// to have been acknowledged itself.
     pub(super) fn take_ack_frame(&mut self, now: Time, timeouts: &QuicTimeouts) -> usize {
-        let is_due = self.acknowledges_now();
         let acks = &mut self.acks;
-        if !is_due && now < acks.acked_at + timeouts.bundling {
+        if acks.owed == 0 && now < acks.acked_at + timeouts.bundling {
             return 0;
         }
         // A packet from the peer within one round trip cannot acknowledge our last packet. The peer
