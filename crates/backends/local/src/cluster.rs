@@ -178,6 +178,7 @@ impl LocalCluster {
             all.stalls.extend(shard.stalls);
             all.cpu_time += shard.cpu_time;
             all.missing_packets += shard.missing_packets;
+            all.under_way_wire_bytes += shard.under_way_wire_bytes;
         }
         Ok(all)
     }
@@ -242,8 +243,12 @@ impl Cluster for LocalCluster {
     fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
         let nodes = self.read_nodes(|now, node| node.snapshot(now))?;
         let kernel = self.watch.look();
-        let ShardCounters { lag, stalls, missing_packets, .. } = self.counters()?;
-        let interface = kernel.interface;
+        let ShardCounters { lag, stalls, missing_packets, under_way_wire_bytes, .. } = self.counters()?;
+        let mut interface = kernel.interface;
+        if let Some(interface) = &mut interface {
+            // The nodes have counted these bytes, and the kernel will count them at their arrival.
+            interface.wire_bytes += under_way_wire_bytes;
+        }
         Ok(CounterSnapshot {
             nodes,
             lag,

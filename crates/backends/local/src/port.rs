@@ -179,6 +179,11 @@ impl Port {
         packets.push((source, packet));
     }
 
+    /// Whether a paused node has been fed as many packets as the largest socket buffer holds.
+    pub(crate) const fn is_full(&self) -> bool {
+        matches!(&self.reader, Reader::Fed(packets) if packets.len() >= WAITING_MAX)
+    }
+
     /// Passes on the waiting packets with their senders. The shard wakes the node again if more packets wait, or when the next one arrives.
     pub(crate) fn receive(&mut self, inbox: &mut Inbox, mut deliver: impl FnMut(SocketAddr, BytesMut)) {
         let (socket, waker) = match &mut self.reader {

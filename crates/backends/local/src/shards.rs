@@ -54,6 +54,8 @@ pub(crate) struct ShardCounters {
     pub(crate) cpu_time: Duration,
     /// Packets that the kernel took and did not deliver. Only the stepped clock counts them.
     pub(crate) missing_packets: u64,
+    /// With the stepped clock: the bytes in the modelled network.
+    pub(crate) under_way_wire_bytes: u64,
 }
 
 /// The data that all nodes share.

@@ -206,6 +206,7 @@ impl Shard {
                     stalls,
                     cpu_time: thread_cpu_time(),
                     missing_packets: 0,
+                    under_way_wire_bytes: 0,
                 });
             }
             ShardRequest::Survey(survey) => self.surveys.push_back(survey),

@@ -1,9 +1,8 @@
-//! Passes packets through the kernel, and accounts for each one: it was read, it was dropped, or it waits at a paused node.
+//! Passes packets through the kernel, and accounts for each one: it was read, or it was dropped.
 //!
 //! The thread of the receiver sends a packet from the socket of its sender, and reads it immediately. So no buffer fills up.
 
 use std::{
-    collections::BTreeMap,
     net::SocketAddr,
     sync::Arc,
     thread,
@@ -29,9 +28,6 @@ const UNREAD_MAX: usize = 48;
 /// run. A packet that comes too late restores it.
 const PATIENCE_MAX: Duration = Duration::from_secs(1);
 const PATIENCE_MIN: Duration = Duration::from_millis(1);
-
-/// The time that the last packets to a paused node get. Its full buffer is the usual reason if some are missing.
-const PATIENCE_AFTER_PAUSE: Duration = Duration::from_millis(20);
 
 /// The interval between two looks for a packet that the kernel still has.
 const POLL_INTERVAL: Duration = Duration::from_micros(50);
@@ -60,13 +56,11 @@ pub(super) struct Crossing {
     room: usize,
     /// The packets that the kernel has, in the order of sending.
     unread: Vec<Way>,
-    /// The number of packets that were sent to each paused node.
-    waiting: BTreeMap<NodeId, usize>,
     patience: Duration,
     arrivals: Vec<Arrival>,
     /// The kernel's answers that change the counters of a sender.
     pub(super) receipts: Vec<(NodeId, Departure)>,
-    /// Packets to running nodes that the kernel took and did not deliver.
+    /// Packets that the kernel took and did not deliver, or that found no room at a paused node.
     pub(super) missing_packets: u64,
 }
 
@@ -78,7 +72,6 @@ impl Crossing {
             inbox: Inbox::new(),
             room: (buffer_bytes / BUFFERED_PACKET_BYTES).clamp(1, UNREAD_MAX),
             unread: Vec::new(),
-            waiting: BTreeMap::new(),
             patience: PATIENCE_MAX,
             arrivals: Vec::new(),
             receipts: Vec::new(),
@@ -86,40 +79,27 @@ impl Crossing {
         }
     }
 
-    /// Sends packets that have the same way. They stay in the socket unless their receiver `reads`.
-    pub(super) fn send<'a>(&mut self, way: Way, packets: impl Iterator<Item = &'a [u8]>, reads: bool) {
+    /// Sends packets that have the same way.
+    pub(super) fn send<'a>(&mut self, way: Way, packets: impl Iterator<Item = &'a [u8]>) {
         let destination = self.context.socket(way.to).address;
         for packet in packets {
             let sender = self.context.socket(way.from);
             if self.train.packets() == self.room || !self.train.has_room(sender, destination, packet) {
-                self.hand_over(way, reads);
+                self.hand_over(way);
             }
             self.train.push(destination, packet);
         }
-        self.hand_over(way, reads);
+        self.hand_over(way);
     }
 
-    /// Waits until the kernel has no packet to a running node. Returns the packets that have arrived, in the order of their ways.
+    /// Waits until the kernel has no packet. Returns the packets that have arrived, in the order of their ways.
     pub(super) fn finish(&mut self) -> Vec<Arrival> {
         self.await_unread();
         self.arrivals.sort_by_key(|arrival| arrival.way);
         std::mem::take(&mut self.arrivals)
     }
 
-    /// Passes on the packets that have waited at a paused node. The kernel's own counter has those that found no room.
-    pub(super) fn read_waiting(&mut self, node: NodeId, mut deliver: impl FnMut(SocketAddr, BytesMut)) {
-        let Some(mut left) = self.waiting.remove(&node) else { return };
-        let socket = self.context.socket(node);
-        poll_until(PATIENCE_AFTER_PAUSE, || {
-            self.inbox.read(socket, WAITING_MAX / SLOTS, |source, packet| {
-                left = left.saturating_sub(usize::from(self.context.numbers.contains_key(&source)));
-                deliver(source, packet);
-            });
-            left == 0
-        });
-    }
-
-    fn hand_over(&mut self, way: Way, reads: bool) {
+    fn hand_over(&mut self, way: Way) {
         let packets = self.train.packets();
         if self.unread.len() + packets > self.room {
             self.await_unread();
@@ -129,11 +109,9 @@ impl Crossing {
         if packets > 1 || !is_accepted {
             self.receipts.push((way.from, departure));
         }
-        if is_accepted && reads {
+        if is_accepted {
             self.unread.extend(std::iter::repeat_n(way, packets));
             self.read(way);
-        } else if is_accepted {
-            *self.waiting.entry(way.to).or_default() += packets;
         }
     }
 

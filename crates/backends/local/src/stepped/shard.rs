@@ -7,7 +7,7 @@ use std::{
 };
 
 use rumormill_harness::Action;
-use rumormill_protocol::{NodeId, Time};
+use rumormill_protocol::{IpVersion, NodeId, Time};
 
 use super::{
     NEVER,
@@ -109,6 +109,7 @@ impl SteppedShard {
                 let _ = reply.send(ShardCounters {
                     cpu_time: self.cpu_time,
                     missing_packets,
+                    under_way_wire_bytes: self.under_way_wire_bytes(),
                     ..ShardCounters::default()
                 });
             }
@@ -124,6 +125,14 @@ impl SteppedShard {
         std::mem::take(&mut self.crossing.receipts)
     }
 
+    /// The bytes that the modelled network has not yet passed to the kernel for this shard.
+    fn under_way_wire_bytes(&self) -> u64 {
+        let mail = lock(&self.mail[self.number]);
+        let packets = mail.iter().map(|(_, packet)| packet).chain(self.under_way.values().flatten());
+        let ip = if self.context.socket(NodeId(0)).address.is_ipv6() { IpVersion::V6 } else { IpVersion::V4 };
+        packets.map(|packet| packet.len() as u64 + ip.header_bytes()).sum()
+    }
+
     fn count_cpu_time(&mut self, work: impl FnOnce(&mut Self)) {
         let before = thread_cpu_time();
         work(self);
@@ -134,8 +143,7 @@ impl SteppedShard {
     fn cross_kernel(&mut self, end: Time) -> Vec<Arrival> {
         while let Some(due) = self.under_way.first_entry().filter(|first| first.key().arrives_at < end) {
             let (way, packets) = due.remove_entry();
-            let reads = self.nodes[self.context.place(way.to).index].reads();
-            self.crossing.send(way, packets.iter().map(AsRef::as_ref), reads);
+            self.crossing.send(way, packets.iter().map(AsRef::as_ref));
         }
         self.crossing.finish()
     }
@@ -152,8 +160,14 @@ impl SteppedShard {
                 arrivals.next_if(|next| next.way.arrives_at == now)
             {
                 let index = self.context.place(way.to).index;
-                self.nodes[index].port.feed(source, packet);
-                self.wakeups.push(index);
+                let node = &mut self.nodes[index];
+                if node.reads() {
+                    self.wakeups.push(index);
+                } else if node.port.is_full() {
+                    self.crossing.missing_packets += 1;
+                    continue;
+                }
+                node.port.feed(source, packet);
             }
             self.wakeups.collect(now);
             while let Some(index) = self.wakeups.pop() {
@@ -165,16 +179,7 @@ impl SteppedShard {
     }
 
     fn act(&mut self, now: Time, index: usize, action: Action) {
-        let node = &mut self.nodes[index];
-        let can_end_pause = matches!(
-            action,
-            Action::Resume | Action::Unblock | Action::Crash | Action::Kill | Action::Restart { .. }
-        );
-        if can_end_pause {
-            self.crossing
-                .read_waiting(node.lifecycle.node(), |source, packet| node.port.feed(source, packet));
-        }
-        node.handle(now, &self.context.template, action, &mut self.state);
+        self.nodes[index].handle(now, &self.context.template, action, &mut self.state);
         self.finish(now, index);
     }
 

@@ -71,7 +71,7 @@ fn packets_of_other_programs_arrive_with_the_next_packet_of_a_node() {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn the_kernel_drops_packets_to_a_paused_node_with_a_full_buffer() {
+fn packets_that_find_a_flooded_socket_count_as_dropped() {
     let mut cluster = launch(Clock::Stepped, 5, &InputLog::default());
     warm(&mut cluster);
     advance(&mut cluster, Duration::from_millis(100));
