@@ -120,6 +120,10 @@ impl BenchNode {
                 Body::Hello(meet) if !meet.answer => {
                     self.answers.push_back((to, Answer::Says(Body::Hello(Hello { answer: true, ..meet }))));
                 }
+                Body::AskReceipt => {
+                    let arrived_at_us = (self.now.nanos() / 1_000) as u32;
+                    self.answers.push_back((to, Answer::Says(Body::Receipt { arrived_at_us })));
+                }
                 _ => {}
             },
             Output::Introduce { .. } | Output::Event(_) => {}
@@ -144,6 +148,8 @@ mod tests {
         for _ in 0..50 {
             assert_eq!(member.tick() + member.tick(), 1, "one probe, which is answered");
         }
+        // The first values on a connection come with a request for a receipt.
+        member.write(1);
         // At most eight partners, and fewer if a member is a neighbour on two rings. The node also sends the
         // probe of
         // this second.

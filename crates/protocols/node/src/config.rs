@@ -117,7 +117,10 @@ impl Config {
     pub(crate) const fn exchange_interval(&self) -> Option<Duration> {
         match (self.state, self.dissemination) {
             (StateTransfer::Full { every } | StateTransfer::Digest { every }, _)
-            | (StateTransfer::Delta, Dissemination::Periodic { every }) => Some(every),
+            | (
+                StateTransfer::Delta,
+                Dissemination::Periodic { every } | Dissemination::PeriodicPush { every },
+            ) => Some(every),
             (StateTransfer::Delta, _) => None,
         }
     }
@@ -158,17 +161,22 @@ pub enum Dissemination {
     PushPull,
     /// A node sends new writes immediately along a tree, and announces them to its other partners.
     Tree,
-    /// A node regularly sends one random partner the writes that this partner lacks. Full state and digests have the same schedule.
+    /// A node regularly meets one random partner. Both tell the versions that have changed since they last met, and request what they lack.
     Periodic {
+        /// The interval.
+        every: Duration,
+    },
+    /// A node regularly sends one random partner the writes that have not crossed their link.
+    PeriodicPush {
         /// The interval.
         every: Duration,
     },
 }
 
 impl Dissemination {
-    /// Whether nodes announce writes, and send them on request.
+    /// Whether nodes announce writes in gossip rounds, and send them on request.
     pub const fn announces(self) -> bool {
-        !matches!(self, Self::Push | Self::Periodic { .. })
+        matches!(self, Self::Pull | Self::PushPull | Self::Tree)
     }
 
     /// Whether nodes ask for new writes.
@@ -201,12 +209,12 @@ impl Lifeguard {
 pub enum StateTransfer {
     /// Each partner receives the writes that it lacks.
     Delta,
-    /// A node regularly sends its versions to one random partner. Then both send what the other lacks.
+    /// A node regularly meets one random peer. Both tell all their versions, and request what they lack.
     Digest {
         /// The interval.
         every: Duration,
     },
-    /// A node regularly sends its whole state to one random partner.
+    /// A node regularly meets one random peer, and both send their whole state.
     Full {
         /// The interval.
         every: Duration,

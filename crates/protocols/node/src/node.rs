@@ -124,7 +124,8 @@ impl Protocol for Node {
             Body::Run { after, entries } => self.replication.handle_run(cx, from, after, &entries),
             Body::AskReceipt => send_receipt(cx, from),
             Body::Receipt { arrived_at_us } => self.replication.handle_receipt(cx, from, arrived_at_us),
-            Body::Have(dots) => self.replication.handle_have(cx, from, &dots),
+            Body::Exchange => self.replication.tell(cx, from),
+            Body::Have(dots) | Body::Changes(dots) => self.replication.handle_have(cx, from, &dots),
             Body::Closed { hash } => self.replication.handle_closed_hash(cx, from, hash),
             Body::Inventory { answer, dots } => self.replication.handle_inventory(cx, from, answer, dots),
             Body::Graft => self.replication.handle_graft(cx, from),
@@ -151,6 +152,7 @@ impl Protocol for Node {
                 self.replication.open_link(peer, replaced);
                 self.membership.open_link(cx, peer, replaced);
                 cx.send_hello(peer, false);
+                self.replication.measure_path(cx, peer);
                 self.replication.join_tree(cx, peer);
             }
             LinkEvent::Down => {

@@ -4,6 +4,7 @@ mod applied_log;
 mod batches;
 mod catch_up;
 mod cursor;
+mod exchange;
 mod gaps;
 mod local_writes;
 mod missing;
@@ -17,7 +18,7 @@ mod waves;
 
 use std::{borrow::Cow, collections::BTreeSet, sync::Arc, time::Duration};
 
-use rumormill_protocol::{Cause, Channel, Dot, Entry, Event, NodeId, Time};
+use rumormill_protocol::{Dot, Entry, Event, NodeId, Time};
 
 pub use self::tree::Wave;
 use self::{
@@ -33,11 +34,10 @@ use self::{
 };
 pub(crate) use self::{local_writes::LocalWrite, outbox::send_receipt};
 use crate::{
-    config::StateTransfer,
-    node::{Context, LinkSet, NodePart},
+    node::{Context, LinkSet},
     pool::Pool,
-    util::{PeerMap, mix2},
-    wire::{Body, Hello},
+    util::PeerMap,
+    wire::Hello,
 };
 
 /// The part of a node that holds the state and sends writes to others.
@@ -55,11 +55,13 @@ pub(crate) struct Replication {
     rounds: usize,
     /// The position of each connected peer in the log.
     cursors: PeerMap<Cursor>,
-    /// With a tree: the values that wait for connected peers, and the time of the next batch.
+    /// The values that wait for connected peers, and the time of the next batch.
     outboxes: PeerMap<Box<Outbox>>,
     next_batch: Option<Time>,
     /// Peers that receive writes after the next Hello.
     peers_awaiting_writes: BTreeSet<NodeId>,
+    /// The peer of the last exchange that this node began.
+    last_met: Option<NodeId>,
     missing: Missing,
     catch_up: CatchUp,
     /// The earliest time for the next comparison of closed writes.
@@ -139,7 +141,7 @@ impl Replication {
             has_filled |= self.fill_gaps(cx, run);
             let applied = self.store.apply(run);
             if let Some(newest) = applied.iter().rposition(|new| *new) {
-                self.missing.record_arrival(cx.now, run[newest].dot, from);
+                self.missing.record_arrival(cx.now, run[newest].dot);
             }
             for (entry, new) in run.iter().zip(applied) {
                 self.record_arrival(cx, from, entry.dot, new);
@@ -219,25 +221,6 @@ impl Replication {
             for dot in self.store.merge(log, run) {
                 self.record_arrival(cx, from, dot, true);
             }
-        }
-    }
-
-    /// Sends one random peer the whole state, the versions of all writers, or the writes that it lacks.
-    pub(crate) fn exchange(&mut self, cx: &mut Context) {
-        let Some(peer) = cx.random_peer(NodePart::Replication) else { return };
-        match cx.config.state {
-            StateTransfer::Full { .. } => {
-                let estimate_seed = mix2(cx.now.nanos(), u64::from(peer.0));
-                for page in self.store.state().pages(estimate_seed) {
-                    cx.send(peer, Channel::Stream, Cause::FullState, Body::FullState(page));
-                }
-            }
-            StateTransfer::Digest { .. } => {
-                for digest in batches::shared_digests(&self.store) {
-                    cx.send(peer, Channel::Stream, Cause::Digest, Body::Digest(digest));
-                }
-            }
-            StateTransfer::Delta => self.exchange_deltas(cx, peer),
         }
     }
 

@@ -53,7 +53,7 @@ settings! {
             least: Duration::from_secs(1),
             most: Duration::from_secs(86_400),
         }, Cluster;
-        /// With state = "full" or "digest", or dissemination = "periodic": time between two exchanges with a random peer.
+        /// With state = "full" or "digest", or a periodic dissemination: time between two exchanges that a node begins. A slow exchange delays the next one.
         full_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
         /// Compression of large messages.
         compression: Compression = Compression::Zstd, Compression::RANGE;
@@ -72,9 +72,9 @@ settings! {
 choices! {
     /// How state travels.
     pub enum StateMode {
-        /// A node sends each peer what that peer has not acknowledged yet.
+        /// A node tells each peer only what has changed.
         Delta = "delta",
-        /// A node sends all its state to one random partner at a time.
+        /// Two nodes send each other their whole state.
         Full = "full",
         /// Two nodes compare the versions of all writers, and then exchange what differs.
         Digest = "digest",
@@ -122,8 +122,10 @@ choices! {
         PushPull = "push-pull",
         /// A node sends a write at once along a tree, and announces it to its other partners.
         Tree = "tree",
-        /// Once in each full_interval, a node sends one random partner the writes that it lacks. No other message carries writes.
+        /// Once in each full_interval, a node meets one random partner. Both tell the versions that have changed since they last met, and request what they lack.
         Periodic = "periodic",
+        /// Once in each full_interval, a node sends one random partner the writes that have not crossed their link.
+        PeriodicPush = "periodic-push",
     }
 }
 
@@ -149,7 +151,10 @@ impl NodeSettings {
             (PeersMode::Sticky, _) => Peers::Sticky,
             (
                 PeersMode::Auto,
-                DisseminationMode::Auto | DisseminationMode::Tree | DisseminationMode::Periodic,
+                DisseminationMode::Auto
+                | DisseminationMode::Tree
+                | DisseminationMode::Periodic
+                | DisseminationMode::PeriodicPush,
             ) => Peers::Sticky,
             (PeersMode::Auto | PeersMode::Uniform, _) => Peers::Uniform,
         }
@@ -162,6 +167,7 @@ impl NodeSettings {
             (DisseminationMode::Pull, _) => Dissemination::Pull,
             (DisseminationMode::PushPull, _) => Dissemination::PushPull,
             (DisseminationMode::Periodic, _) => Dissemination::Periodic { every: self.full_interval },
+            (DisseminationMode::PeriodicPush, _) => Dissemination::PeriodicPush { every: self.full_interval },
         }
     }
 }
@@ -251,7 +257,11 @@ impl Settings for NodeSettings {
             let problem = format!("is {:?}, below node.protocol_period of {period:?}", self.rotate_every);
             return wrong("rotate_every", problem, "raise it: partners would leave before they are probed");
         }
-        if matches!(self.dissemination, DisseminationMode::Tree | DisseminationMode::Periodic) && !is_sticky {
+        if matches!(
+            self.dissemination,
+            DisseminationMode::Tree | DisseminationMode::Periodic | DisseminationMode::PeriodicPush
+        ) && !is_sticky
+        {
             let problem = format!(
                 "is \"{}\", which needs partners that stay, but node.peers is \"uniform\"",
                 self.dissemination

@@ -9,6 +9,9 @@ use crate::{
     wire::{Body, StateChecksum},
 };
 
+/// A delayed exchange tries to begin this often in each interval.
+const TRIES_PER_INTERVAL: u32 = 8;
+
 impl Node {
     /// Sends a partner the membership updates and the writes that it lacks.
     pub(super) fn send_pending(&mut self, peer: NodeId) {
@@ -115,9 +118,12 @@ impl Node {
         self.replication.send_writes(&mut self.cx, from);
     }
 
-    /// Sends the whole state, a digest or periodic deltas to one random peer.
+    /// Begins an exchange with one random peer, as soon as the last one has ended.
     pub(super) fn exchange(&mut self) {
-        if let Some(every) = self.cx.config.exchange_interval() {
+        let Some(every) = self.cx.config.exchange_interval() else { return };
+        if self.replication.is_exchanging(&self.cx) {
+            self.next_exchange = Some(self.cx.now + every / TRIES_PER_INTERVAL);
+        } else {
             self.next_exchange = self.next_after(self.next_exchange, every);
             self.replication.exchange(&mut self.cx);
             self.cx.stall.record_gossip_round();

@@ -78,7 +78,12 @@ fn packet_rates(node: &NodeSettings, cluster: &ClusterShape) -> PacketRates {
         StateMode::Delta if node.writes_share_a_tree() => {
             (PACKETS_PER_WRITE_ON_A_TREE, PACKETS_PER_BATCH_INTERVAL / node.batch_interval.as_secs_f64())
         }
-        StateMode::Delta if node.dissemination == DisseminationMode::Periodic => {
+        StateMode::Delta
+            if matches!(
+                node.dissemination,
+                DisseminationMode::Periodic | DisseminationMode::PeriodicPush
+            ) =>
+        {
             (PACKETS_PER_WRITE, PACKETS_PER_WRITE / node.full_interval.as_secs_f64())
         }
         // Writes that are flushed together for a partner share packets.
@@ -97,7 +102,7 @@ fn packet_rates(node: &NodeSettings, cluster: &ClusterShape) -> PacketRates {
     }
 }
 
-/// In each interval, each node sends the entries or the versions of all nodes.
+/// In each interval, each node begins an exchange in which both ends send the entries or the versions of all nodes.
 fn state_exchange(node: &NodeSettings, cluster: &ClusterShape) -> Option<StateExchange> {
     let &ClusterShape { nodes, keys_per_node, state_bytes_per_node, .. } = cluster;
     let node_bytes = state_bytes_per_node + keys_per_node * ENTRY_OVERHEAD_BYTES as f64;
@@ -109,9 +114,9 @@ fn state_exchange(node: &NodeSettings, cluster: &ClusterShape) -> Option<StateEx
             name: "full state",
             interval,
             interval_key,
-            bytes_per_interval: (nodes as f64).powi(2) * node_bytes,
+            bytes_per_interval: 2.0 * (nodes as f64).powi(2) * node_bytes,
             calculation: format!(
-                "node.state is full, so each of {nodes} nodes pushes the state of all, {nodes} × {node_bytes:.0} bytes of \
+                "node.state is full, so each of {nodes} nodes exchanges the state of all with a peer, 2 × {nodes} × {node_bytes:.0} bytes of \
                  keys and values"
             ),
         }),
@@ -119,9 +124,9 @@ fn state_exchange(node: &NodeSettings, cluster: &ClusterShape) -> Option<StateEx
             name: "digests",
             interval,
             interval_key,
-            bytes_per_interval: nodes as f64 * (EXCHANGE_BYTES + nodes as f64 * VERSION_BYTES),
+            bytes_per_interval: nodes as f64 * (EXCHANGE_BYTES + 2.0 * nodes as f64 * VERSION_BYTES),
             calculation: format!(
-                "node.state is digest, so each of {nodes} nodes sends another node the versions of all, {nodes} × {VERSION_BYTES} bytes \
+                "node.state is digest, so each of {nodes} nodes exchanges the versions of all with a peer, 2 × {nodes} × {VERSION_BYTES} bytes \
                  plus {EXCHANGE_BYTES} for the packets"
             ),
         }),

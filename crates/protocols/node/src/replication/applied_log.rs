@@ -50,10 +50,11 @@ impl AppliedLog {
         }
     }
 
-    /// A peer announced these writes, ascending. So it has them, and the earlier ones of their writers.
-    pub(crate) fn record_announced(&mut self, dots: &[Dot], source: LinkSet) {
+    /// A peer has these writes, ascending, and the earlier ones of their writers. Only the log after its `position` matters.
+    pub(crate) fn record_held(&mut self, dots: &[Dot], source: LinkSet, position: Option<u64>) {
+        let unread = position.map_or(LOOK_BACK, |position| self.end().saturating_sub(position) as usize);
         for (known, links) in
-            self.writes.iter_mut().rev().take(LOOK_BACK).filter(|(_, links)| *links & source == 0)
+            self.writes.iter_mut().rev().take(unread).filter(|(_, links)| *links & source == 0)
         {
             let next = dots.get(dots.partition_point(|dot| dot < known));
             if next.is_some_and(|dot| dot.writer == known.writer) {

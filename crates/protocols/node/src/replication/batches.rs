@@ -1,29 +1,9 @@
-//! Cuts writes and versions into messages.
+//! Cuts versions into messages, and weighs writes.
 
 use rumormill_protocol::{Entry, NodeId};
 
 use super::store::{NodeStore, VersionList};
-use crate::{
-    util::limits::{CHUNK_BYTES, DIGEST_WRITERS},
-    wire::Digest,
-};
-
-/// The writes of these writers that are newer than these versions, in batches of about [`CHUNK_BYTES`].
-pub(super) fn writes_after(versions: &[(NodeId, u64)], store: &NodeStore) -> Vec<Vec<Entry>> {
-    let mut batches: Vec<Vec<Entry>> = Vec::new();
-    let mut bytes = CHUNK_BYTES;
-    for entry in versions.iter().flat_map(|&(writer, version)| store.writes_after(writer, version)) {
-        if bytes >= CHUNK_BYTES {
-            batches.push(Vec::new());
-            bytes = 0;
-        }
-        bytes += weight(entry);
-        if let Some(batch) = batches.last_mut() {
-            batch.push(entry.clone());
-        }
-    }
-    batches
-}
+use crate::{util::limits::DIGEST_WRITERS, wire::Digest};
 
 /// This node's digest, in parts that together cover all writers.
 pub(super) fn digests(store: &NodeStore) -> Vec<Digest> {

@@ -1,17 +1,12 @@
 //! How a node finds out which writes a peer lacks if it does not know the peer's position in its log. One of the two nodes sends its
 //! digest: one version per writer.
 
-use std::{cmp::Ordering, collections::VecDeque, time::Duration};
+use std::{collections::VecDeque, time::Duration};
 
 use rumormill_protocol::{Cause, Channel, Entry, NodeId, Time};
 
-use super::{
-    Replication,
-    batches::{digests, writes_after},
-    request_timeout,
-};
+use super::{Replication, batches::digests, request_timeout};
 use crate::{
-    config::StateTransfer,
     node::Context,
     wire::{Body, Digest},
 };
@@ -92,13 +87,13 @@ impl Replication {
 
     /// Missing writes arrived. With `complete`, this node now has all that the peer has.
     pub(crate) fn handle_delta(&mut self, cx: &mut Context, from: NodeId, complete: bool, entries: &[Entry]) {
-        let end_before = self.log.end();
+        let hash_before = self.store.hash();
         let has_filled_gap = self.apply(cx, from, entries);
         if has_filled_gap {
             self.send_closed_hash(cx, from);
         }
         self.catch_up.last = self.log.end();
-        if let Some(cursor) = self.cursors.get_mut(from).filter(|_| self.log.end() > end_before) {
+        if let Some(cursor) = self.cursors.get_mut(from).filter(|_| self.store.hash() != hash_before) {
             cursor.repaired_at = Some(cx.now);
         }
         if complete {
@@ -108,67 +103,35 @@ impl Replication {
         } else if let Some((_, until)) = self.catch_up.source.as_mut().filter(|(source, _)| *source == from) {
             *until = cx.now + request_timeout(cx);
         }
+        if !cx.config.uses_tree() {
+            self.request_missing(cx);
+            self.end_recall_if_arrived(cx);
+        }
         self.push(cx);
     }
 
     /// A peer's digest arrived. Sends the writes that the peer lacks.
-    ///
-    /// If the state travels by digests alone, this node also requests what it lacks (van Renesse and others, "Efficient reconciliation and
-    /// flow control for anti-entropy protocols", 2008, without the flow control).
     pub(crate) fn handle_digest(&mut self, cx: &mut Context, from: NodeId, theirs: &Digest) {
-        let versions = self.compare_versions(theirs);
-        let mut lacking_here = Vec::new();
-        let mut lacking_there = Vec::new();
-        for &(writer, mine, theirs) in &versions {
-            match mine.cmp(&theirs) {
-                Ordering::Less => lacking_here.push((writer, mine)),
-                Ordering::Equal => {}
-                Ordering::Greater => lacking_there.push((writer, theirs)),
-            }
-        }
-        if matches!(cx.config.state, StateTransfer::Digest { .. }) {
-            request(cx, from, lacking_here);
-            self.send_after(cx, from, &lacking_there);
-            // A restarted node stops recovering its earlier writes once it has all that the peer knows.
-            let me = cx.start.me;
-            if versions.iter().any(|(writer, mine, theirs)| *writer == me && (1..=*mine).contains(theirs)) {
-                self.end_recall(cx);
-            }
-            return;
-        }
         let Some(requests) = self.record_digest_part(from, theirs.first == 0, theirs.is_last()) else {
             return;
         };
-        if cx.config.uses_tree() {
-            return self.queue_repairs(cx, from, &lacking_there, theirs.is_last());
-        }
-        let mut batches = writes_after(&lacking_there, &self.store);
-        // The last part gets an answer even if nothing is missing. The peer then knows that it has everything.
-        let last = batches.pop().or_else(|| theirs.is_last().then(Vec::new));
-        for entries in batches {
-            cx.send(from, Channel::Stream, Cause::Delta, Body::Delta { complete: false, entries });
-        }
-        if let Some(entries) = last {
-            let complete = theirs.is_last();
-            cx.send(from, Channel::Stream, Cause::Delta, Body::Delta { complete, entries });
-        }
-        if requests {
-            request(cx, from, lacking_here);
-        }
-    }
-
-    /// Sends the writes of these writers that are newer than these versions.
-    pub(super) fn send_after(&mut self, cx: &mut Context, to: NodeId, versions: &[(NodeId, u64)]) {
-        for entries in writes_after(versions, &self.store) {
-            // Otherwise the log would send the same writes again.
-            for entry in &entries {
-                self.log.record_duplicate(entry.dot, cx.links.bit(to));
+        let mut lacking_here = Vec::new();
+        let mut lacking_there = Vec::new();
+        for (writer, mine, theirs) in self.compare_versions(theirs) {
+            if mine < theirs {
+                lacking_here.push((writer, mine));
+            } else {
+                lacking_there.push((writer, theirs));
             }
-            cx.send(to, Channel::Stream, Cause::Delta, Body::Delta { complete: false, entries });
+        }
+        // The last part gets an answer even if nothing is missing. The peer then knows that it has everything.
+        self.queue_repairs(cx, from, &lacking_there, theirs.is_last());
+        if requests && !lacking_here.is_empty() {
+            cx.send(from, Channel::Stream, Cause::Digest, Body::Want { eager: false, after: lacking_here });
         }
     }
 
-    /// The writers whose versions may differ, ascending, with this node's version and the peer's.
+    /// The writers whose versions differ, ascending, with this node's version and the peer's.
     pub(super) fn compare_versions(&self, theirs: &Digest) -> Vec<(NodeId, u64, u64)> {
         let mine = self.store.state();
         let first = NodeId(theirs.first);
@@ -177,34 +140,32 @@ impl Replication {
             // All writers without a change since the start have equal versions.
             let changed = mine.changed_logs(first, end).iter().chain(state.changed_logs(first, end));
             let mut writers: Vec<NodeId> = changed.map(|(writer, _)| *writer).collect();
-            writers.sort_unstable();
+            // Both halves are sorted, and the stable sort only merges them.
+            writers.sort();
             writers.dedup();
             return writers
                 .into_iter()
                 .map(|writer| (writer, mine.version(writer), state.version(writer)))
+                .filter(|(_, mine, theirs)| mine != theirs)
                 .collect();
         }
         let mut theirs: Vec<_> = theirs.versions.iter().collect();
         theirs.sort_unstable();
-        let mut versions = Vec::with_capacity(theirs.len());
+        let mut versions = Vec::new();
         let mut theirs = theirs.into_iter().peekable();
-        let only_there = |(writer, version)| (mine.version(writer) == 0).then_some((writer, 0, version));
+        let only_there =
+            |(writer, version)| (version > 0 && mine.version(writer) == 0).then_some((writer, 0, version));
         for (writer, version) in mine.versions().filter(|(writer, _)| (first..end).contains(writer)) {
             while let Some(earlier) = theirs.next_if(|(other, _)| *other < writer) {
                 versions.extend(only_there(earlier));
             }
             let their_version =
                 theirs.next_if(|(other, _)| *other == writer).map_or(0, |(_, version)| version);
-            versions.push((writer, version, their_version));
+            if version != their_version {
+                versions.push((writer, version, their_version));
+            }
         }
         versions.extend(theirs.filter_map(only_there));
         versions
-    }
-}
-
-/// Requests the writes of these writers that are newer than these versions.
-fn request(cx: &mut Context, to: NodeId, after: Vec<(NodeId, u64)>) {
-    if !after.is_empty() {
-        cx.send(to, Channel::Stream, Cause::Digest, Body::Want { eager: false, after });
     }
 }

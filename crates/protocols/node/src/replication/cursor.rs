@@ -6,13 +6,12 @@
 
 use std::{cmp::Reverse, time::Duration};
 
-use rumormill_protocol::{Cause, Channel, Dot, NodeId, Time};
+use rumormill_protocol::{Cause, Channel, Dot, Entry, NodeId, Time};
 
-use super::{Replication, batches::weight, recent_since};
+use super::{Replication, recent_since};
 use crate::{
     config::Dissemination,
     node::{Context, LinkRole},
-    util::limits::CHUNK_BYTES,
     wire::Body,
 };
 
@@ -28,8 +27,6 @@ const ANNOUNCE_BATCH: u64 = 64;
 pub(super) struct Cursor {
     /// The first write that the peer may lack. Unknown until the peer has sent a Hello or a digest.
     position: Option<u64>,
-    /// Whether the peer has all earlier writes. Only peers that receive no announcements use this.
-    complete: bool,
     /// The length of the log when this node answered the first part of the peer's digest.
     answered_from: u64,
     /// The peer lacks writes before the cursor, so only its digest helps.
@@ -66,17 +63,25 @@ impl Replication {
         if cx.config.has_exchanges() {
             // A later Hello leaves the cursor where it is. An unknown position waits for the next exchange.
             cursor.position = cursor.position.or(equal_at);
-            cursor.complete = cursor.position.is_some();
+            if self.peers_awaiting_writes.remove(&peer) {
+                self.tell(cx, peer);
+            }
             return;
         }
         let doubted = std::mem::take(&mut cursor.doubted);
         cursor.position = equal_at.or_else(|| recent.filter(|_| !doubted));
-        cursor.complete = equal_at.is_some();
         if cursor.position.is_none() {
             cx.send(peer, Channel::Stream, Cause::Digest, Body::AskDigest);
         }
         if self.peers_awaiting_writes.remove(&peer) {
             self.send_writes(cx, peer);
+        }
+    }
+
+    /// Remembers to send a peer writes after the next Hello.
+    pub(super) fn owe_writes(&mut self, peer: NodeId) {
+        if self.cursors.contains(peer) || self.peers_awaiting_writes.len() < MAX_OWED {
+            self.peers_awaiting_writes.insert(peer);
         }
     }
 
@@ -135,7 +140,6 @@ impl Replication {
             && cursor.position.is_some_and(|position| position < begin)
         {
             cursor.position = Some(begin);
-            cursor.complete = false;
         }
     }
 
@@ -146,22 +150,37 @@ impl Replication {
         }
     }
 
-    /// An exchange of periodic deltas. If the position of the peer is unknown or too old, its digest tells what it lacks.
-    pub(super) fn exchange_deltas(&mut self, cx: &mut Context, to: NodeId) {
-        if self.position(cx, to).is_some_and(|position| self.log.reaches(position)) {
-            self.send_after_cursor(cx, to);
-        } else if cx.links.has_greeted(to) {
-            cx.send(to, Channel::Stream, Cause::Digest, Body::AskDigest);
+    /// Whether the log shows all that the peer may lack.
+    pub(super) fn has_position(&self, cx: &Context, peer: NodeId) -> bool {
+        self.position(cx, peer).is_some_and(|position| self.log.reaches(position))
+    }
+
+    /// The peer knows of all writes in the log.
+    pub(super) fn move_to_end(&mut self, peer: NodeId) {
+        if let Some(cursor) = self.cursors.get_mut(peer) {
+            cursor.position = Some(self.log.end());
+        }
+    }
+
+    /// A peer has these writes, ascending, and the earlier ones of their writers. So the log need not send or announce them.
+    pub(super) fn record_held(&mut self, cx: &Context, peer: NodeId, dots: &[Dot]) {
+        let position = self.cursors.get(peer).and_then(|cursor| cursor.position);
+        self.log.record_held(dots, cx.links.bit(peer), position);
+    }
+
+    /// These values have crossed the link with a peer. Only between exchanges can they be far from the end of the log.
+    pub(super) fn record_crossed(&mut self, cx: &Context, peer: NodeId, entries: &[Entry]) {
+        if cx.config.has_exchanges() {
+            let mut dots: Vec<Dot> = entries.iter().map(|entry| entry.dot).collect();
+            dots.sort_unstable();
+            self.record_held(cx, peer, &dots);
         }
     }
 
     /// Sends a peer all writes after its cursor, now or after the next Hello.
-    fn send_after_cursor(&mut self, cx: &mut Context, to: NodeId) {
+    pub(super) fn send_after_cursor(&mut self, cx: &mut Context, to: NodeId) {
         if !cx.config.is_sticky() && cx.config.carries_deltas() && !cx.links.has_greeted(to) {
-            if self.cursors.contains(to) || self.peers_awaiting_writes.len() < MAX_OWED {
-                self.peers_awaiting_writes.insert(to);
-            }
-            return;
+            return self.owe_writes(to);
         }
         let end = self.log.end();
         if end == 0 {
@@ -175,8 +194,7 @@ impl Replication {
         let many = end - position >= ANNOUNCE_BATCH && self.catch_up.is_before_last(position);
         match form(cx, to) {
             Form::Have => self.announce_up_to(cx, to, end),
-            Form::Values if !cx.config.has_tree() => self.send_values(cx, to),
-            Form::Values if many => self.announce_up_to(cx, to, end),
+            Form::Values if many && cx.config.has_tree() => self.announce_up_to(cx, to, end),
             Form::Values => {
                 self.advance(cx, to, end);
                 self.queue_pushes(cx, to, position, end);
@@ -191,43 +209,24 @@ impl Replication {
         Some(start)
     }
 
-    /// Announces the writes before `end` of the log to a peer. The last write of a writer stands for its earlier ones.
+    /// Announces the writes before `end` of the log to a peer.
     pub(super) fn announce_up_to(&mut self, cx: &mut Context, to: NodeId, end: u64) {
-        let Some(start) = self.advance(cx, to, end) else { return };
-        let link = cx.links.bit(to);
-        let mut dots: Vec<Dot> =
-            (start..end).filter_map(|position| self.log.deliver_to(position, link)).collect();
-        dots.sort_unstable_by_key(|dot| (dot.writer, Reverse(dot.counter)));
-        dots.dedup_by_key(|dot| dot.writer);
+        let dots = self.take_unannounced(cx, to, end);
         if !dots.is_empty() {
             cx.send(to, Channel::Stream, Cause::Announce, Body::Have(dots));
         }
     }
 
-    /// Without a tree: sends a peer the values of all writes after its cursor.
-    fn send_values(&mut self, cx: &mut Context, to: NodeId) {
-        let end = self.log.end();
-        let Some(mut position) = self.advance(cx, to, end) else { return };
+    /// Moves the cursor of a peer to `end`. Returns the writes on the way that the peer may lack, ascending. The last write of a writer
+    /// stands for its earlier ones.
+    pub(super) fn take_unannounced(&mut self, cx: &Context, to: NodeId, end: u64) -> Vec<Dot> {
+        let Some(start) = self.advance(cx, to, end) else { return Vec::new() };
         let link = cx.links.bit(to);
-        let is_complete = self.cursors.get(to).is_some_and(|cursor| cursor.complete);
-        while position < end {
-            let mut entries = Vec::new();
-            let mut bytes = 0;
-            while position < end && bytes < CHUNK_BYTES {
-                // A later write of the same key may have replaced this one. It follows further on in the log.
-                if let Some(entry) = self.log.deliver_to(position, link).and_then(|dot| self.store.entry(dot))
-                {
-                    bytes += weight(entry);
-                    entries.push(entry.clone());
-                }
-                position += 1;
-            }
-            if !entries.is_empty() {
-                let body =
-                    if is_complete { Body::Delta { complete: true, entries } } else { Body::Rumors(entries) };
-                cx.send(to, Channel::Stream, Cause::Delta, body);
-            }
-        }
+        let mut dots: Vec<Dot> =
+            (start..end).filter_map(|position| self.log.deliver_to(position, link)).collect();
+        dots.sort_unstable_by_key(|dot| (dot.writer, Reverse(dot.counter)));
+        dots.dedup_by_key(|dot| dot.writer);
+        dots
     }
 
     /// A part of the peer's digest arrived. The last part moves the peer's cursor to the end that the log had at the first part. Returns
@@ -239,7 +238,6 @@ impl Replication {
         }
         if is_last {
             cursor.position = Some(cursor.answered_from);
-            cursor.complete = true;
             return Some(std::mem::take(&mut cursor.requests));
         }
         Some(cursor.requests)
@@ -257,8 +255,8 @@ impl Replication {
 /// How a peer receives writes at present.
 fn form(cx: &Context, to: NodeId) -> Form {
     match cx.config.dissemination {
-        Dissemination::Push | Dissemination::Periodic { .. } => Form::Values,
-        Dissemination::Pull | Dissemination::PushPull => Form::Have,
+        Dissemination::Push | Dissemination::PeriodicPush { .. } => Form::Values,
+        Dissemination::Pull | Dissemination::PushPull | Dissemination::Periodic { .. } => Form::Have,
         Dissemination::Tree if is_eager(cx, to) => Form::Values,
         Dissemination::Tree => Form::Have,
     }

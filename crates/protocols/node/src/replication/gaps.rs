@@ -48,7 +48,13 @@ impl Replication {
     }
 
     /// A peer lists its closed writes. It gets about [`CHUNK_BYTES`] of those that it lacks, and compares again if they fill a gap.
-    pub(crate) fn handle_inventory(&self, cx: &mut Context, from: NodeId, answer: bool, mut dots: Vec<Dot>) {
+    pub(crate) fn handle_inventory(
+        &mut self,
+        cx: &mut Context,
+        from: NodeId,
+        answer: bool,
+        mut dots: Vec<Dot>,
+    ) {
         dots.sort_unstable();
         let by_writer = dots.chunk_by(|previous, next| previous.writer == next.writer);
         let mut entries = Vec::new();
@@ -60,9 +66,9 @@ impl Replication {
             bytes += weight(entry);
             entries.push(entry.clone());
         }
-        if !entries.is_empty() {
+        if !entries.is_empty() && !self.is_sending_to(from) {
             entries.sort_unstable_by_key(|entry| entry.dot);
-            cx.send(from, Channel::Stream, Cause::Delta, Body::Delta { complete: false, entries });
+            self.send_counted(cx, from, Cause::Delta, Body::Delta { complete: false, entries }, bytes);
         }
         if !answer {
             self.send_inventory(cx, from, by_writer.map(|held| held[0].writer).collect(), true);

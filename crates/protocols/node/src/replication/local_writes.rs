@@ -25,6 +25,8 @@ pub(super) struct LocalWrites {
     waiting: VecDeque<LocalWrite>,
     /// Whether a sweep of the earlier generations waits too.
     owes_sweep: bool,
+    /// Whether a peer with any writes has told all its versions in an exchange.
+    pub(super) has_seen_versions: bool,
 }
 
 /// A requested write.
@@ -68,6 +70,13 @@ impl Replication {
             self.local.owes_sweep = true;
         } else {
             self.sweep(cx);
+        }
+    }
+
+    /// Ends the wait if this node has all its earlier writes that peers have named in exchanges.
+    pub(super) fn end_recall_if_arrived(&mut self, cx: &mut Context) {
+        if self.local.has_seen_versions && !self.missing.contains(cx.start.me) {
+            self.end_recall(cx);
         }
     }
 

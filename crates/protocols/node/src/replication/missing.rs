@@ -2,12 +2,13 @@ use std::{collections::BTreeMap, time::Duration};
 
 use rumormill_protocol::{Dot, NodeId, Time};
 
-/// The greatest number of writers with missing writes that a node remembers. The comparison of digests finds the missing writes of further
-/// writers later.
-const MAX_WRITERS: usize = 4096;
+use crate::util::limits::DIGEST_WRITERS;
 
-/// For each writer, the number of peers that this node remembers as sources of its missing writes.
-const MAX_PEERS: usize = 8;
+/// The greatest number of writers with missing writes that a node remembers. One request can name them all.
+const MAX_WRITERS: usize = DIGEST_WRITERS as usize;
+
+/// For each writer, the number of peers that this node remembers as sources of its missing writes. A node has no more partners.
+const MAX_PEERS: usize = 64;
 
 /// The time after which a measured lateness counts half.
 const LATENESS_HALF_LIFE: Duration = Duration::from_secs(2);
@@ -33,20 +34,27 @@ struct Writes {
     /// The greatest announced counter.
     counter: u64,
     /// The peers that announced missing writes of this writer, in the order in which this node asks them.
-    peers: Vec<NodeId>,
+    sources: Vec<Source>,
     /// The time of the first announcement, or of the last arrival of a write of this writer.
     since: Time,
     check_at: Time,
     stage: Stage,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// A peer with the greatest counter that it has announced.
+#[derive(Clone, Copy, Debug)]
+struct Source {
+    peer: NodeId,
+    counter: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
 enum Stage {
     /// The writes may be on their way.
     Announced,
     /// A later write has arrived, so they are not.
     Overtaken,
-    Requested(NodeId),
+    Requested(Source),
 }
 
 /// The state of a peer that has missing writes.
@@ -69,19 +77,25 @@ pub(crate) struct Patience {
 
 impl Missing {
     /// A peer has a writer's writes up to `last`, which this node lacks. The node requests them after `delay`, unless they arrive before.
-    pub(crate) fn add_announced(&mut self, now: Time, delay: Duration, last: Dot, peer: NodeId) {
-        let Some(writes) = self.entry(now, now + delay.min(LATENESS_HALF_LIFE), last.writer) else { return };
-        // Without a delay, writes come only on request. An open request does not cover a later write.
-        if last.counter > writes.counter && delay.is_zero() {
-            writes.stage = Stage::Announced;
-            writes.check_at = now;
-        }
+    /// Returns whether there was room to remember them.
+    pub(crate) fn add_announced(&mut self, now: Time, delay: Duration, last: Dot, peer: NodeId) -> bool {
+        let Some(writes) = self.entry(now, now + delay.min(LATENESS_HALF_LIFE), last.writer) else {
+            return false;
+        };
         writes.counter = writes.counter.max(last.counter);
-        if writes.peers.len() < MAX_PEERS && !writes.peers.contains(&peer) {
-            writes.peers.push(peer);
+        if let Some(source) = writes.sources.iter_mut().find(|source| source.peer == peer) {
+            source.counter = source.counter.max(last.counter);
+        } else if writes.sources.len() < MAX_PEERS {
+            writes.sources.push(Source { peer, counter: last.counter });
         }
         let check_at = writes.check_at;
         self.check_by(check_at);
+        true
+    }
+
+    /// Whether announced writes of this writer are missing.
+    pub(crate) fn contains(&self, writer: NodeId) -> bool {
+        self.by_writer.contains_key(&writer)
     }
 
     /// A peer sent writes up to `last`, but this node lacks earlier ones. The node requests all of them from this peer immediately.
@@ -89,25 +103,28 @@ impl Missing {
         let Some(writes) = self.entry(now, now, last.writer) else { return };
         writes.counter = writes.counter.max(last.counter);
         // The answer to an open request contains all that the peer sent before it.
-        if writes.stage != Stage::Requested(peer) {
-            writes.peers.retain(|other| *other != peer);
-            writes.peers.insert(0, peer);
-            writes.peers.truncate(MAX_PEERS);
+        if !matches!(writes.stage, Stage::Requested(source) if source.peer == peer) {
+            writes.sources.retain(|source| source.peer != peer);
+            writes.sources.insert(0, Source { peer, counter: last.counter });
+            writes.sources.truncate(MAX_PEERS);
             writes.stage = Stage::Overtaken;
             writes.check_at = now;
             self.check_by(now);
         }
     }
 
-    /// New writes up to `last` arrived from a peer. Further ones of this writer are probably on their way.
-    pub(crate) fn record_arrival(&mut self, now: Time, last: Dot, peer: NodeId) {
+    /// New writes up to `last` arrived. Further ones of this writer are probably on their way.
+    pub(crate) fn record_arrival(&mut self, now: Time, last: Dot) {
         let Some(writes) = self.by_writer.get_mut(&last.writer) else { return };
         writes.since = now;
-        if writes.stage == Stage::Requested(peer) {
-            writes.stage = Stage::Announced;
-        }
+        writes.sources.retain(|source| source.counter > last.counter);
         if last.counter >= writes.counter {
             self.by_writer.remove(&last.writer);
+            self.next.take_if(|_| self.by_writer.is_empty());
+        } else if matches!(writes.stage, Stage::Requested(source) if source.counter <= last.counter) {
+            writes.stage = Stage::Announced;
+            writes.check_at = now;
+            self.check_by(now);
         }
     }
 
@@ -158,7 +175,7 @@ impl Missing {
             }
             let waits_until = match writes.stage {
                 Stage::Announced => writes.since + patience.before_request,
-                Stage::Requested(peer) if state_of(peer) == SourceState::Sending => {
+                Stage::Requested(source) if state_of(source.peer) == SourceState::Sending => {
                     writes.since + ANSWER_TIMEOUT_MAX
                 }
                 Stage::Requested(_) | Stage::Overtaken => now,
@@ -168,13 +185,13 @@ impl Missing {
                 writes.check_at = waits_until.min(now + LATENESS_HALF_LIFE);
                 return true;
             }
-            writes.peers.retain(|peer| state_of(*peer) != SourceState::Disconnected);
-            if writes.peers.is_empty() {
+            writes.sources.retain(|source| state_of(source.peer) != SourceState::Disconnected);
+            if writes.sources.is_empty() {
                 return false;
             }
-            let peer = writes.peers.remove(0);
-            requests.entry(peer).or_default().push(writer);
-            writes.stage = Stage::Requested(peer);
+            let source = writes.sources.remove(0);
+            requests.entry(source.peer).or_default().push(writer);
+            writes.stage = Stage::Requested(source);
             writes.check_at = now + patience.for_answer;
             true
         });
@@ -186,7 +203,8 @@ impl Missing {
         if self.by_writer.len() >= MAX_WRITERS && !self.by_writer.contains_key(&writer) {
             return None;
         }
-        let new = || Writes { counter: 0, peers: Vec::new(), since: now, check_at, stage: Stage::Announced };
+        let new =
+            || Writes { counter: 0, sources: Vec::new(), since: now, check_at, stage: Stage::Announced };
         Some(self.by_writer.entry(writer).or_insert_with(new))
     }
 
@@ -233,7 +251,7 @@ mod tests {
         let mut missing = Missing::default();
         missing.add_announced(at(0), DELAY, dot(3), NodeId(1));
         missing.measure_lateness(at(80), WRITER);
-        missing.record_arrival(at(80), dot(3), NodeId(5));
+        missing.record_arrival(at(80), dot(3));
         assert!(asked(&mut missing, 100).is_empty());
         assert_eq!(missing.next_deadline(), None);
         let lateness_ms = [80, 2_080, 60_000].map(|millis| missing.lateness(at(millis)).as_millis());
@@ -247,7 +265,7 @@ mod tests {
         missing.add_announced(at(0), DELAY, dot(16), NodeId(1));
         for counter in 1..100 {
             missing.add_announced(at(10 * counter), DELAY, dot(counter + 16), NodeId(1));
-            missing.record_arrival(at(10 * counter), dot(counter), NodeId(5));
+            missing.record_arrival(at(10 * counter), dot(counter));
             assert!(asked(&mut missing, 10 * counter).is_empty(), "at {counter}");
         }
         assert!(asked(&mut missing, 1_089).is_empty());
@@ -265,6 +283,19 @@ mod tests {
     }
 
     #[test]
+    fn after_an_answer_the_node_asks_only_a_peer_that_has_more() {
+        let mut missing = Missing::default();
+        for (peer, counter) in [(1, 3), (3, 3), (4, 5)] {
+            missing.add_announced(at(0), DELAY, dot(counter), NodeId(peer));
+        }
+        assert_eq!(asked(&mut missing, 100), [1]);
+        missing.record_arrival(at(110), dot(2));
+        assert!(asked(&mut missing, 300).is_empty(), "write 3 is on its way");
+        missing.record_arrival(at(300), dot(3));
+        assert_eq!(asked(&mut missing, 400), [4]);
+    }
+
+    #[test]
     fn the_lists_are_bounded() {
         let mut missing = Missing::default();
         for number in 0..2 * MAX_WRITERS as u32 {
@@ -273,6 +304,6 @@ mod tests {
             missing.add_overtaken(at(0), dot(1), NodeId(number));
         }
         assert_eq!(missing.by_writer.len(), MAX_WRITERS);
-        assert_eq!(missing.by_writer[&WRITER].peers.len(), MAX_PEERS);
+        assert_eq!(missing.by_writer[&WRITER].sources.len(), MAX_PEERS);
     }
 }

@@ -1,18 +1,20 @@
-//! Flow control for the values that a node of the tree sends.
+//! Flow control for all values that a node sends.
 //!
-//! Writes wait in a backlog for each peer. They leave in batches, as far as the peer's window allows. So an overloaded cluster falls
+//! Writes and pages of full state wait for each peer. They leave in batches, as far as the peer's window allows. So an overloaded cluster falls
 //! behind, but sends each value once, and its probes still arrive in time.
 
 mod backlog;
 mod window;
 
-use rumormill_protocol::{BACKLOG_BYTES, Cause, Channel, Dot, NodeId, Time};
+use std::{collections::VecDeque, ops::Range, time::Duration};
+
+use rumormill_protocol::{BACKLOG_BYTES, Cause, Channel, Dot, NodeId, Status, Time};
 
 use self::{
     backlog::{Backlog, Reason},
     window::{Window, clock_us},
 };
-use super::Replication;
+use super::{Replication, store::StatePage};
 use crate::{
     node::Context,
     util::{
@@ -25,14 +27,33 @@ use crate::{
 /// The number of batches that leave immediately after a quiet time.
 const BATCH_BURST: u32 = 4;
 
+/// A receipt that is this late shows a long queue. An even later one shows a broken path.
+const LATE_RECEIPT: Range<Duration> = Duration::from_millis(750)..Duration::from_secs(10);
+
 /// The values that wait for one peer, and the limits for them.
 #[derive(Debug, Default)]
 pub(super) struct Outbox {
     backlog: Backlog,
+    /// The rest of a transfer of full state.
+    pages: VecDeque<StatePage>,
     window: Window,
     batches: TokenBucket,
     /// The time of the last batch. Messages of the same moment share its packets, so they need no token.
     batch_at: Option<Time>,
+}
+
+impl Outbox {
+    /// Takes the next page, or a part of it on a slow link.
+    fn pop_page(&mut self) -> Option<StatePage> {
+        // Equal cuts at many nodes let the simulator compress a part once.
+        let (page, rest) = self.pages.pop_front()?.split(1 << self.window.message_bytes().ilog2());
+        if let Some(rest) = rest {
+            self.pages.push_front(rest);
+        } else if self.pages.is_empty() {
+            self.pages.shrink_to_fit();
+        }
+        Some(page)
+    }
 }
 
 /// Answers a peer that asks for a receipt.
@@ -41,7 +62,7 @@ pub(crate) fn send_receipt(cx: &mut Context, to: NodeId) {
 }
 
 impl Replication {
-    /// Queues the writes of the log for an eager link, up to the position `end`.
+    /// Queues the writes of the log for a peer, up to the position `end`.
     pub(super) fn queue_pushes(&mut self, cx: &mut Context, to: NodeId, start: u64, end: u64) {
         let link = cx.links.bit(to);
         for position in start..end {
@@ -72,6 +93,56 @@ impl Replication {
             self.outbox(to).backlog.complete();
         }
         self.send_backlog(cx, to);
+    }
+
+    /// Measures the delay of a new connection before an exchange fills its queue. A later first receipt would take the queue for the path.
+    pub(crate) fn measure_path(&mut self, cx: &mut Context, peer: NodeId) {
+        if cx.config.has_exchanges() {
+            ask_for_receipt(cx, peer, &mut self.outbox(peer).window);
+        }
+    }
+
+    /// Queues the whole state.
+    pub(super) fn queue_pages(&mut self, cx: &mut Context, to: NodeId, pages: Vec<StatePage>) {
+        self.outbox(to).pages = pages.into();
+        self.send_backlog(cx, to);
+    }
+
+    /// Sends a message of about `bytes` to a connected peer immediately. It takes room in the window.
+    pub(super) fn send_counted(
+        &mut self,
+        cx: &mut Context,
+        to: NodeId,
+        cause: Cause,
+        body: Body,
+        bytes: usize,
+    ) {
+        if cx.links.is_up(to) {
+            let window = &mut self.outbox(to).window;
+            ask_for_receipt(cx, to, window);
+            cx.send(to, Channel::Stream, cause, body);
+            window.record_sent(bytes);
+            ask_for_receipt(cx, to, window);
+        }
+    }
+
+    /// Whether the window of a peer is full. Values wait only then, apart from the short wait for a batch.
+    pub(super) fn is_sending_to(&self, peer: NodeId) -> bool {
+        self.outboxes.get(peer).is_some_and(|outbox| !outbox.window.is_open())
+    }
+
+    /// Whether a peer's receipt is overdue.
+    pub(super) fn is_stalled(&self, cx: &Context, peer: NodeId) -> bool {
+        self.outboxes.get(peer).is_some_and(|outbox| LATE_RECEIPT.start <= outbox.window.lateness(cx.now))
+    }
+
+    /// Whether the receipts of several live peers are late. The queue is then probably at this node's own uplink.
+    pub(super) fn is_congested(&self, cx: &Context) -> bool {
+        let mut late = self.outboxes.iter().filter(|(peer, outbox)| {
+            LATE_RECEIPT.contains(&outbox.window.lateness(cx.now))
+                && cx.members.status(*peer) == Status::Alive
+        });
+        late.nth(1).is_some()
     }
 
     /// The link with a peer has become lazy. The peer gets the writes that waited for it over other links, so this node only announces them.
@@ -132,14 +203,19 @@ impl Replication {
 
     /// Sends a peer as much of its backlog as the limits allow.
     fn send_backlog(&mut self, cx: &mut Context, to: NodeId) {
-        let Some(outbox) = self.outboxes.get_mut(to) else { return };
         let interval = cx.config.batch_interval;
-        loop {
+        while let Some(outbox) = self.outboxes.get_mut(to) {
             // A window that has shrunk can need a receipt before anything is sent.
-            if outbox.window.poll_request(cx.now) {
-                cx.send(to, Channel::Stream, Cause::Announce, Body::AskReceipt);
+            ask_for_receipt(cx, to, &mut outbox.window);
+            if !outbox.window.is_open() {
+                return;
             }
-            if outbox.backlog.is_empty() || !outbox.window.is_open() {
+            if let Some(page) = outbox.pop_page() {
+                outbox.window.record_sent(page.bytes_max());
+                cx.send(to, Channel::Stream, Cause::FullState, Body::FullState(page));
+                continue;
+            }
+            if outbox.backlog.is_empty() {
                 return;
             }
             if outbox.batch_at != Some(cx.now) && !outbox.backlog.has_repairs() {
@@ -153,12 +229,23 @@ impl Replication {
             }
             let bytes_max = outbox.window.receipt_bytes().min(CHUNK_BYTES);
             let Some((body, bytes)) = outbox.backlog.pop(&self.store, bytes_max) else { return };
-            cx.send(to, Channel::Stream, Cause::Delta, body);
             outbox.window.record_sent(bytes);
+            // The backlog also sends the writes that were applied while it waited.
+            if let Body::Delta { entries, .. } | Body::Rumors(entries) | Body::Run { entries, .. } = &body {
+                self.record_crossed(cx, to, entries);
+            }
+            cx.send(to, Channel::Stream, Cause::Delta, body);
         }
     }
 
     fn outbox(&mut self, peer: NodeId) -> &mut Outbox {
         self.outboxes.get_or_insert_default(peer)
+    }
+}
+
+/// Asks for a receipt, if one is due.
+fn ask_for_receipt(cx: &mut Context, to: NodeId, window: &mut Window) {
+    if window.poll_request(cx.now) {
+        cx.send(to, Channel::Stream, Cause::Announce, Body::AskReceipt);
     }
 }

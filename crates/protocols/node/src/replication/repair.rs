@@ -2,8 +2,10 @@
 //!
 //! Under load, an announcement overtakes its write, because the write waits in the backlogs of the tree. A request would then send the
 //! value twice, and add to the load. So a node waits twice as long as other announced writes took. Without load, it waits one gossip interval.
+//!
+//! Without a tree, values come only on request, so a node asks immediately. It asks one peer at a time for the writes of a writer.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use rumormill_protocol::{Cause, Channel, Dot, NodeId, Time};
 
@@ -22,16 +24,21 @@ use crate::{
 impl Replication {
     /// A peer announces writes.
     pub(crate) fn handle_have(&mut self, cx: &mut Context, from: NodeId, dots: &[Dot]) {
-        if !cx.config.carries_deltas() {
-            return;
-        }
-        self.log.record_announced(dots, cx.links.bit(from));
+        self.record_held(cx, from, dots);
         self.unqueue(from, dots);
         let delay = self.patience(cx).before_request;
+        let mut overflow = BTreeSet::new();
         for dot in dots {
-            if dot.writer.index() < MAX_MEMBERS && dot.counter > self.store.version(dot.writer) {
-                self.missing.add_announced(cx.now, delay, *dot, from);
+            if dot.writer.index() < MAX_MEMBERS
+                && dot.counter > self.store.version(dot.writer)
+                && !self.missing.add_announced(cx.now, delay, *dot, from)
+            {
+                overflow.insert(dot.writer);
             }
+        }
+        // A peer tells each change only once.
+        if cx.config.has_exchanges() && !overflow.is_empty() {
+            self.send_want(cx, from, false, overflow.into_iter().take(DIGEST_WRITERS as usize));
         }
         self.request_missing(cx);
     }
@@ -43,24 +50,26 @@ impl Replication {
         }
     }
 
-    /// A peer announces its versions. This node answers with its newer ones.
+    /// A peer announces its versions. Outside of an exchange, this node answers with its newer ones.
     pub(crate) fn handle_versions(&mut self, cx: &mut Context, from: NodeId, theirs: &Digest) {
-        if !cx.config.uses_tree() {
-            return;
-        }
         let mut newer_here = Vec::new();
         let mut newer_there = Vec::new();
         for (writer, mine, theirs) in self.compare_versions(theirs) {
             if mine > theirs {
                 newer_here.push(Dot { writer, counter: mine });
-            } else if mine < theirs {
+            } else {
                 newer_there.push(Dot { writer, counter: theirs });
             }
         }
-        for dots in newer_here.chunks(DIGEST_WRITERS as usize) {
-            cx.send(from, Channel::Stream, Cause::Digest, Body::Have(dots.to_vec()));
+        if cx.config.has_exchanges() {
+            self.local.has_seen_versions |= theirs.is_last() && theirs.versions.iter().next().is_some();
+        } else {
+            for dots in newer_here.chunks(DIGEST_WRITERS as usize) {
+                cx.send(from, Channel::Stream, Cause::Digest, Body::Have(dots.to_vec()));
+            }
         }
         self.handle_have(cx, from, &newer_there);
+        self.end_recall_if_arrived(cx);
     }
 
     #[inline]
@@ -71,29 +80,29 @@ impl Replication {
     /// Requests announced writes that did not arrive in time. The link over which they should have come is gone, so the requested peer
     /// replaces it in the tree.
     pub(crate) fn request_missing(&mut self, cx: &mut Context) {
-        if cx.config.has_tree() && self.catch_up.is_running(cx.now) {
+        if cx.config.uses_tree() && self.catch_up.is_running(cx.now) {
             // The source probably sends the same writes.
             return self.missing.postpone(cx.now + cx.config.gossip_interval);
         }
         let patience = self.patience(cx);
         let state_of = |peer| match self.cursors.get(peer) {
             None => SourceState::Disconnected,
-            Some(cursor)
-                if cx.config.has_tree() && cursor.has_repaired_within(cx.now, patience.for_answer) =>
-            {
-                SourceState::Sending
-            }
+            Some(cursor) if cursor.has_repaired_within(cx.now, patience.for_answer) => SourceState::Sending,
             Some(_) => SourceState::Idle,
         };
         for (peer, writers) in self.missing.take_due_requests(cx.now, patience, state_of) {
             // In a congested tree, late writes are more likely than a lost link. Another link would add to the load.
-            let eager = cx.config.has_tree() && !self.missing.is_congested(cx.now);
+            let eager = cx.config.uses_tree() && !self.missing.is_congested(cx.now);
             if eager {
                 self.add_backup(cx, peer);
             }
-            let after = writers.into_iter().map(|writer| (writer, self.store.version(writer))).collect();
-            cx.send(peer, Channel::Stream, Cause::Announce, Body::Want { eager, after });
+            self.send_want(cx, peer, eager, writers.into_iter());
         }
+    }
+
+    fn send_want(&self, cx: &mut Context, to: NodeId, eager: bool, writers: impl Iterator<Item = NodeId>) {
+        let after = writers.map(|writer| (writer, self.store.version(writer))).collect();
+        cx.send(to, Channel::Stream, Cause::Announce, Body::Want { eager, after });
     }
 
     /// A peer requests the writes of some writers that are newer than the given versions. With `eager` it also wants new writes
@@ -105,10 +114,7 @@ impl Replication {
         eager: bool,
         after: &[(NodeId, u64)],
     ) {
-        if !cx.config.uses_tree() {
-            return self.send_after(cx, from, after);
-        }
-        if eager {
+        if eager && cx.config.uses_tree() {
             self.add_backup(cx, from);
         }
         self.queue_repairs(cx, from, after, false);
@@ -121,7 +127,7 @@ impl Replication {
     }
 
     fn patience(&self, cx: &Context) -> Patience {
-        if !cx.config.has_tree() {
+        if !cx.config.uses_tree() {
             return Patience { before_request: Duration::ZERO, for_answer: request_timeout(cx) };
         }
         let backlog = 2 * self.missing.lateness(cx.now);

@@ -118,6 +118,8 @@ mod kind {
     pub(super) const RECEIPT: u8 = 24;
     pub(super) const CLOSED: u8 = 25;
     pub(super) const INVENTORY: u8 = 26;
+    pub(super) const EXCHANGE: u8 = 27;
+    pub(super) const CHANGES: u8 = 28;
 }
 
 const fn kind_of(body: &Body) -> u8 {
@@ -149,6 +151,8 @@ const fn kind_of(body: &Body) -> u8 {
         Body::Receipt { .. } => kind::RECEIPT,
         Body::Closed { .. } => kind::CLOSED,
         Body::Inventory { .. } => kind::INVENTORY,
+        Body::Exchange => kind::EXCHANGE,
+        Body::Changes(_) => kind::CHANGES,
     }
 }
 
@@ -253,6 +257,8 @@ mod tests {
             Body::Versions(Digest { first: 0, end: 9, versions: vec![(NodeId(2), 8)].into() }),
             Body::Run { after: 1 << 40, entries: vec![entry(1, 9, b"one"), entry(1, 12, b"two")] },
             Body::AskReceipt,
+            Body::Exchange,
+            Body::Changes([0, 1, 2, 9, 98, 99, 100].map(|writer| entry(writer, 300, b"").dot).to_vec()),
             Body::Receipt { arrived_at_us: u32::MAX },
             Body::Rumors(vec![
                 Entry { tag: Tag::new(true, Vec::new()), ..entry(1, 10, b"") },

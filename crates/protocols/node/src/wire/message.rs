@@ -97,6 +97,10 @@ pub enum Body {
     Digest(Digest),
     /// Announces the versions of a range of writers. The receiver requests what it lacks, unless that arrives along the tree.
     Versions(Digest),
+    /// Announces the versions that have changed since the last exchange of these two nodes, ascending by writer.
+    Changes(Vec<Dot>),
+    /// Asks for the receiver's part of an exchange: its state, its versions or their changes.
+    Exchange,
     /// Writes that the receiver lacks, in the order in which the sender applied them.
     Delta {
         /// Whether the receiver now has all that the sender has.

@@ -38,3 +38,15 @@ pub(crate) fn key_field(entry: &Entry) -> u64 {
     let has_context = if entry.tag.context().is_empty() { 0 } else { HAS_CONTEXT };
     entry.key.len() as u64 | ((deletes | has_context) << KEY_LENGTH_BITS)
 }
+
+/// The numbers that name the writers of a digest, which ascend from `first`. Each range of consecutive writers has twice the number of
+/// writers skipped before it. A range of several writers adds 1 to that, and its length follows.
+pub(crate) fn writer_numbers(first: u32, versions: &[(NodeId, u64)]) -> impl Iterator<Item = u64> {
+    let mut next = u64::from(first);
+    versions.chunk_by(|(previous, _), (writer, _)| previous.0 + 1 == writer.0).flat_map(move |range| {
+        let skipped = u64::from(range[0].0.0) - next;
+        let length = range.len() as u64;
+        next += skipped + length;
+        std::iter::once(2 * skipped + u64::from(length > 1)).chain((length > 1).then_some(length))
+    })
+}

@@ -21,6 +21,7 @@ fn in_each_world(test: impl Fn(&mut World)) {
         Config { state: StateTransfer::Full { every }, ..Config::default() },
         Config { state: StateTransfer::Digest { every }, ..Config::default() },
         Config { dissemination: Dissemination::Periodic { every }, ..Config::default() },
+        Config { dissemination: Dissemination::PeriodicPush { every }, ..Config::default() },
         Config { dissemination: Dissemination::Tree, ..Config::default() },
         Config { peers: Peers::Uniform, ..Config::default() },
     ] {

@@ -34,7 +34,7 @@ struct Pending {
 /// The reason why writes wait for a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reason {
-    /// They follow the tree. The peer may lack earlier ones.
+    /// The peer has not asked for them, and may lack earlier ones.
     Push,
     /// The peer has named its version, and lacks exactly these.
     Repair,

@@ -27,6 +27,8 @@ const RECEIPTS: usize = 4;
 #[derive(Debug)]
 pub(super) struct Window {
     size_bytes: usize,
+    /// The bytes that pass the slowest link of the path in the time between two receipts.
+    message_bytes: usize,
     /// Bytes that no receipt has confirmed.
     unconfirmed_bytes: usize,
     /// The part of them that was sent after the last request.
@@ -53,6 +55,7 @@ impl Default for Window {
     fn default() -> Self {
         Self {
             size_bytes: INITIAL_BYTES,
+            message_bytes: INITIAL_BYTES / RECEIPTS,
             unconfirmed_bytes: 0,
             unrequested_bytes: 0,
             requests: VecDeque::new(),
@@ -72,6 +75,19 @@ impl Window {
     /// Whether this link can be the cause of a queue at the sender's uplink.
     pub(super) const fn is_busy(&self) -> bool {
         self.unconfirmed_bytes >= SMALL_BYTES
+    }
+
+    /// The length of a message behind which probes do not wait too long.
+    pub(super) const fn message_bytes(&self) -> usize {
+        self.message_bytes
+    }
+
+    /// The time by which the next receipt is later than the fastest one. The first one is late from its request on.
+    pub(super) fn lateness(&self, now: Time) -> Duration {
+        let expected = self.one_way_min_us.map_or(Duration::ZERO, |_| self.round_trip_min);
+        self.requests
+            .front()
+            .map_or(Duration::ZERO, |request| now.since(request.sent_at).saturating_sub(expected))
     }
 
     /// The bytes between two requests for a receipt.
@@ -113,6 +129,11 @@ impl Window {
         // A sender with few writes does not use its window. That is no reason to shrink it.
         let size = if queued <= QUEUE_DELAY { needed.max(self.size_bytes) } else { needed };
         self.size_bytes = size.min(MAX_BYTES);
+        if request.in_flight_bytes > 0 {
+            let passing_bytes = request.in_flight_bytes as f64 * QUEUE_DELAY.div_duration_f64(queued);
+            self.message_bytes =
+                (passing_bytes as usize).clamp(BASE_BYTES, RECEIPTS * self.size_bytes) / RECEIPTS;
+        }
         if self.size_bytes >= SMALL_BYTES || is_sender_busy {
             self.small_since = None;
         } else if now.since(*self.small_since.get_or_insert(now)) >= SLOWER_PATH_AFTER {

@@ -38,6 +38,8 @@ enum Source {
         from: Dot,
         /// The write after the last one.
         to: Dot,
+        /// About the greatest length on the wire, without the names of the writers.
+        bytes_max: usize,
         estimate: Option<Arc<PageEstimate>>,
     },
     Read(Vec<Entry>),
@@ -105,7 +107,42 @@ impl Snapshot {
 
 impl StatePage {
     pub(super) fn new(state: &Snapshot, range: &PageRange, estimate: Option<Arc<PageEstimate>>) -> Self {
-        Self(Source::Shared { state: state.clone(), from: range.from, to: range.to, estimate })
+        Self(Source::Shared {
+            state: state.clone(),
+            from: range.from,
+            to: range.to,
+            bytes_max: range.bytes_max,
+            estimate,
+        })
+    }
+
+    /// About the greatest length on the wire.
+    pub(crate) fn bytes_max(&self) -> usize {
+        match &self.0 {
+            Source::Shared { bytes_max, .. } => *bytes_max,
+            Source::Read(entries) => run_bytes_max(entries),
+        }
+    }
+
+    /// Cuts a page after `first_bytes`, if it is twice as long. Both parts have exact lengths in a simulation.
+    pub(crate) fn split(self, first_bytes: usize) -> (Self, Option<Self>) {
+        let Source::Shared { ref state, from, to, bytes_max, .. } = self.0 else { return (self, None) };
+        let part = |from, to, bytes_max| {
+            Self(Source::Shared { state: state.clone(), from, to, bytes_max, estimate: None })
+        };
+        if bytes_max >= 2 * first_bytes {
+            let mut bytes = 0;
+            for entry in self.entries() {
+                if bytes >= first_bytes {
+                    return (
+                        part(from, entry.dot, bytes),
+                        Some(part(entry.dot, to, bytes_max.saturating_sub(bytes))),
+                    );
+                }
+                bytes += run_bytes_max(std::slice::from_ref(entry));
+            }
+        }
+        (self, None)
     }
 
     /// All writes, ascending by writer and counter. A page from the network has the order that its sender chose.
@@ -184,9 +221,9 @@ impl StatePage {
 
     /// The same range of the warm boot.
     pub(crate) fn at_boot(&self) -> Self {
-        let Source::Shared { state, from, to, .. } = &self.0 else { return self.clone() };
+        let Source::Shared { state, from, to, bytes_max, .. } = &self.0 else { return self.clone() };
         let state = state.boot().cloned().map(Snapshot::from_boot).unwrap_or_default();
-        Self(Source::Shared { state, from: *from, to: *to, estimate: None })
+        Self(Source::Shared { state, from: *from, to: *to, bytes_max: *bytes_max, estimate: None })
     }
 
     /// A hash that determines all writes of the page. The cost depends on the number of changed logs. Returns `None` for a page from the

@@ -11,7 +11,7 @@ use rumormill_protocol::{NodeId, WarmBoot, varint_len};
 use super::Snapshot;
 use crate::{
     util::{limits::COUNTER_BITS, mix2},
-    wire::Names,
+    wire::{Names, writer_numbers},
 };
 
 /// Random states whose mean compressed length estimates that of similar states.
@@ -173,17 +173,13 @@ impl BootVersions {
         let versions: Vec<_> =
             logs.map(|log| log[log.len() - 1].dot).map(|dot| (dot.writer, dot.counter)).collect();
         let roster = u32::try_from(warm.roster.len()).unwrap_or(u32::MAX);
-        let mut next = 0;
-        let mut bytes = varint_len(versions.len() as u64);
-        for (writer, version) in &versions {
-            bytes += varint_len(u64::from(writer.0 - next)) + varint_len(*version);
-            next = writer.0 + 1;
-        }
+        let numbers = writer_numbers(0, &versions).chain(versions.iter().map(|(_, version)| *version));
+        let bytes = varint_len(versions.len() as u64) + numbers.map(varint_len).sum::<usize>();
         let lowest_version = versions.iter().map(|(_, version)| *version).min().unwrap_or(0);
         let unequal_neighbours = versions.windows(2).filter(|pair| pair[0].1 != pair[1].1).count();
         Self {
             unequal_neighbours,
-            in_roster: next <= roster,
+            in_roster: versions.last().is_none_or(|(writer, _)| writer.0 < roster),
             versions,
             lowest_version,
             roster,

@@ -143,6 +143,8 @@ fn the_examples_are_what_is_written() {
         Body::Versions(Digest { first: 0, end: 9, versions: vec![(NodeId(2), 8)].into() }),
         Body::Run { after: 6, entries: vec![entry(9)] },
         Body::AskReceipt,
+        Body::Exchange,
+        Body::Changes([3, 4, 5, 9].map(|writer| Dot { writer: NodeId(writer), counter: 8 }).to_vec()),
         Body::Receipt { arrived_at_us: 300 },
         Body::Closed { hash: 300 },
         Body::Inventory { answer: false, dots: vec![entry(9).dot, entry(10).dot] },

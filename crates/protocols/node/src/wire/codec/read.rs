@@ -77,6 +77,10 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
         kind::RUN => Body::Run { after: reader.varint()?, entries: entries(&mut reader)? },
         kind::ASK_RECEIPT => Body::AskReceipt,
         kind::RECEIPT => Body::Receipt { arrived_at_us: u32::from_le_bytes(reader.array()?) },
+        kind::EXCHANGE => Body::Exchange,
+        kind::CHANGES => Body::Changes(
+            versions(&mut reader, 0)?.into_iter().map(|(writer, counter)| Dot { writer, counter }).collect(),
+        ),
         kind::ELECTION => Body::Election(quorum::election(&mut reader)?),
         kind::PROPOSAL => Body::Proposal(quorum::proposal(&mut reader)?),
         kind::FULL_STATE => Body::FullState(entries(&mut reader)?.into()),
@@ -137,13 +141,19 @@ fn digest(reader: &mut Reader<'_>) -> Result<Digest, DecodeError> {
 }
 
 fn versions(reader: &mut Reader<'_>, first: u32) -> Result<Vec<(NodeId, u64)>, DecodeError> {
-    let by_index = at_most(DIGEST_WRITERS as usize, reader.count(2)?)?;
+    let by_index = at_most(DIGEST_WRITERS as usize, reader.count(1)?)?;
     let mut versions = Vec::with_capacity(by_index);
     let mut next = first;
-    for _ in 0..by_index {
-        let writer = next.checked_add(reader.varint_u32()?).ok_or(DecodeError::Range)?;
-        versions.push((NodeId(writer), reader.varint()?));
-        next = writer.checked_add(1).ok_or(DecodeError::Range)?;
+    while versions.len() < by_index {
+        let number = reader.varint_u32()?;
+        let length = if number & 1 == 1 { reader.varint_u32()? } else { 1 };
+        at_most(by_index - versions.len(), length as usize)?;
+        let start = next.checked_add(number >> 1).ok_or(DecodeError::Range)?;
+        next = start.checked_add(length).ok_or(DecodeError::Range)?;
+        versions.extend((start..next).map(|writer| (NodeId(writer), 0)));
+    }
+    for (_, version) in &mut versions {
+        *version = reader.varint()?;
     }
     while reader.remaining() > 0 {
         at_most(DIGEST_WRITERS as usize, versions.len() + 1)?;

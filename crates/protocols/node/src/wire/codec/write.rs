@@ -1,6 +1,6 @@
 use rumormill_protocol::{Dot, Entry, NodeId, Sink, Status, put_address, put_bytes, put_varint};
 
-use crate::wire::{Body, Digest, Names, StateChecksum, Update, names::key_field};
+use crate::wire::{Body, Digest, Names, StateChecksum, Update, names::key_field, writer_numbers};
 
 pub(super) struct Writer<'a, S> {
     pub(super) out: &'a mut S,
@@ -63,6 +63,9 @@ impl<S: Sink> Writer<'_, S> {
                 self.put_entries(entries);
             }
             Body::Have(dots) => self.put_dot_runs(dots),
+            Body::Changes(dots) => {
+                self.put_versions(0, &dots.iter().map(|dot| (dot.writer, dot.counter)).collect::<Vec<_>>());
+            }
             Body::Closed { hash } => self.out.put(&hash.to_le_bytes()),
             Body::Inventory { answer, dots } => {
                 self.put_number(u64::from(*answer));
@@ -75,7 +78,7 @@ impl<S: Sink> Writer<'_, S> {
                     self.put_number(*version);
                 }
             }
-            Body::AskDigest | Body::Graft | Body::Prune | Body::AskReceipt => {}
+            Body::AskDigest | Body::Graft | Body::Prune | Body::AskReceipt | Body::Exchange => {}
             Body::Receipt { arrived_at_us } => self.out.put(&arrived_at_us.to_le_bytes()),
             Body::Wave(wave) => {
                 self.put_number(wave.epoch);
@@ -138,8 +141,8 @@ impl<S: Sink> Writer<'_, S> {
         }
     }
 
-    /// Writes the version of each writer, ascending by writer. A member of the common roster takes the difference of its number to the
-    /// previous one. Other writers follow with their whole identities.
+    /// Writes the version of each writer, ascending by writer. Members of the common roster come first: all their numbers, and then all
+    /// their versions. Other writers follow with their whole identities.
     fn put_digest(&mut self, digest: &Digest) {
         self.put_number(u64::from(digest.first));
         self.put_number(u64::from(digest.end));
@@ -152,11 +155,11 @@ impl<S: Sink> Writer<'_, S> {
             Names::Full => 0,
         };
         self.put_number(by_index as u64);
-        let mut next = first;
-        for &(writer, version) in &versions[..by_index] {
-            self.put_number(u64::from(writer.0 - next));
+        for number in writer_numbers(first, &versions[..by_index]) {
+            self.put_number(number);
+        }
+        for &(_, version) in &versions[..by_index] {
             self.put_number(version);
-            next = writer.0 + 1;
         }
         for &(writer, version) in &versions[by_index..] {
             self.out.put(&writer.to_wire());
