@@ -6,8 +6,6 @@
 A scenario has 3 to 50 nodes and one of the four variants of `compare`. It combines overload, large values, crashes, restarts, churn, partitions
 and loss, and ends with a quiet time. Then all live nodes must have equal values, and no key may be lost. "Not checked" is a failure.
 
-Known failures are the seeds 1677, 1804 and 1869. `digest` and `full` have no flow control, so their slow links stay congested until the end.
-
 A seed always gives the same scenario, until this file changes. RUMORMILL names the program [target/release/rumormill]. Exit code 1 means
 that a scenario failed.
 """

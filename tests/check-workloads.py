@@ -116,7 +116,7 @@ def check_chance(options, seconds, seed):
 
 
 def check_named(name, seed):
-    variants = measure("compare", f"--workload {name} --set fault=[]", 10, seed) + measure("run", f"--workload {name}", 30, seed)
+    variants = measure("compare", f"--workload {name} --set phases.crash_rounds=0", 10, seed) + measure("run", f"--workload {name}", 30, seed)
     return [f"seed {seed}, --workload {name}: {variant['name']} drifts" for variant in variants if has_drift(variant)]
 
 

@@ -50,7 +50,7 @@ LIMIT_SECONDS = 300
 
 NODE = {
     "protocol_period": (0.5, ["200ms", "500ms", "1s", "2s"]),
-    "dissemination": (0.4, ["auto", "push", "pull", "push-pull", "periodic"]),
+    "dissemination": (0.4, ["auto", "push", "pull", "push-pull", "periodic", "periodic-push"]),
     "partners": (0.3, [4, 8, 12]),
     "fanout": (0.3, [1, 2, 3, 5]),
     "indirect_probes": (0.3, [0, 1, 3]),

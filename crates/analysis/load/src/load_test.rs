@@ -15,7 +15,8 @@ use crate::{
 };
 
 /// Settings that do not change the answer of a test, so its result does not list them.
-const WITHOUT_EFFECT: [&str; 3] = ["workload.writes_per_second=", "phases.warm_up=", "phases.cool_down="];
+const WITHOUT_EFFECT: [&str; 4] =
+    ["phases.crash_rounds=", "workload.writes_per_second=", "phases.warm_up=", "phases.cool_down="];
 
 /// A load test. The rate of its scenario is the first rate, and the measured phase is the long step.
 pub struct LoadTest {

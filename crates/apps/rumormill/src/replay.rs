@@ -7,19 +7,15 @@ use rumormill_metrics::{RunResult, VariantResult};
 use rumormill_scenario::Scenario;
 use rumormill_sweep::files::{read_text, result::SCENARIO};
 
-/// The ways to share state. A comparison of them names its variants so.
-const STATES: [&str; 3] = ["full", "delta", "digest"];
+use crate::variants::strategies;
 
 /// The settings, apart from the common scenario, with which a variant was measured.
 pub(crate) fn own_setting(result: &RunResult, variant: &VariantResult) -> Option<String> {
-    let others = || result.variants.iter().filter(|other| other.name != variant.name);
-    if others().any(|other| other.protocol != variant.protocol) {
-        Some(format!("protocol={}", variant.protocol))
-    } else if others().count() > 0 && STATES.contains(&&*variant.name) {
-        Some(format!("node.state={}", variant.name))
-    } else {
-        None
+    if result.variants.iter().any(|other| other.protocol != variant.protocol) {
+        return Some(format!("protocol={}", variant.protocol));
     }
+    let (key, name) = strategies::setting(variant.replication?.strategy);
+    Some(format!("node.{key}={name}"))
 }
 
 /// The scenario of a variant, in virtual time.
@@ -46,6 +42,9 @@ pub(crate) fn scenario(
     )?;
     if let Some(own) = own_setting(result, variant) {
         builder.set(&own)?;
+    }
+    if let Some(replication) = variant.replication {
+        builder.set(&format!("phases.warm_up={}us", replication.warm_up_us))?;
     }
     builder.set("on=sim")?;
     Ok(builder.finish()?)

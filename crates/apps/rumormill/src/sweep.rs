@@ -105,7 +105,7 @@ fn show_several(
         monitor.say(&place);
         output::print(&summary.index.json())?;
     } else {
-        output::print(&format!("{}\n{place}\n", matrix(&summary.index)))?;
+        output::print(&format!("{}{}\n{place}\n", matrix(&summary.index), summary.merged.text()))?;
     }
     let mut suites = summary.suites;
     // The tests of runs that did not finish are missing, so the file must not look complete.

@@ -1,6 +1,6 @@
 //! The options that choose the variants of an experiment: ways to share state, protocols, programs, libraries or backends.
 
-mod strategies;
+pub(crate) mod strategies;
 
 use std::{fmt::Display, path::Path};
 
@@ -19,7 +19,7 @@ use crate::{
 /// The variants that run side by side. The singular names of `run`, such as --protocol, work too.
 #[derive(Debug, Default, Args)]
 pub(crate) struct VariantOptions {
-    /// Compares ways to share state. Without another choice, compare runs all of them
+    /// Compares ways to share state. Without another choice, compare runs all but delta-push
     #[arg(long, alias = "variant", value_name = "NAME,...", value_delimiter = ',', value_parser = strategy, conflicts_with_all = ["protocols", "programs", "libraries", "backends"])]
     pub(crate) variants: Vec<Strategy>,
     /// Compares protocols

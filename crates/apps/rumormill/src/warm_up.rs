@@ -30,8 +30,8 @@ pub(crate) fn with_steady_default(builder: ScenarioBuilder) -> Result<Matrix, Er
     Ok(matrix)
 }
 
-/// Lengthens the warm-up of a scenario with our own node. Returns a warning if the longest one is too short.
-pub(crate) fn lengthen(scenario: &mut Scenario) -> Option<Problem> {
+/// Lengthens the warm-up of a scenario with our own node.
+pub(crate) fn lengthen(scenario: &mut Scenario) {
     let mut needed = time_until_steady(scenario);
     let burst_interval = scenario.workload.burst_interval;
     if !burst_interval.is_zero() {
@@ -40,25 +40,37 @@ pub(crate) fn lengthen(scenario: &mut Scenario) -> Option<Problem> {
     }
     let warm_up = &mut scenario.phases.warm_up;
     *warm_up = needed.min(WARM_UP_MAX).max(*warm_up);
-    (*warm_up < needed).then_some(Problem::ShortWarmUp { warm_up: *warm_up, needed })
+}
+
+/// The warning if even the longest warm-up is too short for our own node.
+pub(crate) fn too_short(scenario: &Scenario) -> Option<Problem> {
+    let warm_up = scenario.phases.warm_up;
+    let needed = (warm_up >= WARM_UP_MAX && scenario.node.is::<NodeSettings>())
+        .then(|| time_until_steady(scenario))?;
+    (warm_up < needed).then_some(Problem::ShortWarmUp { warm_up, needed })
 }
 
 /// The time from the start of the writes until traffic and stale reads are steady.
 ///
 /// Exchanges in both directions triple the informed nodes in each round, and exchanges in one direction double them (Karp and others,
-/// "Randomized rumor spreading", 2000). A delta then still has to cross the remaining links, which takes about one round for each partner.
+/// "Randomized rumor spreading", 2000). A pushed value then still has to cross the remaining links, and 95 % of them have had their turn after three rounds
+/// for each partner.
 fn time_until_steady(scenario: &Scenario) -> Duration {
     let writes_per_second = scenario.workload.writes_per_second;
-    if writes_per_second == 0.0 {
+    // A phase without a write has nothing to wait for.
+    if scenario.peak_writes_per_second() * scenario.phases.measure.as_secs_f64() < 0.5
+        || writes_per_second == 0.0
+    {
         return Duration::ZERO;
     }
     let node: NodeSettings = scenario.node.read();
     let nodes = scenario.cluster.nodes;
+    let in_both_directions = nodes.ilog(3) + 3;
     let rounds = match node.state {
-        StateMode::Full => nodes.ilog2() + 1,
-        StateMode::Digest => nodes.ilog(3) + 3,
-        StateMode::Delta if node.dissemination == DisseminationMode::Periodic => {
-            nodes.ilog2() + 1 + node.partners.min(nodes - 1) as u32
+        StateMode::Full | StateMode::Digest => in_both_directions,
+        StateMode::Delta if node.dissemination == DisseminationMode::Periodic => in_both_directions,
+        StateMode::Delta if node.dissemination == DisseminationMode::PeriodicPush => {
+            nodes.ilog2() + 1 + 3 * node.partners.min(nodes - 1) as u32
         }
         StateMode::Delta => {
             return TREE_WARM_UP.max(Duration::from_secs((writes_per_second.recip().ceil() as u32).into()));

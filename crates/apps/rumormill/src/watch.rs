@@ -222,7 +222,8 @@ impl WatchedVariant {
 fn exposition(scenario: &str, variant: &str, snapshot: &LiveStatus) -> String {
     let mut exposition = Exposition::default();
     let labels = [("scenario", scenario), ("variant", variant)];
-    for phase in [Phase::Boot, Phase::Settle, Phase::WarmUp, Phase::Measure, Phase::CoolDown] {
+    for phase in [Phase::Boot, Phase::Settle, Phase::WarmUp, Phase::Measure, Phase::CoolDown, Phase::Crashes]
+    {
         let labels = [labels[0], labels[1], ("phase", phase.name())];
         let is_current = f64::from(u8::from(snapshot.phase == phase));
         exposition.add("rumormill_phase", "1 for the current phase, 0 for others.", &labels, is_current);

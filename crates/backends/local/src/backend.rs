@@ -1,10 +1,12 @@
 //! The backend `local`: real nodes in this process.
 
-use std::fmt;
+use std::{fmt, time::Duration};
 
-use rumormill_harness::{Backend, Error, MeasuredVariant, Progress, Variant, raise_descriptor_limit};
+use rumormill_harness::{
+    Backend, Error, MeasuredVariant, Progress, Variant, raise_descriptor_limit, usable_cores,
+};
 use rumormill_metrics::Reduction;
-use rumormill_scenario::BackendKind;
+use rumormill_scenario::{BackendKind, Clock};
 
 use crate::{Capacity, LocalCluster, LocalSpec};
 
@@ -38,6 +40,11 @@ impl Backend for Local {
 
     fn reduction(&self, variant: &Variant) -> Option<Reduction> {
         self.capacity().reduction(variant)
+    }
+
+    fn stepped_duration(&self, variant: &Variant) -> Option<Duration> {
+        let needs = self.capacity().needs(variant).ok()?;
+        (variant.scenario.run.clock == Clock::Stepped).then(|| needs.duration(usable_cores()))
     }
 
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {

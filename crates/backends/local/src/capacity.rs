@@ -123,15 +123,18 @@ impl Capacity {
     /// # Errors
     /// If the nodes of the variant are no protocol.
     pub fn announce(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<(), Error> {
-        let scenario = &variant.scenario;
-        let footprint = variant.require_factory()?.footprint(scenario);
-        let needs = Needs::new(scenario, &footprint, self.processes, self.packet_cost());
+        let needs = self.needs(variant)?;
         progress.say(&format!(
             "{}: estimated to take {}",
             variant.name,
             needs.estimate(harness::usable_cores())
         ));
         Ok(())
+    }
+
+    pub(crate) fn needs(&self, variant: &Variant) -> Result<Needs, Error> {
+        let footprint = variant.require_factory()?.footprint(&variant.scenario);
+        Ok(Needs::new(&variant.scenario, &footprint, self.processes, self.packet_cost()))
     }
 
     /// The CPU time of a packet on this machine. With `force`, the estimate decides nothing, so it is not measured.

@@ -120,15 +120,14 @@ mod tests {
     }
 
     #[test]
-    fn two_cores_can_send_full_state_for_201_nodes_every_second() {
-        // 8 keys of 128 + 24 bytes make 1,216 bytes per node. 201² · 1,216 = 49.1 MB and 202² · 1,216 = 49.6
-        // MB. Two cores can process 50 MB/s, minus 0.8 MB/s for the other work of 202 nodes (93 µs per second
-        // each).
-        assert_eq!(reduced(&full(201, "1s"), 2), None);
-        let reduction = reduced(&full(202, "1s"), 2).expect("too much");
+    fn two_cores_can_send_full_state_for_142_nodes_every_second() {
+        // 8 keys of 128 + 24 bytes make 1,216 bytes per node. 2 · 142² · 1,216 = 49.0 MB and 2 · 143² · 1,216 = 49.7 MB.
+        // Two cores can process 50 MB/s, minus 0.6 MB/s for the other work of 143 nodes (93 µs per second each).
+        assert_eq!(reduced(&full(142, "1s"), 2), None);
+        let reduction = reduced(&full(143, "1s"), 2).expect("too much");
         assert_eq!((reduction.asked_interval_us, reduction.used_interval_us), (1_000_000, 2_000_000));
-        assert_eq!(reduction.asked_bytes_per_second, 202.0 * 202.0 * 1_216.0);
-        assert!((49.1e6..49.3e6).contains(&reduction.fitting_bytes_per_second), "{reduction:?}");
+        assert_eq!(reduction.asked_bytes_per_second, 2.0 * 143.0 * 143.0 * 1_216.0);
+        assert!((49.3e6..49.5e6).contains(&reduction.fitting_bytes_per_second), "{reduction:?}");
     }
 
     #[test]
@@ -136,16 +135,19 @@ mod tests {
         let digests = |nodes| with(full(nodes, "1s"), |node| node.state = StateMode::Digest);
         assert_eq!(reduced(&digests(1_000), 2), None);
         let reduction = reduced(&digests(10_000), 2).expect("too much");
-        // 10,000 × 25 kB. 0.45 cores are available for it.
-        assert_eq!(reduction.asked_bytes_per_second, 250e6);
-        assert_eq!(used_interval(&reduction), Duration::from_secs(23));
+        // 10,000 × 45 kB. 0.45 cores are available for it.
+        assert_eq!(reduction.asked_bytes_per_second, 450e6);
+        assert_eq!(used_interval(&reduction), Duration::from_secs(42));
         let sentence = refusal(&exchange(&digests(10_000)), &reduction);
-        assert!(sentence.contains("the versions of all, 10000 × 2 bytes plus 5000 for"), "{sentence}");
+        assert!(
+            sentence.contains("the versions of all with a peer, 2 × 10000 × 2 bytes plus 5000 for"),
+            "{sentence}"
+        );
     }
 
     #[test]
     fn the_interval_is_rounded_up_to_a_whole_second() {
-        for (nodes, seconds) in [(300, 3), (1_000, 27), (10_000, 11_083)] {
+        for (nodes, seconds) in [(300, 5), (1_000, 53), (10_000, 22_166)] {
             let reduction = reduced(&full(nodes, "250ms"), 2).expect("too much");
             assert_eq!(used_interval(&reduction), Duration::from_secs(seconds));
             let scenario = with(full(nodes, "1s"), |node| node.full_interval = used_interval(&reduction));
@@ -164,7 +166,7 @@ mod tests {
         let scenario = full(1_000, "1s");
         let sentence = refusal(&exchange(&scenario), &reduced(&scenario, 2).expect("too much"));
         for part in
-            ["1000 × 1216 bytes", "every 1s", "1.22 GB/s", "46.1 MB/s", "node.full_interval=27s", "--force"]
+            ["1000 × 1216 bytes", "every 1s", "2.43 GB/s", "46.1 MB/s", "node.full_interval=53s", "--force"]
         {
             assert!(sentence.contains(part), "{sentence} lacks {part}");
         }

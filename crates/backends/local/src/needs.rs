@@ -51,6 +51,8 @@ const TYPICAL_PACKETS: f64 = 3.0;
 
 /// The usual length of a cool-down, if the scenario allows it.
 const TYPICAL_COOL_DOWN: Duration = Duration::from_secs(5);
+/// The usual length of a crash round, in protocol periods.
+const CRASH_ROUND_PERIODS: u32 = 18;
 /// The share of their time in which several threads of the stepped clock work.
 const THREAD_EFFICIENCY: f64 = 0.8;
 
@@ -98,7 +100,7 @@ impl Needs {
             clock: scenario.run.clock,
             run_cpu_seconds: run_cpu_seconds(scenario, footprint, cost, settle),
             settle,
-            phases: phases.warm_up + phases.measure + phases.cool_down,
+            phases: phases.warm_up + phases.measure + phases.cool_down + scenario.crash_rounds_duration_max(),
         }
     }
 
@@ -198,11 +200,8 @@ fn burst_cores(scenario: &Scenario, footprint: &Footprint, cost: PacketCost) -> 
         Some(_) => WriteCost::new(scenario, footprint, cost).seconds_alone(),
         None => TYPICAL_PACKETS * round_seconds,
     };
-    let plan = &scenario.plan;
-    let is_calm = plan.faults.is_empty()
-        && plan.joins.is_empty()
-        && plan.leaves.is_empty()
-        && scenario.cluster.boot == Boot::Warm;
+    let is_calm =
+        scenario.is_calm() && scenario.phases.crash_rounds == 0 && scenario.cluster.boot == Boot::Warm;
     let flood_seconds = if is_calm { 0.0 } else { FLOOD_PACKETS * round_seconds };
     (write_seconds / WRITE_SECONDS_MAX).max(flood_seconds / FLOOD_SECONDS_MAX)
 }
@@ -218,8 +217,13 @@ fn run_cpu_seconds(scenario: &Scenario, footprint: &Footprint, cost: PacketCost,
         Some(all) => (all - writes.cores(scenario.workload.writes_per_second), writes.cores(mean_rate)),
         None => (TYPICAL_PACKETS * round_seconds, TYPICAL_PACKETS * round_seconds * mean_rate),
     };
-    let all_seconds = writing_seconds + (settle + phases.cool_down.min(TYPICAL_COOL_DOWN)).as_secs_f64();
-    let floods = failures(scenario).min(FLOODS_MAX) + scenario.plan.joins.len() + scenario.plan.leaves.len();
+    let rounds = scenario.crash_rounds();
+    let crashing = scenario.node.traits.period * CRASH_ROUND_PERIODS * rounds.len() as u32;
+    let all_seconds =
+        writing_seconds + (settle + crashing + phases.cool_down.min(TYPICAL_COOL_DOWN)).as_secs_f64();
+    let floods = (failures(scenario) + rounds.concat().len()).min(FLOODS_MAX)
+        + scenario.plan.joins.len()
+        + scenario.plan.leaves.len();
     let burst_packets =
         floods as f64 * FLOOD_PACKETS + if write_cores > 0.0 { FIRST_WRITE_PACKETS } else { 0.0 };
     (idle_cores + full_state::cores(footprint, cost)) * all_seconds

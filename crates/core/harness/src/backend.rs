@@ -1,6 +1,6 @@
 //! The interface between the harness and the places where nodes run.
 
-use std::{fmt, sync::Arc};
+use std::{fmt, sync::Arc, time::Duration};
 
 use rumormill_metrics::Reduction;
 use rumormill_scenario::{BackendKind, Fidelity, Scenario};
@@ -52,6 +52,11 @@ pub trait Backend: fmt::Display + Send + Sync {
     /// The number of threads with which a scenario runs fastest, if it has all cores.
     fn threads_alone(&self, _scenario: &Scenario) -> usize {
         1
+    }
+
+    /// The estimated time on the wall clock, if real nodes wait for this machine. `None` in real time and in a simulation.
+    fn stepped_duration(&self, _variant: &Variant) -> Option<Duration> {
+        None
     }
 
     /// The longer interval for full state or digests that this backend can keep up with. `None` if the requested interval

@@ -78,6 +78,9 @@ enum TransitionKind {
     End(usize),
     Join(NodeId),
     Leave(NodeId),
+    /// A node of a crash round goes down, or starts again.
+    Crash(NodeId),
+    Restart(NodeId),
     /// A period of a recurring fault begins or ends.
     Period,
 }
@@ -170,6 +173,18 @@ impl<'a> Dispatcher<'a> {
         Some(Dispatch { at, actions, note })
     }
 
+    /// The crash of a node in a crash round.
+    pub(crate) fn crash(node: NodeId) -> (Vec<(NodeId, Action)>, Transition) {
+        (vec![(node, Action::Crash)], Transition { kind: TransitionKind::Crash(node), paused: Vec::new() })
+    }
+
+    /// The restart of a node after its crash round.
+    pub(crate) fn restart(&self, node: NodeId) -> (Vec<(NodeId, Action)>, Transition) {
+        let join = Command::Join { seeds: self.faults.seeds(node, Duration::ZERO) };
+        let actions = vec![(node, Action::Restart { moves: 0 }), (node, Action::Command(join))];
+        (actions, Transition { kind: TransitionKind::Restart(node), paused: Vec::new() })
+    }
+
     fn transition(
         &mut self,
         kind: TransitionKind,
@@ -199,8 +214,8 @@ impl<'a> Dispatcher<'a> {
             TransitionKind::End(fault) if faults[fault].kind.stops_nodes() => {
                 self.set_up(&faults[fault].nodes, true);
             }
-            TransitionKind::Join(node) => self.set_up(&[node], true),
-            TransitionKind::Leave(node) => self.set_up(&[node], false),
+            TransitionKind::Join(node) | TransitionKind::Restart(node) => self.set_up(&[node], true),
+            TransitionKind::Leave(node) | TransitionKind::Crash(node) => self.set_up(&[node], false),
             TransitionKind::Begin(_) | TransitionKind::End(_) | TransitionKind::Period => {}
         }
         (actions, Note::Transition(Transition { kind, paused }))
@@ -262,6 +277,8 @@ impl Transition {
                 ticker.set_presence([node], false);
                 recorder.left(node, at);
             }
+            TransitionKind::Crash(node) => recorder.crashed(node, at),
+            TransitionKind::Restart(node) => recorder.started_again(node, at),
             TransitionKind::Period => {}
         }
         for (node, is_paused) in self.paused {

@@ -138,7 +138,7 @@ fn shape(scenario: &Scenario, backend: BackendKind) -> ClusterShape {
 
 /// The number of starts after a crash or a leave.
 fn restarts(scenario: &Scenario) -> usize {
-    let mut restarts = 0;
+    let mut restarts = scenario.crash_rounds().iter().rev().skip(1).map(Vec::len).sum();
     for fault in scenario.plan.faults.iter().filter(|fault| fault.kind.stops_nodes()) {
         let Some(lasts) = fault.lasts else { continue };
         restarts += match &fault.recurrence {

@@ -59,7 +59,7 @@ impl<'a> FaultInjector<'a> {
     }
 
     /// The seeds for a node that joins at a time after the start of the measured phase.
-    fn seeds(&self, node: NodeId, at: Duration) -> Vec<Contact> {
+    pub(crate) fn seeds(&self, node: NodeId, at: Duration) -> Vec<Contact> {
         if self.scenario.node.traits.dials_random_members {
             return random_members(self.scenario, &self.members(at), node, at).unwrap_or_default();
         }

@@ -405,7 +405,7 @@ impl<'a> Ticker<'a> {
             Phase::WarmUp => self.phases.measure + cool_down,
             Phase::Measure => cool_down,
             Phase::CoolDown if is_real_time => Duration::ZERO,
-            Phase::CoolDown => return None,
+            Phase::CoolDown | Phase::Crashes => return None,
         };
         Some(self.lasts?.saturating_sub(now - self.began_at) + later)
     }

@@ -1,3 +1,5 @@
+mod crashes;
+
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use rumormill_metrics::{
@@ -53,6 +55,8 @@ pub struct BootedCluster<'a> {
     is_interrupted: bool,
     /// Whether a warm-up has begun before.
     is_warm: bool,
+    /// The beginning of the last warm-up.
+    warm_up_at: Time,
 }
 
 impl<'a> BootedCluster<'a> {
@@ -89,6 +93,7 @@ impl<'a> BootedCluster<'a> {
             values: WrittenValues::new(scenario),
             is_interrupted,
             is_warm: false,
+            warm_up_at: Time::ZERO,
         })
     }
 
@@ -117,48 +122,46 @@ impl<'a> BootedCluster<'a> {
         for (node, dot) in surviving_writes {
             recorder.held_at_start(node, dot);
         }
-        let mut run = Run {
+        self.warm_up_at = self.state.at;
+        let is_first = !std::mem::replace(&mut self.is_warm, true);
+        let mut is_interrupted = self.is_interrupted;
+        let mut run = self.run(scenario, recorder);
+        if !is_interrupted {
+            let warm_up = run.warm_up(is_first);
+            if matches!(warm_up, Ok(WarmUp::Overloaded)) {
+                self.state = run.recorder.continued_state(run.cluster.now());
+                return self.measure(scenario, name, protocol);
+            }
+            is_interrupted = was_interrupted(warm_up.and_then(|_| run.pass_phases()))?;
+        }
+        let ending =
+            Ending { name: name.to_owned(), protocol: protocol.to_owned(), ..run.end(is_interrupted)? };
+        let state = run.recorder.continued_state(run.cluster.now());
+        let (mut variant, recording) = run.recorder.finish(&ending, run.ticker.take_series());
+        self.state = state;
+        self.is_interrupted = is_interrupted;
+        if let Some(problem) = self.values.problem() {
+            variant.verdict.add(problem);
+        }
+        Ok((variant, recording))
+    }
+
+    /// Begins a measurement whose warm-up starts at the time of `self.state`.
+    fn run<'run>(&'run mut self, scenario: &'run Scenario, recorder: Recorder<'run>) -> Run<'run, 'a> {
+        Run {
             scenario,
             dispatcher: Dispatcher::new(scenario, self.cluster.contacts(), self.state.at, &recorder),
             timetable: timetable(scenario, self.state.at),
             cluster: &mut self.cluster,
             ticker: &mut self.ticker,
             values: &mut self.values,
+            formed: &self.formed,
             recorder,
             load: None,
             load_report: LoadReport::default(),
             sent_requests: VecDeque::new(),
             sent_transitions: VecDeque::new(),
-        };
-        let is_first = !std::mem::replace(&mut self.is_warm, true);
-        if !self.is_interrupted {
-            let warm_up = run.warm_up(is_first);
-            if matches!(warm_up, Ok(WarmUp::Overloaded)) {
-                self.state = run.recorder.continued_state(run.cluster.now());
-                return self.measure(scenario, name, protocol);
-            }
-            self.is_interrupted = was_interrupted(warm_up.and_then(|_| run.pass_phases()))?;
         }
-        run.drain();
-        run.stop_load();
-        let ending = Ending {
-            name: name.to_owned(),
-            protocol: protocol.to_owned(),
-            boot: self.formed.boot.clone(),
-            is_steady: self.formed.is_steady,
-            is_interrupted: self.is_interrupted,
-            snapshot: run.take_snapshot()?,
-            fleet: run.cluster.fleet(),
-            capabilities: run.cluster.capabilities(),
-            load: run.load_report,
-            timeline: run.ticker.take_timeline(),
-        };
-        self.state = run.recorder.continued_state(run.cluster.now());
-        let (mut variant, recording) = run.recorder.finish(&ending, run.ticker.take_series());
-        if let Some(problem) = self.values.problem() {
-            variant.verdict.add(problem);
-        }
-        Ok((variant, recording))
     }
 
     /// For each writer that will restart, its latest write at a node that never goes down, with this node. The events of the boot are not
@@ -214,6 +217,7 @@ struct Run<'run, 'a> {
     cluster: &'run mut ObservedCluster<'a>,
     ticker: &'run mut Ticker<'a>,
     values: &'run mut WrittenValues<'a>,
+    formed: &'run Formed,
     dispatcher: Dispatcher<'run>,
     timetable: Timetable,
     recorder: Recorder<'run>,
@@ -295,9 +299,7 @@ impl Run<'_, '_> {
     fn measure(&mut self) -> Result<(), Abort> {
         let snapshot = self.take_snapshot()?;
         self.recorder.begin_measured(snapshot);
-        self.cluster.begin_load();
-        let is_alone = self.cluster.capabilities().uses_one_thread;
-        self.load = Some(if is_alone { LoadMeter::for_thread() } else { LoadMeter::start() });
+        self.start_load();
         for part_end in self.timetable.part_ends.clone() {
             let began = self.cluster.now();
             while let Some(second_end) = self.recorder.end_of_second().filter(|&end| end <= part_end) {
@@ -478,6 +480,29 @@ impl Run<'_, '_> {
         Ok(TimedSnapshot { at: self.cluster.now(), snapshot: self.cluster.snapshot()? })
     }
 
+    /// Takes the last readings. The names in the result are empty.
+    fn end(&mut self, is_interrupted: bool) -> Result<Ending, ClusterError> {
+        self.drain();
+        self.stop_load();
+        Ok(Ending {
+            boot: self.formed.boot.clone(),
+            is_steady: self.formed.is_steady,
+            is_interrupted,
+            snapshot: self.take_snapshot()?,
+            fleet: self.cluster.fleet(),
+            capabilities: self.cluster.capabilities(),
+            load: self.load_report,
+            timeline: self.ticker.take_timeline(),
+            ..Ending::default()
+        })
+    }
+
+    fn start_load(&mut self) {
+        self.cluster.begin_load();
+        let is_alone = self.cluster.capabilities().uses_one_thread;
+        self.load = Some(if is_alone { LoadMeter::for_thread() } else { LoadMeter::start() });
+    }
+
     fn stop_load(&mut self) {
         if let Some(load) = self.load.take() {
             self.load_report = self.cluster.load(load.stop());
@@ -487,8 +512,8 @@ impl Run<'_, '_> {
         }
     }
 
-    /// Asks all live nodes for their final view of members and data.
-    fn inspect(&mut self) -> Result<(), Abort> {
+    /// Asks all live nodes for their final view of the members.
+    fn inspect_members(&mut self) -> Result<(), Abort> {
         let nodes = self.cluster.nodes();
         let now = self.cluster.now();
         let members = if self.cluster.capabilities().has_partial_views(self.scenario) {
@@ -503,6 +528,13 @@ impl Run<'_, '_> {
             let inspections = self.cluster.inspect(members, &[])?;
             self.recorder.inspected_members(now, members, &inspections);
         }
+        Ok(())
+    }
+
+    /// Asks all live nodes for their final view of members and data.
+    fn inspect(&mut self) -> Result<(), Abort> {
+        let now = self.cluster.now();
+        self.inspect_members()?;
         for writers in self.recorder.writers().chunks(INSPECTED_AT_ONCE) {
             self.ticker.check_interruption()?;
             let inspections = self.cluster.inspect(&[], writers)?;

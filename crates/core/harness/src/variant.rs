@@ -118,7 +118,9 @@ impl Variant {
         let phases = &self.scenario.phases;
         match self.lock_steps() {
             Some(steps) => steps.duration_max(),
-            None => phases.warm_up + phases.measure + phases.cool_down,
+            None => {
+                phases.warm_up + phases.measure + phases.cool_down + self.scenario.crash_rounds_duration_max()
+            }
         }
     }
 
@@ -145,7 +147,9 @@ impl Variant {
         let capabilities = cluster.capabilities();
         let mut booted = BootedCluster::boot(&self.scenario, cluster, &self.observers, progress)?;
         let Some(mut steps) = self.lock_steps() else {
-            return self.measure_scenario(&self.scenario, &mut booted, &capabilities);
+            let mut measured = self.measure_scenario(&self.scenario, &mut booted, &capabilities)?;
+            booted.measure_crashes(&self.scenario, &mut measured.variant, &mut measured.record)?;
+            return Ok(measured);
         };
         let mut scenario = steps.first(booted.progress());
         loop {

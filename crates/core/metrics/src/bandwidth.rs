@@ -289,6 +289,9 @@ pub const TCP: MetricSpec = ROW.one(field!(bandwidth.tcp_bytes_per_node_per_seco
 /// The row of `bandwidth.wire_bytes_per_node_per_second.max`.
 #[rustfmt::skip]
 pub const BUSIEST_NODE: MetricSpec = ROW.one(field!(bandwidth.wire_bytes_per_node_per_second).at(Max), "bandwidth-node-max", "Bandwidth (sent per node), max of nodes", Rate, Lower, Full);
+/// The row of the 99th percentile of `bandwidth.wire_bytes_per_node_per_second`.
+#[rustfmt::skip]
+pub const BUSY_NODES: MetricSpec = ROW.one(field!(bandwidth.wire_bytes_per_node_per_second).at(P99), "bandwidth-node-p99", "Bandwidth (sent per node), p99 of nodes", Rate, Lower, Main);
 /// The row of `bandwidth.sent_bytes_per_second`.
 #[rustfmt::skip]
 pub const PER_SECOND: Percentiles = ROW.times(field!(bandwidth.sent_bytes_per_second), "bandwidth", "Bandwidth of a node in one second", Listed, Listed).measuring_rates().with_histogram();
@@ -325,7 +328,7 @@ pub(crate) fn section() -> Section {
         .with(ROW.one(field!(bandwidth.undisturbed_wire_bytes_per_node_per_second), "bandwidth-undisturbed", "Bandwidth without faults, mean", Rate, Lower, Subject))
         .with(TCP)
         .with(ROW.one(field!(bandwidth.wire_bytes_per_node_per_second).at(P50), "bandwidth-node-p50", "Bandwidth (sent per node), p50 of nodes", Rate, Lower, Full))
-        .with(ROW.one(field!(bandwidth.wire_bytes_per_node_per_second).at(P99), "bandwidth-node-p99", "Bandwidth (sent per node), p99 of nodes", Rate, Lower, Main))
+        .with(BUSY_NODES)
         .with(BUSIEST_NODE)
         .with(PER_SECOND)
         .with(CLUSTER)

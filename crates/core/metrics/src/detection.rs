@@ -1,6 +1,7 @@
 //! Metrics about the detection of failures, and about false alarms: their block of `result.json` and their rows of the catalogue.
 
 mod collector;
+mod crash_cost;
 mod failures;
 mod false_death_pairs;
 mod false_deaths;
@@ -8,7 +9,7 @@ mod sightings;
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::Unit::{Count, Micros};
+use rumormill_protocol::Unit::{Bytes, Count, Micros};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -23,14 +24,22 @@ use crate::{
 };
 
 pub(crate) use collector::DetectionCollector;
+pub use crash_cost::{CrashCost, TrafficWindow};
 
 /// How fast failures were detected, and how many false alarms there were. Times are in microseconds since the
 /// failure.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Detection {
-    /// Nodes that failed in the measured phase.
+    /// Nodes that failed in the measured phase, or in the crash rounds after it.
     pub failures: u64,
+    /// The number of finished crash rounds. Missing if the run has no such phase.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub crash_rounds: Option<u64>,
+    /// The bytes that one crash of these rounds adds to the idle traffic of each live node. Restarts do not count. Missing if
+    /// the nodes sent no more than before.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wire_bytes_per_node_per_crash: Option<u64>,
     /// For each failure, the time until the first live node suspected it.
     pub first_suspect_us: Summary,
     /// For each failure, the time until the first live node declared it dead.
@@ -221,6 +230,7 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(ALL_DEAD)
         .with(PAIRS)
         .with(each_failure(variants))
+        .with(FAILURE_ROW.one(field!(detection.wire_bytes_per_node_per_crash), "crash-bytes", "Bytes of a crash (sent per node)", Bytes, Lower, Main).basis(Basis::Bytes))
         .with(UNDETECTED)
         .with(PARTITION_50)
         .with(PARTITION_99)

@@ -139,17 +139,7 @@ pub struct RealTime {
 pub fn judge(variant: &VariantResult, conditions: &Conditions) -> Verdict {
     let mut verdict = Verdict::default();
     judge_completeness(&mut verdict, variant, conditions);
-    if let Some(real_time) = &conditions.real_time {
-        machine::judge(&mut verdict, variant, real_time, conditions);
-        if let Some(fleet) = &variant.fleet {
-            hosts::judge_actions(&mut verdict, fleet, real_time);
-            hosts::judge_loss(&mut verdict, fleet);
-        }
-    } else if variant.clock.is_some() {
-        machine::packets(&mut verdict, variant, conditions, None);
-    } else {
-        variant.utilization.judge_simulation(&mut verdict);
-    }
+    judge_machine(&mut verdict, variant, conditions);
     judge_writes(&mut verdict, variant, conditions);
     judge_transport(&mut verdict, variant, conditions);
     judge_agreement(&mut verdict, variant, conditions);
@@ -160,6 +150,37 @@ pub fn judge(variant: &VariantResult, conditions: &Conditions) -> Verdict {
     judge_circumstances(&mut verdict, variant, conditions);
     judge_traffic(&mut verdict, variant, conditions);
     verdict
+}
+
+/// Decides whether the detection of crash rounds can be trusted. Their traffic and their data are no part of the result.
+pub(crate) fn judge_crashes(rounds: &VariantResult, conditions: &Conditions) -> Verdict {
+    let mut verdict = Verdict::default();
+    judge_completeness(
+        &mut verdict,
+        rounds,
+        &Conditions { booted: rounds.nodes, can_be_silent: true, ..conditions.clone() },
+    );
+    judge_machine(&mut verdict, rounds, conditions);
+    if !conditions.interrupted {
+        let of_members = VariantResult { detection: rounds.detection.clone(), ..VariantResult::default() };
+        unfinished::judge(&mut verdict, &of_members, conditions);
+    }
+    judge_circumstances(&mut verdict, rounds, conditions);
+    verdict
+}
+
+fn judge_machine(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
+    if let Some(real_time) = &conditions.real_time {
+        machine::judge(verdict, variant, real_time, conditions);
+        if let Some(fleet) = &variant.fleet {
+            hosts::judge_actions(verdict, fleet, real_time);
+            hosts::judge_loss(verdict, fleet);
+        }
+    } else if variant.clock.is_some() {
+        machine::packets(verdict, variant, conditions, None);
+    } else {
+        variant.utilization.judge_simulation(verdict);
+    }
 }
 
 fn judge_completeness(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {

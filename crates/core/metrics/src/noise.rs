@@ -125,7 +125,7 @@ pub(crate) fn error_of_count(events: u64) -> f64 {
 }
 
 /// The share of these causes in the bytes of all messages.
-fn share_of_causes(counters_by_node: &[TrafficCounters], causes: &[&str]) -> f64 {
+pub(crate) fn share_of_causes(counters_by_node: &[TrafficCounters], causes: &[&str]) -> f64 {
     let mut cause_bytes = 0;
     let mut all = 0;
     for traffic_counters in counters_by_node {

@@ -13,6 +13,8 @@ pub enum Phase {
     Measure,
     /// The run waits for writes, failures and faults that are still in progress.
     CoolDown,
+    /// Nodes crash in rounds, without writes. Only some scenarios have this phase.
+    Crashes,
 }
 
 impl Phase {
@@ -24,6 +26,7 @@ impl Phase {
             Self::WarmUp => "warm-up",
             Self::Measure => "measure",
             Self::CoolDown => "cool-down",
+            Self::Crashes => "crashes",
         }
     }
 }

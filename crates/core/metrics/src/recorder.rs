@@ -6,6 +6,7 @@
 mod collectors;
 mod conditions;
 mod continuation;
+mod crashes;
 mod events;
 mod folding;
 mod inspection;

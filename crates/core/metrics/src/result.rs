@@ -26,7 +26,7 @@ pub use self::{
 use crate::{
     Bandwidth, BootResult, Churn, Conflicts, ConsensusResult, ContentResult, Convergence, Detection,
     Difference, ElectionResult, EpidemicResult, FaultReport, Gap, LimitResult, LoadReport, MembershipResult,
-    Metric, QueueDepths, Shards, Throughput, Utilization, WorkloadResult,
+    Metric, QueueDepths, Shards, Throughput, Utilization, WorkloadResult, statistics::Interval,
 };
 
 /// Version of the field names. It increases if a field is renamed, removed or gets another unit.
@@ -208,6 +208,10 @@ pub struct VariantResult {
     /// Standard errors of metrics, by their paths in this variant. They are estimated from the run itself.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub standard_errors: BTreeMap<String, f64>,
+    /// The 95 % confidence intervals of the mean bandwidth, and of the medians of convergence and detection, by their paths in this
+    /// variant. They are estimated from the run itself.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub intervals: BTreeMap<String, Interval>,
     /// How much another seed can change a metric, by the path of the metric in this variant. The values are shares of the metric, and
     /// 95 % of all seeds change it less. Missing if the run does not show it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

@@ -79,7 +79,7 @@ pub const OFFERED: MetricSpec = ROW.one(field!(throughput?.offered_per_second), 
 pub const DELIVERED: MetricSpec = ROW.one(field!(throughput?.delivered_per_second), "delivered", "Delivered writes per second", Plain, Neither, Main).basis(Basis::Facts);
 /// The row of `throughput.skipped_share`.
 #[rustfmt::skip]
-pub const SKIPPED: MetricSpec = ROW.one(field!(throughput?.skipped_share), "skipped", "Deliveries skipped, because a later write replaced the value", Share, Lower, Listed);
+pub const SKIPPED: MetricSpec = ROW.one(field!(throughput?.skipped_share), "skipped", "Skipped deliveries (value replaced)", Share, Lower, Listed);
 /// The row of `throughput.arrived_share`.
 #[rustfmt::skip]
 pub const ARRIVED: MetricSpec = ROW.one(field!(throughput?.arrived_share), "arrived", "Deliveries that arrived or were skipped", Share, Higher, Listed);

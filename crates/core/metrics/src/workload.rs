@@ -6,7 +6,13 @@ use rumormill_protocol::Unit::{Bytes, Plain, Share};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Basis, Better::Neither, Family, Level::Full, Section, field::field, metric::Cases,
+    Basis,
+    Better::Neither,
+    Family,
+    Level::{Full, Listed},
+    MetricSpec, Section,
+    field::field,
+    metric::Cases,
     metric_spec::MetricGroup,
 };
 
@@ -38,6 +44,10 @@ pub struct WorkloadResult {
 
 const ROW: MetricGroup = MetricGroup::new(Family::Workload, Basis::Facts, Cases::None);
 
+/// The row of `workload.changed_share_per_second`.
+#[rustfmt::skip]
+pub const CHANGED: MetricSpec = ROW.one(field!(workload?.changed_share_per_second), "state-changes", "State that changes in one second", Share, Neither, Listed);
+
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
@@ -45,5 +55,5 @@ pub(crate) fn section() -> Section {
         .with(ROW.one(field!(workload?.state_bytes_per_node), "state", "State of a node (its own values), mean", Bytes, Neither, Full))
         .with(ROW.one(field!(workload?.writes_per_node_per_second), "node-writes", "Writes per node and second", Plain, Neither, Full))
         .with(ROW.one(field!(workload?.write_bytes), "write-size", "Size of a written value, mean", Bytes, Neither, Full))
-        .with(ROW.one(field!(workload?.changed_share_per_second), "state-changes", "State that changes in one second", Share, Neither, Full))
+        .with(CHANGED)
 }

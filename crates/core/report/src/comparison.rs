@@ -14,7 +14,10 @@ use crate::{
     differences::differences,
     epidemic,
     histograms::histograms,
-    metrics::{MARK, PLUS_MINUS, format_metric, key_metrics, plus_minus, sections},
+    metrics::{
+        INTERVAL, MARK, PLUS_MINUS, format_margin, format_metric, is_comparison, key_metrics, plus_minus,
+        sections,
+    },
     notes::{Detail, notes},
     strategies::{explanations, warm_ups},
     table::Table,
@@ -35,7 +38,7 @@ pub fn comparison(result: &RunResult, records: &[Record], detail: Detail) -> Str
     } else {
         let mut table = table(result, detail);
         if table.contains('±') {
-            table += &paragraph("", PLUS_MINUS);
+            table += &paragraph("", if is_comparison(&result.variants) { INTERVAL } else { PLUS_MINUS });
         }
         let distributions = match &result.variants[..] {
             [only] => histograms(only, records.first()),
@@ -109,11 +112,18 @@ fn line_of_zeros(zeros: &[Metric], result: &RunResult) -> String {
 fn rows(table: &mut Table, indent: &str, metrics: &[Metric], variants: &[VariantResult]) {
     for metric in metrics {
         let mut cells: Vec<_> = variants.iter().map(|variant| format_metric(variant, metric)).collect();
-        // Several variants have the same writes and faults, so another seed changes them in the same way.
-        if let Some(only) = VariantResult::only(variants) {
+        if let Some(only) = VariantResult::only(variants).filter(|_| !is_comparison(variants)) {
             cells[0] += &plus_minus(metric.seed_difference(only));
         }
         table.row(format!("{indent}{}", metric.label), cells);
+        let margins: Vec<_> =
+            variants.iter().map(|variant| format_margin(variant, metric, variants)).collect();
+        if margins.iter().any(Option::is_some) {
+            table.row(
+                format!("{indent}  95 % interval"),
+                margins.into_iter().map(Option::unwrap_or_default).collect(),
+            );
+        }
     }
 }
 
@@ -147,6 +157,12 @@ pub(crate) fn facts(result: &RunResult) -> Vec<String> {
         if variant.epidemic.is_none() {
             facts.push(format!("measured {}", units::seconds(variant.measured_seconds)));
         }
+    }
+    if let Some(rounds) = result.variants.iter().filter_map(|variant| variant.detection.crash_rounds).max() {
+        facts.push(format!(
+            "then {rounds} round{} of crashes without writes",
+            if rounds == 1 { "" } else { "s" }
+        ));
     }
     let followed: BTreeSet<_> = result
         .variants

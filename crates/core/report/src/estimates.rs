@@ -74,16 +74,11 @@ impl Estimate {
 
     /// This estimate as a multiple of another. The relative errors of both are independent.
     pub fn relative_to(&self, base: &Self) -> Option<Self> {
-        let this = self.interval;
-        let other = base.interval;
-        if other.mean <= 0.0 {
-            return None;
-        }
-        let mean = this.mean / other.mean;
-        let error = (this.high - this.mean).hypot((other.high - other.mean) * mean) / other.mean;
+        let interval = self.interval.relative_to(&base.interval)?;
+        let mean = interval.mean;
         Some(Self {
             runs: self.runs.min(base.runs),
-            interval: Interval { mean, low: (mean - error).max(0.0), high: mean + error },
+            interval,
             is_repeated: self.is_repeated && base.is_repeated,
             min: mean,
             max: mean,
@@ -94,8 +89,7 @@ impl Estimate {
 
     /// The distance from the mean to the upper end of the interval, as a share of the mean. `None` if all values are equal.
     pub fn margin(&self) -> Option<f64> {
-        let Interval { mean, high, .. } = self.interval;
-        (high > mean && mean > 0.0).then(|| high / mean - 1.0)
+        Some(self.interval.margin()).filter(|share| *share > 0.0)
     }
 }
 

@@ -1,9 +1,10 @@
 use rumormill_metrics::{
-    Histogram, Histograms, Percentiles, Record, RunResult, Summary, bandwidth, convergence, detection, load,
+    Histogram, Histograms, Percentiles, Record, RunResult, Summary, VariantResult, bandwidth, convergence,
+    detection, load,
 };
 
 use crate::{
-    Index, curve, epidemic,
+    Index, MergedHistograms, curve, epidemic,
     error::{FileProblem, KeptFileError},
     events,
     files::stems,
@@ -52,18 +53,7 @@ const PLOTTED_METRICS: [(Percentiles, &str); 5] = [
 /// If there are not as many records as variants, or if a record contains values that are not finite.
 pub fn exports(result: &RunResult, json: &str, records: &[Record]) -> Vec<Export> {
     assert_eq!(result.variants.len(), records.len(), "each variant has a record");
-    let mut exports = Vec::new();
-    for ((variant, record), stem) in result.variants.iter().zip(records).zip(variant_stems(result)) {
-        if let Some(content) = hlog::write(variant, &record.histograms) {
-            exports.push(Export { name: format!("{stem}.hlog"), content });
-        }
-        for (metric, name) in PLOTTED_METRICS {
-            if let Some(histogram) = record.histograms.get(metric) {
-                let content = hgrm::write(histogram, metric).into_bytes();
-                exports.push(Export { name: format!("{stem}.{name}.hgrm"), content });
-            }
-        }
-    }
+    let mut exports = histogram_files(&result.variants, records);
     for (name, text) in [
         (SERIES, series::write(result, records)),
         (CURVES, curve::write(result, records)),
@@ -83,6 +73,25 @@ pub fn exports(result: &RunResult, json: &str, records: &[Record]) -> Vec<Export
     let shown = written.expect("the files were written above").records;
     let content = html::write(result, json, &shown).into_bytes();
     exports.push(Export { name: PAGE.to_owned(), content });
+    exports
+}
+
+/// The log and the percentiles of each variant.
+pub(crate) fn histogram_files(variants: &[VariantResult], records: &[Record]) -> Vec<Export> {
+    let mut exports = Vec::new();
+    for ((variant, record), stem) in
+        variants.iter().zip(records).zip(stems(variants.iter().map(|variant| variant.name.as_str())))
+    {
+        if let Some(content) = hlog::write(variant, &record.histograms) {
+            exports.push(Export { name: format!("{stem}.hlog"), content });
+        }
+        for (metric, name) in PLOTTED_METRICS {
+            if let Some(histogram) = record.histograms.get(metric) {
+                let content = hgrm::write(histogram, metric).into_bytes();
+                exports.push(Export { name: format!("{stem}.{name}.hgrm"), content });
+            }
+        }
+    }
     exports
 }
 
@@ -113,10 +122,17 @@ pub fn export_names(result: &RunResult) -> Vec<String> {
 pub fn possible_names<'a>(variants: impl IntoIterator<Item = &'a str>, is_epidemic: bool) -> Vec<String> {
     let mut names = shared_file_names(is_epidemic);
     if !is_epidemic {
-        for stem in stems(variants) {
-            names.push(format!("{stem}.hlog"));
-            names.extend(PLOTTED_METRICS.map(|(_, plot)| format!("{stem}.{plot}.hgrm")));
-        }
+        names.extend(histogram_names(variants));
+    }
+    names
+}
+
+/// The names of all files with histograms that these variants may have.
+pub fn histogram_names<'a>(variants: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+    let mut names = Vec::new();
+    for stem in stems(variants) {
+        names.push(format!("{stem}.hlog"));
+        names.extend(PLOTTED_METRICS.map(|(_, plot)| format!("{stem}.{plot}.hgrm")));
     }
     names
 }
@@ -206,16 +222,18 @@ pub fn kept(
 }
 
 impl Index {
-    /// The index and all files that are created from it.
-    pub fn exports(&self) -> Vec<Export> {
+    /// The index and all files that are created from it, and from the histograms of its runs.
+    pub fn exports(&self, merged: &MergedHistograms) -> Vec<Export> {
         [
             (Self::NAME, self.json()),
-            (Self::SUMMARY, matrix(self)),
+            (Self::SUMMARY, matrix(self) + &merged.text()),
             (Self::RUNS, runs::write(self)),
             (Self::INTERVALS, intervals::write(self)),
-            (Self::PAGE, html::matrix(self)),
+            (Self::PAGE, html::matrix(self, merged)),
         ]
         .map(|(name, text)| Export { name: name.to_owned(), content: text.into_bytes() })
-        .into()
+        .into_iter()
+        .chain(merged.exports())
+        .collect()
     }
 }

@@ -98,6 +98,19 @@ impl Index {
         metrics().iter().any(|metric| metric.family == Family::Epidemic && self.has(metric))
     }
 
+    /// Whether all runs are repetitions of one scenario, without a matrix.
+    pub fn has_one_scenario(&self) -> bool {
+        self.runs.first().is_some_and(|run| run.cell.is_empty())
+    }
+
+    /// The names of the files that can be made from this index.
+    pub fn made_names(&self) -> Vec<String> {
+        let merged =
+            self.runs.iter().filter(|_| self.has_one_scenario()).max_by_key(|run| run.variants.len());
+        let variants = merged.into_iter().flat_map(|run| &run.variants).map(|outline| outline.name.as_str());
+        [Self::MADE.map(str::to_owned).into(), crate::histogram_names(variants)].concat()
+    }
+
     /// Whether a finished run has this metric.
     pub fn has(&self, metric: &Metric) -> bool {
         let mut outlines = self.runs.iter().flat_map(|run| &run.variants);

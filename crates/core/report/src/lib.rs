@@ -29,6 +29,7 @@ pub mod junit;
 mod markdown;
 pub mod markup;
 pub mod matrix;
+mod merged;
 mod metrics;
 mod nodes;
 mod notes;
@@ -48,10 +49,13 @@ pub use chart::{PauseGroup, PauseRow, answers_chart, distribution_chart, matrix_
 pub use comparison::comparison;
 pub use distribution::Distribution;
 pub use error::KeptFileError;
-pub use exports::{Export, Kept, PAGE, export_names, exports, is_export, kept, possible_names};
+pub use exports::{
+    Export, Kept, PAGE, export_names, exports, histogram_names, is_export, kept, possible_names,
+};
 pub use index::{Index, IndexEntry, VariantOutline};
 pub use matrix::matrix;
-pub use metrics::{LOWER_BOUND_MARK, MARK};
+pub use merged::MergedHistograms;
+pub use metrics::{LOWER_BOUND_MARK, MARK, P99_SAMPLES_MIN};
 pub use notes::Detail;
 pub use prometheus::Exposition;
 pub use table::Table;

@@ -6,7 +6,7 @@ use crate::{
     answers::in_words,
     comparison::{facts, machine, settings},
     markup::escape,
-    metrics::{format_metric, key_metrics, sections},
+    metrics::{format_cell, key_metrics, sections},
     notes::{consequence, merged_sentences, omissions},
     strategies::explanations,
     table::Table,
@@ -74,7 +74,7 @@ fn table(title: &str, metrics: &[Metric], variants: &[VariantResult]) -> String 
     for metric in metrics {
         table.row(
             metric.label.clone(),
-            variants.iter().map(|variant| format_metric(variant, metric)).collect(),
+            variants.iter().map(|variant| format_cell(variant, metric, variants)).collect(),
         );
     }
     table.markdown(title)

@@ -1,6 +1,6 @@
 //! The table of many runs in the terminal.
 
-use rumormill_metrics::{Level, Metric};
+use rumormill_metrics::{Level, Metric, Strategy, throughput::SKIPPED};
 use rumormill_protocol::text::paragraph;
 
 use crate::{
@@ -17,6 +17,10 @@ const WIDE_RATIO: f64 = 2.0;
 /// The metrics of the table: the main ones and those with a limit, if a row has them. Without writes, there is no column for missing writes.
 pub(crate) fn columns(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> Vec<Metric> {
     let mut metrics: Vec<Metric> = index.metrics(Level::Matrix).cloned().collect();
+    if cells.iter().flatten().any(|row| row.variant.parse::<Strategy>().is_ok()) {
+        // Skipped writes lower the bytes, so they stand beside them.
+        metrics.insert(1, SKIPPED.metric());
+    }
     for path in &index.limited {
         if metrics.iter().all(|metric| metric.path != *path) {
             metrics.extend(Metric::find(path));

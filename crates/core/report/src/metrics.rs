@@ -4,6 +4,8 @@ use rumormill_metrics::{
     Family, Item, Level, Metric, MetricSpec, Section, SpreadResult,
     Statistic::{Max, P50, P90, P99, P999},
     Summary, VariantResult, bandwidth, convergence, detection,
+    statistics::Interval,
+    throughput,
 };
 use rumormill_protocol::Unreported;
 
@@ -23,8 +25,65 @@ const SLOWEST_SHARES: [MetricSpec; 2] = [detection::HALF_DEAD.at(Max), detection
 const OUTAGE: MetricSpec = convergence::LOWEST_RELIABILITY;
 
 /// Further main metrics in a comparison of full state with deltas.
-const STRATEGY_METRICS: [MetricSpec; 4] =
-    [bandwidth::PER_SECOND.at(P99), bandwidth::CLUSTER, bandwidth::ZSTD_SAVED, SLOW_WRITES];
+const STRATEGY_METRICS: [MetricSpec; 6] = [
+    throughput::SKIPPED,
+    bandwidth::BUSIEST_NODE,
+    bandwidth::PER_SECOND.at(P99),
+    bandwidth::CLUSTER,
+    bandwidth::ZSTD_SAVED,
+    SLOW_WRITES,
+];
+
+/// The main table of a comparison shows a 99th percentile only with this many samples.
+pub const P99_SAMPLES_MIN: u64 = 1_000;
+
+/// Explains ± in a comparison.
+pub(crate) const INTERVAL: &str =
+    "± is the 95 % confidence interval, estimated from this run. --repetitions 5 measures it.";
+
+/// Whether the variants come from `compare`.
+pub(crate) fn is_comparison(variants: &[VariantResult]) -> bool {
+    variants.len() > 1 || variants.iter().any(|variant| variant.replication.is_some())
+}
+
+/// Half of the width of an interval, such as `±1.2 %`.
+pub(crate) fn margin(interval: &Interval) -> String {
+    let percent = (interval.margin() * 1_000.0).ceil() / 10.0;
+    format!("±{percent:.*} %", usize::from(percent < 10.0))
+}
+
+/// The interval of a metric in a comparison. Only valid headlines have one.
+pub(crate) fn format_margin(
+    variant: &VariantResult,
+    metric: &Metric,
+    variants: &[VariantResult],
+) -> Option<String> {
+    variant
+        .intervals
+        .get(&metric.path)
+        .filter(|_| is_comparison(variants) && variant.trusts(metric))
+        .map(margin)
+}
+
+/// Formats a metric with its interval, for a wide table.
+pub(crate) fn format_cell(variant: &VariantResult, metric: &Metric, variants: &[VariantResult]) -> String {
+    let margin = format_margin(variant, metric, variants).map(|margin| format!(" {margin}"));
+    format_metric(variant, metric) + &margin.unwrap_or_default()
+}
+
+/// Whether a metric is a 99th percentile of too few samples. The deliveries of one write count once.
+fn lacks_samples(metric: &Metric, variant: &VariantResult) -> bool {
+    let samples = if metric.is(bandwidth::BUSY_NODES) {
+        variant.nodes
+    } else if metric.is(bandwidth::PER_SECOND.at(P99)) {
+        variant.bandwidth.sent_bytes_per_second.count
+    } else if metric.statistic == Some(P99) && metric.family == Family::Convergence {
+        variant.convergence.writes
+    } else {
+        return false;
+    };
+    samples < P99_SAMPLES_MIN
+}
 
 /// A metric shows how much it can differ with another seed, if this is more than this share.
 const SMALL_DIFFERENCE: f64 = 0.05;
@@ -81,7 +140,9 @@ pub(crate) fn sections(variants: &[VariantResult]) -> Vec<Section> {
     let are_few = sections.iter().flat_map(|section| &section.metrics).any(describes_one_failure);
     for section in &mut sections {
         section.metrics.retain(|metric| {
-            let is_percentile = matches!(metric.statistic, Some(P50 | P90 | P99 | P999));
+            let is_headline =
+                variants.iter().any(|variant| format_margin(variant, metric, variants).is_some());
+            let is_percentile = matches!(metric.statistic, Some(P50 | P90 | P99 | P999)) && !is_headline;
             metric.level >= Level::Full && !(are_few && metric.family == Family::Detection && is_percentile)
         });
     }
@@ -115,8 +176,8 @@ pub(crate) fn key_metrics(variants: &[VariantResult]) -> Vec<Metric> {
     for metric in &mut metrics {
         let is_quoted = if metric.cause() == Some("quic-handshake") {
             is_mostly_handshakes(variants)
-        } else if metric.is(bandwidth::BUSIEST_NODE) {
-            matches!(variants, [only] if busiest_node_rate(only).is_some())
+        } else if metric.is(bandwidth::BUSIEST_NODE) && !is_comparison(variants) {
+            variants.iter().any(|only| busiest_node_rate(only).is_some())
         } else {
             is_among(metric, &STRATEGY_METRICS)
                 && variants.iter().any(|variant| variant.replication.is_some())
@@ -140,6 +201,11 @@ pub(crate) fn key_metrics(variants: &[VariantResult]) -> Vec<Metric> {
         let has_cases = variants.iter().any(|variant| metric.cases(variant).is_none_or(|cases| cases > 0.0));
         is_main && has_cases && !(no_false_deaths && metric.is(detection::FALSE_DEATHS_OF_HEALTHY))
     });
+    if is_comparison(variants) {
+        metrics.retain(|metric| !variants.iter().all(|variant| lacks_samples(metric, variant)));
+        // Skipped writes lower the bytes, so they stand beside them.
+        metrics.sort_by_key(|metric| !is_among(metric, &[bandwidth::WIRE, throughput::SKIPPED]));
+    }
     metrics
 }
 

@@ -4,15 +4,26 @@ use rumormill_metrics::{
     Basis, MetricSpec, ReplicationResult, RunResult, Statistic, Strategy, VariantResult,
     bandwidth::{CLUSTER, WIRE},
     convergence,
+    statistics::Interval,
+    throughput::SKIPPED,
+    workload::CHANGED,
 };
 use rumormill_protocol::{text::list, units};
 
-use crate::{chart::time, metrics::format_metric, workload};
+use crate::{
+    chart::time,
+    estimates::VariantRuns,
+    metrics::{format_metric, margin},
+    workload,
+};
 
 /// Two bandwidths count as the same if they differ by less than this share, even if the run shows less noise. Seeds differ by as much.
 const BANDWIDTH_NOISE_SHARE: f64 = 0.05;
 /// The same for convergence. Its noise is larger than a run shows, because the writes of one run share their exchanges.
 const CONVERGENCE_NOISE_SHARE: f64 = 0.2;
+
+/// The answer names skipped deliveries from this share on.
+const SKIPPED_SHARE_MIN: f64 = 0.001;
 
 /// The median time until all nodes have a write.
 const CONVERGENCE: MetricSpec = convergence::T100.at(Statistic::P50);
@@ -24,22 +35,36 @@ struct Column<'a> {
     replication: ReplicationResult,
 }
 
-impl Column<'_> {
-    /// The strategy as a noun.
-    const fn noun(&self) -> &'static str {
-        match self.replication.strategy {
-            Strategy::Full => "full state",
-            Strategy::Digest => "digests",
-            Strategy::Delta => "deltas",
-            Strategy::DeltaTree => "deltas along a tree",
-        }
+/// The strategy as a noun.
+const fn noun(strategy: Strategy) -> &'static str {
+    match strategy {
+        Strategy::Full => "full state",
+        Strategy::Digest => "digests",
+        Strategy::Delta => "deltas",
+        Strategy::DeltaTree => "deltas along a tree",
+        Strategy::DeltaPush => "pushed deltas",
     }
+}
 
-    /// The noun at the start of a sentence, with a verb in the right form.
-    fn subject(&self, verb: &str) -> String {
-        let (first, rest) = self.noun().split_at(1);
-        let ending = if self.replication.strategy == Strategy::Full { "s" } else { "" };
-        format!("{}{rest} {verb}{ending}", first.to_uppercase())
+/// A verb in the form that follows the noun.
+fn verb(strategy: Strategy, verb: &str) -> String {
+    format!("{verb}{}", if strategy == Strategy::Full { "s" } else { "" })
+}
+
+/// The start of a sentence, such as `Full state needs`.
+fn needs(strategy: Strategy) -> String {
+    let (first, rest) = noun(strategy).split_at(1);
+    format!("{}{rest} {}", first.to_uppercase(), verb(strategy, "need"))
+}
+
+/// Sorts full state and deltas first, because an answer compares the first two strategies.
+const fn is_secondary(strategy: Strategy) -> bool {
+    !matches!(strategy, Strategy::Full | Strategy::Delta)
+}
+
+impl Column<'_> {
+    const fn noun(&self) -> &'static str {
+        noun(self.replication.strategy)
     }
 
     fn format_metric(&self, metric: MetricSpec) -> String {
@@ -68,13 +93,14 @@ pub(crate) fn explanations(result: &RunResult) -> Vec<(&str, String)> {
     let mut explanations = Vec::new();
     for Column { variant, replication } in columns(result) {
         let when = match replication.interval_us {
-            Some(interval_us) => format!("every {} to one partner", time(interval_us as f64 / 1e6)),
+            Some(interval_us) => format!("meets one partner every {}", time(interval_us as f64 / 1e6)),
             None => "immediately".to_owned(),
         };
         let explanation = match replication.strategy {
-            Strategy::Full => format!("sends its whole state, {when}"),
-            Strategy::Digest => format!("sends its versions, {when}. Then both send what differs"),
-            Strategy::Delta => format!("sends what the partner has not acknowledged, {when}"),
+            Strategy::Full => format!("{when}. Both send their whole state"),
+            Strategy::Digest => format!("{when}. Both send all versions, then the missing values"),
+            Strategy::Delta => format!("{when}. Both send changed versions, then the missing values"),
+            Strategy::DeltaPush => format!("{when}, and sends the values that have not crossed their link"),
             Strategy::DeltaTree => format!("sends each write once and {when}, along a tree"),
         };
         explanations.push((variant.name.as_str(), explanation));
@@ -99,14 +125,15 @@ pub(crate) fn answer(result: &RunResult) -> Option<String> {
     {
         return None;
     }
-    // Put full state and deltas first, because the answer compares the first two strategies.
-    others.sort_by_key(|column| !matches!(column.replication.strategy, Strategy::Full | Strategy::Delta));
+    let price = price_of_cheapest(&others);
+    others.sort_by_key(|column| is_secondary(column.replication.strategy));
     let mut more = others.remove(0);
     let mut less = others.remove(0);
     if more.variant.wire_rate() < less.variant.wire_rate() {
         std::mem::swap(&mut more, &mut less);
     }
     let mut sentences = vec![ratio(more, less), conditions(more)];
+    sentences.extend(CHANGED.metric().value(more.variant).map(dependence));
     sentences.push(format!(
         "The whole cluster sends {} against {}.",
         more.format_metric(CLUSTER),
@@ -120,27 +147,90 @@ pub(crate) fn answer(result: &RunResult) -> Option<String> {
         } else {
             String::new()
         };
-        sentences.push(format!("{} {}{converges}.", other.subject("need"), other.format_metric(WIRE)));
+        sentences.push(format!(
+            "{} {}{converges}.",
+            needs(other.replication.strategy),
+            other.format_metric(WIRE)
+        ));
     }
+    sentences.extend(price);
     Some(sentences.join(" "))
 }
 
+/// The ratio of the repetitions of a comparison, with the share that it depends on. `None` if the rows compare something else.
+pub(crate) fn answer_of_repetitions(rows: &[VariantRuns<'_>]) -> Option<String> {
+    let mut all = Vec::new();
+    for row in rows {
+        let strategy: Strategy = row.variant.parse().ok().filter(|_| row.cell_settings().next().is_none())?;
+        all.push((strategy, row.estimate(&WIRE.path()).filter(|estimate| estimate.is_repeated)?.interval));
+    }
+    all.sort_by_key(|(strategy, _)| is_secondary(*strategy));
+    let pair = all.first_chunk_mut()?;
+    pair.sort_by(|(_, left), (_, right)| right.mean.total_cmp(&left.mean));
+    let [(more, more_rate), (less, less_rate)] = *pair;
+    let interval = more_rate.relative_to(&less_rate)?;
+    let ratio =
+        ratio_sentence([(more, more_rate.mean), (less, less_rate.mean)], Some(interval), interval.low <= 1.0);
+    let changed = rows[0].estimate(&CHANGED.path()).map(|share| dependence(share.interval.mean));
+    let cheaper = rows.iter().find(|row| row.variant == less.name())?;
+    let skipped = cheaper.estimate(&SKIPPED.path()).and_then(|share| skips(less, share.interval.mean));
+    let price = skipped.map(|skips| format!("{} fewer bytes, but {skips}.", needs(less)));
+    Some(std::iter::once(ratio).chain(changed).chain(price).collect::<Vec<_>>().join(" "))
+}
+
 fn ratio(more: Column<'_>, less: Column<'_>) -> String {
-    let relation = if is_same(WIRE, BANDWIDTH_NOISE_SHARE, more, less) {
-        "about the same bandwidth as".to_owned()
+    let intervals = more.variant.intervals.get(&WIRE.path()).zip(less.variant.intervals.get(&WIRE.path()));
+    let interval = intervals.and_then(|(more, less)| more.relative_to(less));
+    let rates = [more, less].map(|column| (column.replication.strategy, column.variant.wire_rate()));
+    ratio_sentence(rates, interval, is_same(WIRE, BANDWIDTH_NOISE_SHARE, more, less))
+}
+
+/// The sentence about two strategies with their bytes per node and second. The dearer one comes first.
+fn ratio_sentence(rates: [(Strategy, f64); 2], interval: Option<Interval>, is_same: bool) -> String {
+    let [(more, more_rate), (less, less_rate)] = rates;
+    let relation = if is_same {
+        format!("about the same bandwidth as {}", noun(less))
     } else {
-        format!(
-            "{} times the bandwidth of",
-            units::significant(more.variant.wire_rate() / less.variant.wire_rate())
-        )
+        let margin = interval.map(|interval| format!(" ({})", margin(&interval))).unwrap_or_default();
+        format!("{} times the bandwidth of {}{margin}", units::significant(more_rate / less_rate), noun(less))
     };
     format!(
-        "{} {relation} {}: {} against {} per node.",
-        more.subject("need"),
-        less.noun(),
-        more.format_metric(WIRE),
-        less.format_metric(WIRE)
+        "{} {relation}: {} against {} per node.",
+        needs(more),
+        units::bytes_per_second(more_rate),
+        units::bytes_per_second(less_rate)
     )
+}
+
+/// The words after the noun about skipped deliveries. `None` if there are hardly any.
+fn skips(strategy: Strategy, share: f64) -> Option<String> {
+    (share >= SKIPPED_SHARE_MIN)
+        .then(|| format!("{} {} of the deliveries", verb(strategy, "skip"), units::percent(share)))
+}
+
+fn dependence(changed_share: f64) -> String {
+    format!(
+        "The ratio depends on the share of the state that changes in each second, here {}.",
+        units::percent(changed_share)
+    )
+}
+
+/// What the variant with the lowest bandwidth gives up. `None` if it skips nothing, and no other one converges earlier.
+fn price_of_cheapest(columns: &[Column<'_>]) -> Option<String> {
+    let cheapest = *columns
+        .iter()
+        .min_by(|left, right| left.variant.wire_rate().total_cmp(&right.variant.wire_rate()))?;
+    let strategy = cheapest.replication.strategy;
+    let mut prices = Vec::new();
+    prices.extend(SKIPPED.metric().value(cheapest.variant).and_then(|share| skips(strategy, share)));
+    let converged = columns.iter().filter(|column| column.has_converged());
+    if let Some(&fastest) = converged.min_by_key(|column| column.variant.convergence.t100_us.p50)
+        && cheapest.has_converged()
+        && !is_same(CONVERGENCE, CONVERGENCE_NOISE_SHARE, cheapest, fastest)
+    {
+        prices.push(format!("{} later than {}", verb(strategy, "converge"), fastest.noun()));
+    }
+    (!prices.is_empty()).then(|| format!("{} the fewest bytes, but {}.", needs(strategy), list(&prices)))
 }
 
 fn conditions(Column { variant, replication }: Column<'_>) -> String {
@@ -184,10 +274,9 @@ fn convergence(left: Column<'_>, right: Column<'_>) -> Option<String> {
 /// Whether chance can explain the difference between two variants.
 fn is_same(metric: MetricSpec, least_noise: f64, left: Column<'_>, right: Column<'_>) -> bool {
     let metric = metric.metric();
-    let noise = [left, right]
-        .iter()
-        .filter_map(|column| metric.seed_difference(column.variant))
-        .fold(least_noise, f64::max);
+    let margin =
+        |column: Column<'_>| column.variant.intervals.get(&metric.path).map_or(0.0, Interval::margin);
+    let noise = margin(left).hypot(margin(right)).max(least_noise);
     match (metric.value(left.variant), metric.value(right.variant)) {
         (Some(first), Some(second)) => (first - second).abs() <= noise * first.min(second),
         _ => false,

@@ -8,8 +8,9 @@ use rumormill_protocol::{LIBRARY, NodeKind};
 use toml::{Table, Value};
 
 use crate::{
-    DeclaredProtocol, Fault, Protocols, Scenario, ScenarioError, ValueFile, epidemic, fault, keys, lists,
-    location,
+    DeclaredProtocol, Fault, Protocols, Scenario, ScenarioError, ValueFile, clock,
+    clock::REMOVED_KEY,
+    epidemic, fault, keys, lists, location,
     matrix::{self, Axis},
     preset,
     protocols::PRESET,
@@ -155,6 +156,8 @@ impl ScenarioBuilder {
             let fix = "remove it, and use --library COMMAND if you trust the command";
             return Err(ScenarioError::conflict("library.command", problem, fix));
         }
+        layer.remove(REMOVED_KEY);
+        clock::refuse_calls(&layer)?;
         let matrix = layer.remove("matrix");
         let mut topology = layer.get("topology").map(topology::keys).transpose()?;
         if let Some(matrix) = take_value(&mut layer, regions::KEY) {

@@ -58,6 +58,7 @@ fn the_list_of_keys_equals_the_keys_of_a_printed_scenario() {
         .overlay("stage = [{duration = \"30s\", writes_per_second = 1, ramp = true}]")
         .expect("a valid stage");
     builder.set_value(trace::KEY, "1,a,joins\n".into()).expect("a valid trace");
+    builder.set("clock=real").expect("a clock");
     builder.set("on=sim").expect("a backend");
     let scenario = builder.finish().expect("a valid scenario");
     let mut printed: Table = toml::from_str(&scenario.to_toml()).expect("TOML");

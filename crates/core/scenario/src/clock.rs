@@ -2,8 +2,12 @@
 
 use rumormill_protocol::choices;
 use serde::{Deserialize, Serialize};
+use toml::{Table, Value};
 
 use crate::{BackendKind, Scenario, ScenarioError};
+
+/// Kept scenarios of earlier versions have this key. It chose real TLS in a simulation, and changed no result.
+pub(crate) const REMOVED_KEY: &str = "crypto";
 
 choices! {
     /// The clock of real nodes.
@@ -43,5 +47,16 @@ impl Scenario {
             return Err(ScenarioError::conflict(key, problem, "raise it, or use --clock real"));
         }
         Ok(())
+    }
+}
+
+/// Returns an error if `clock` has a value of the key `calls` of epidemics.
+pub(crate) fn refuse_calls(layer: &Table) -> Result<(), ScenarioError> {
+    match layer.get("clock").and_then(Value::as_str) {
+        Some(calls @ ("rounds" | "poisson" | "periodic")) => {
+            let problem = format!("is \"{calls}\", which tells when the nodes of an epidemic call");
+            Err(ScenarioError::conflict("clock", problem, "use the key calls"))
+        }
+        _ => Ok(()),
     }
 }

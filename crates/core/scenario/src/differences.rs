@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use toml::{Table, Value};
 
-use crate::{Protocols, ScenarioBuilder, epidemic::MARK, error::shortened, keys, protocols::PRESET};
+use crate::{
+    Protocols, ScenarioBuilder, clock::REMOVED_KEY, epidemic::MARK, error::shortened, keys, protocols::PRESET,
+};
 
 /// Keys that every report shows in its title.
 const TITLE_KEYS: [&str; 7] = ["name", "seed", "on", "clock", "fidelity", "protocol", "cluster.nodes"];
@@ -108,7 +110,7 @@ pub fn differences(
     let defaults = keys(protocols);
     let mut differences = Vec::new();
     for path in paths {
-        if path == "name" || path == "seed" && !with_seed {
+        if path == "name" || path == REMOVED_KEY || path == "seed" && !with_seed {
             continue;
         }
         // If a file lacks a key, it used the default.

@@ -129,6 +129,7 @@ fn has_use(scenario: &Scenario, table: &str, key: &str) -> bool {
         ("workload", "shared") => writes && workload.hot_keys > 0,
         ("workload", "proposers") => traits.has_consensus && workload.proposals_per_second > 0.0,
         ("phases", "head_start") => !scenario.faults.is_empty(),
+        ("phases", "crash_rounds") => scenario.is_calm(),
         _ => true,
     }
 }
@@ -144,6 +145,7 @@ fn has_joins(scenario: &Scenario) -> bool {
     scenario.cluster.boot == Boot::Join
         || scenario.workload.joins_per_second > 0.0
         || scenario.trace.iter().any(|step| step.joins)
+        || scenario.phases.crash_rounds > 1
         || scenario.faults.iter().any(joins)
 }
 

@@ -7,6 +7,7 @@
 mod backend;
 mod builder;
 mod clock;
+mod crash_rounds;
 mod differences;
 mod effect;
 mod epidemic;

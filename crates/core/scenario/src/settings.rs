@@ -265,6 +265,9 @@ settings! {
         measure: Duration = Duration::from_secs(30), Range::INTERVAL;
         /// Maximum time to wait until all writes and failures are known to all nodes.
         cool_down: Duration = Duration::from_secs(30), PAUSE;
+        /// Rounds of crashes after the cool-down, which measure detection without writes. A round has a tenth of the nodes, and the rounds
+        /// end after 30 crashes. `compare` without a scenario has 3. A scenario with faults, joins or leaves has none.
+        crash_rounds: usize = 0, Range::whole(0, 3);
     }
 }
 

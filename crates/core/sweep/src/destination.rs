@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use rumormill_harness::{Error, Experiment};
-use rumormill_report::{Index, possible_names};
+use rumormill_report::{Index, histogram_names, possible_names};
 
 use crate::{
     files::{
@@ -42,6 +42,8 @@ fn output_paths(runs: &[Run<'_>], home: &RunDirectory) -> Vec<PathBuf> {
     if runs.len() > 1 {
         let names = [Index::NAME, SCENARIO].into_iter().chain(Index::MADE);
         written.extend(names.map(|name| home.path().join(name)));
+        let merged = histogram_names(runs[0].cell.experiment.variants.iter().map(|variant| variant.name));
+        written.extend(merged.iter().map(|name| home.path().join(name)));
     }
     for run in runs {
         let Experiment { scenario, variants } = &run.cell.experiment;

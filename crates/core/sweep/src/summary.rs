@@ -3,12 +3,12 @@
 use std::time::{Duration, Instant};
 
 use rumormill_harness::Error;
-use rumormill_metrics::{RunResult, VerdictStatus};
-use rumormill_report::{Index, junit::Suite};
+use rumormill_metrics::{Record, RunResult, VerdictStatus};
+use rumormill_report::{Index, MergedHistograms, junit::Suite, kept};
 
 use crate::{
     Destination, SweepProgress,
-    files::{Existing, RunDirectory, inventory, result::SCENARIO, save},
+    files::{Existing, RunDirectory, inventory, read_text, result::SCENARIO, save},
     plan::{Plan, Run},
     resume,
     task::{self, Task},
@@ -22,6 +22,8 @@ const REWRITTEN_EVERY: Duration = Duration::from_secs(1);
 pub struct SweepSummary {
     /// The main metrics of all runs.
     pub index: Index,
+    /// The histograms of all repetitions.
+    pub merged: MergedHistograms,
     /// The place of the files. It lies below the destination if unfinished runs must not replace earlier results.
     pub directory: RunDirectory,
     /// The worst status of a run. It is invalid if a run has not finished.
@@ -38,6 +40,7 @@ pub struct SweepSummary {
 struct Collected<'a> {
     plan: &'a Plan<'a>,
     index: Index,
+    merged: MergedHistograms,
     worst: VerdictStatus,
     keeps_limits: bool,
     suites: Vec<Suite>,
@@ -57,6 +60,7 @@ pub(crate) fn collect(
     let mut collected = Collected {
         plan,
         index: plan.index(),
+        merged: MergedHistograms::default(),
         worst: VerdictStatus::Valid,
         keeps_limits: true,
         suites: Vec::new(),
@@ -79,7 +83,10 @@ pub(crate) fn collect(
                 runs.len(),
                 run.directory
             ));
-            collected.add(number, &result, progress);
+            let file = |name: &str| {
+                Ok(read_text(&directory.path().join(&run.directory).join(name)).ok().map(String::into_bytes))
+            };
+            collected.add(number, &result, &kept(&result, file).unwrap_or_default().records, progress);
         } else {
             waiting.push(Task::new(number, run)?);
         }
@@ -94,10 +101,10 @@ pub(crate) fn collect(
             if result.is_finished() {
                 finished += 1;
             }
-            collected.add(task.run_index, &result, progress);
+            collected.add(task.run_index, &result, &records, progress);
             collected.update_files(&directory)
         });
-    directory.write_all(collected.index.exports())?;
+    directory.write_all(collected.index.exports(&collected.merged))?;
 
     let are_finished = finished == waiting.len();
     if are_finished && directory.path() != home.path() {
@@ -106,6 +113,7 @@ pub(crate) fn collect(
     }
     Ok(SweepSummary {
         index: collected.index,
+        merged: collected.merged,
         directory,
         status: if are_finished { collected.worst } else { VerdictStatus::Invalid },
         keeps_limits: collected.keeps_limits,
@@ -127,7 +135,14 @@ fn directory_of_runs(plan: &Plan<'_>, destination: &Destination) -> Result<RunDi
 
 impl Collected<'_> {
     /// Adds the result of a run, and warns of the limits that it exceeds.
-    fn add(&mut self, number: usize, result: &RunResult, progress: &mut dyn SweepProgress) {
+    fn add(
+        &mut self,
+        number: usize,
+        result: &RunResult,
+        records: &[Record],
+        progress: &mut dyn SweepProgress,
+    ) {
+        self.merged.add(&self.index, result, records);
         let run = &mut self.index.runs[number];
         let limited: Vec<_> = self.plan.limits.iter().map(|limit| limit.metric().clone()).collect();
         run.finish_with(result, &limited);
@@ -142,7 +157,7 @@ impl Collected<'_> {
     /// Writes the summary files, unless they are new.
     fn update_files(&mut self, directory: &RunDirectory) -> Result<(), Error> {
         if self.written_at.is_none_or(|at| at.elapsed() >= REWRITTEN_EVERY) {
-            directory.write_all(self.index.exports())?;
+            directory.write_all(self.index.exports(&self.merged))?;
             self.written_at = Some(Instant::now());
         }
         Ok(())

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rumormill_harness::Error;
 use rumormill_metrics::{Metric, Record, RunResult};
-use rumormill_report::Index;
+use rumormill_report::{Index, MergedHistograms};
 
 use crate::{
     Plan, SweepProgress,
@@ -54,7 +54,7 @@ pub fn results(
     })?;
     if let Some(home) = home {
         home.write(SCENARIO, plan.file.as_bytes())?;
-        home.write_all(index.exports())?;
+        home.write_all(index.exports(&MergedHistograms::default()))?;
     }
     Ok(results.into_values().collect())
 }

@@ -82,7 +82,7 @@ pub(crate) fn run(args: CheckArgs, registry: &Registry) -> Result<u8, Error> {
         return in_sandbox(|| programs::check(recipe, json));
     }
     let options = RunOptions {
-        source: Source { file: subject.map(Into::into), preset },
+        source: Source { file: subject.map(Into::into), preset, built_in: None },
         scenario,
         backend: BackendOptions { processes, clock, ..BackendOptions::default() },
         ..RunOptions::default()

@@ -1,6 +1,6 @@
 //! The command `compare`: runs ways to share state, protocols, programs or backends side by side.
 
-use std::time::Duration;
+mod built_in;
 
 use clap::Args;
 use rumormill_harness::{Error, Experiment, Registry};
@@ -12,7 +12,7 @@ use crate::{
     backends::{Backends, fleet::FleetOptions},
     clock::ClockRule,
     exit_code::DONE,
-    options::{RunOptions, refuse_epidemic, values},
+    options::{RunOptions, refuse_epidemic},
     sweep,
     terminal::output,
     variants::VariantOptions,
@@ -43,13 +43,15 @@ Examples:
   rumormill compare --nodes 100 --on sim --protocols rumormill,all-to-all,central
 
 Without a scenario, the workload is services: each node has 8 JSON records of 128 B, and the cluster makes 10 writes per
-second. rumormill keys workload.name describes all workloads.
+second. rumormill keys workload.name describes all workloads. The first phase has writes and no faults, and --duration
+sets its length. In the second phase, up to 30 nodes crash.
 
 All variants have the same partners, writes and crashes. Each differs from the one before in one thing:
-  full        sends its whole state, once per second to one partner
-  digest      sends its versions instead, and then both nodes send what differs
-  delta       sends what this partner has not acknowledged instead
-  delta-tree  sends each write immediately, along a tree
+  full        a node meets one partner per second, and both send their whole state
+  digest      both send all their versions instead, and then the missing values
+  delta       both send only the versions that have changed since they last met
+  delta-tree  a node sends each write immediately, along a tree
+With --variants delta-push, a node sends its partner all values that have not crossed their link.
 
 Bandwidth is the bytes that a node sends per second. Convergence is the time until all nodes have a write. Detection is
 the time until all nodes know that a node is dead.
@@ -83,36 +85,21 @@ pub(crate) fn run(mut args: CompareArgs, registry: &Registry) -> Result<u8, Erro
 impl CompareArgs {
     /// Fills in the defaults of the command, and reads the scenario.
     fn prepare_matrix(&mut self, registry: &Registry) -> Result<Matrix, Error> {
-        if !self.options.source.is_given() {
-            self.use_default_scenario();
+        self.options.source.built_in = Some(built_in::SCENARIO);
+        let is_built_in = !self.options.source.is_given();
+        // Not each recipe can pass JSON to its program.
+        if is_built_in && self.variants.programs.is_empty() {
+            self.options.scenario.workload.get_or_insert_with(|| "services".to_owned());
         }
         self.fleet.imply_backend(&mut self.options.backend);
         if self.variants.is_empty() {
-            self.variants.variants = Strategy::ALL.to_vec();
+            self.variants.variants = Strategy::STEPS.to_vec();
         }
-        Ok(self.variants.builder(&mut self.options, ClockRule::Stepped, registry)?.into_matrix()?)
-    }
-
-    /// Chooses a scenario with writes and crashes.
-    fn use_default_scenario(&mut self) {
-        /// In a smaller cluster only one node crashes, because three crashes would leave no two nodes.
-        const NODES_FOR_ALL_CRASHES: usize = 5;
-        /// The time of the crashes. In a shorter run they happen immediately.
-        const CRASH_AT: Duration = Duration::from_secs(1);
-
-        self.options.source.preset = Some("compare".to_owned());
-        let scenario = &mut self.options.scenario;
-        // Not each recipe can pass JSON to its program.
-        if self.variants.programs.is_empty() {
-            scenario.workload.get_or_insert_with(|| "services".to_owned());
+        let mut builder = self.variants.builder(&mut self.options, ClockRule::Stepped, registry)?;
+        if is_built_in {
+            built_in::fit_phases(&mut builder)?;
         }
-        let nodes = scenario.nodes.as_deref().and_then(|nodes| values::index::<usize>(nodes).ok());
-        if nodes.is_some_and(|nodes| nodes < NODES_FOR_ALL_CRASHES) {
-            scenario.set_defaults(&["fault.nodes=1"]);
-        }
-        if scenario.duration.is_some_and(|duration| duration <= CRASH_AT) {
-            scenario.set_defaults(&["fault.at=0s"]);
-        }
+        Ok(builder.into_matrix()?)
     }
 
     fn experiment(&self, scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
@@ -125,6 +112,8 @@ impl CompareArgs {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use rumormill_harness::Variant;
     use rumormill_node::NodeSettings;
 

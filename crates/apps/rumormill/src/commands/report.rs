@@ -13,7 +13,8 @@ use rumormill_harness::Error;
 use rumormill_metrics::RunResult;
 use rumormill_protocol::printable;
 use rumormill_report::{
-    Distribution, Index, IndexEntry, Kept, answers_chart, distribution_chart, kept, matrix_chart,
+    Distribution, Index, IndexEntry, Kept, MergedHistograms, answers_chart, distribution_chart, kept,
+    matrix_chart,
 };
 use rumormill_sweep::files::{RunDirectory, index, inventory, result::RESULT};
 use serde_json::Value;
@@ -132,8 +133,11 @@ fn remake_all(path: &Path, mut index: Index) -> Result<(), Error> {
     let mut left_out = BTreeMap::<String, usize>::new();
     let mut finished = 0;
     let home = RunDirectory::existing(path);
-    inventory::refuse_foreign_files(&home, &Index::MADE.map(|name| path.join(name)))?;
-    for entry in &mut index.runs {
+    let made: Vec<_> = index.made_names().iter().map(|name| path.join(name)).collect();
+    inventory::refuse_foreign_files(&home, &made)?;
+    let mut merged = MergedHistograms::default();
+    for number in 0..index.runs.len() {
+        let entry = &mut index.runs[number];
         let run_path = path.join(&entry.directory);
         // The index keeps the metrics of deleted runs.
         if !run_path.join(RESULT).exists() {
@@ -142,12 +146,13 @@ fn remake_all(path: &Path, mut index: Index) -> Result<(), Error> {
         let run = StoredRun::read(&run_path)?;
         *entry = IndexEntry::new(entry.directory.clone(), entry.cell.clone(), entry.repetition, entry.seed);
         entry.finish(&run.result);
+        merged.add(&index, &run.result, &run.kept.records);
         finished += 1;
         for missing in run.remake(&run_path)?.1 {
             *left_out.entry(missing).or_default() += 1;
         }
     }
-    let names = home.write_all(index.exports())?;
+    let names = home.write_all(index.exports(&merged))?;
     let mut text = made_message(path, &names) + &format!("Updated the files of {finished} runs\n");
     for (missing, runs) in left_out {
         text += &format!("Left out of {runs} runs: {}\n", printable(&missing));

@@ -136,10 +136,8 @@ impl RunArgs {
             self.options.backend.on.get_or_insert_with(|| BackendChoice::Sim.name().to_owned());
         }
         self.fleet.imply_backend(&mut self.options.backend);
+        self.options.source.built_in = Some(DEFAULT_SCENARIO);
         let mut builder = self.options.base(self.protocol.as_slice(), registry)?;
-        if !self.options.source.is_given() {
-            builder.overlay(DEFAULT_SCENARIO)?;
-        }
         let user_config = self.options.scenario.apply(&mut builder)?;
         let chosen_clock =
             clock::choose(ClockRule::ByMachine, false, &mut builder, &self.options.backend, registry)?;
@@ -152,7 +150,8 @@ impl RunArgs {
             return backends::simulated_experiment(scenario, registry);
         }
         let backends = Backends { options: &self.options.backend, fleet: &self.fleet };
-        let variants = vec![backends.variant(&scenario, registry)?];
+        let mut variants = vec![backends.variant(&scenario, registry)?];
+        variants[0].warnings.extend(warm_up::too_short(&scenario));
         backends.refuse_stray_options(&variants)?;
         Experiment::new(scenario, variants)
     }

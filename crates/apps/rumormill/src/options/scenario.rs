@@ -26,6 +26,9 @@ pub(crate) struct Source {
     /// Built-in scenario, such as idle, writes, crash or join
     #[arg(long, value_name = "NAME")]
     pub(crate) preset: Option<String>,
+    /// The text of the command's own scenario, which holds without a file and a preset.
+    #[arg(skip)]
+    pub(crate) built_in: Option<&'static str>,
 }
 
 impl Source {
@@ -34,12 +37,12 @@ impl Source {
         self.file.is_some() || self.preset.is_some()
     }
 
-    /// Applies the file or the preset, if there is one.
+    /// Applies the file, the preset or the built-in scenario.
     pub(crate) fn apply(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
         match (&self.file, &self.preset) {
             (Some(path), _) => apply_file(builder, path),
             (None, Some(name)) => Ok(builder.apply_preset(name)?),
-            (None, None) => Ok(()),
+            (None, None) => Ok(self.built_in.map_or(Ok(()), |text| builder.overlay(text))?),
         }
     }
 }

@@ -50,7 +50,8 @@ pub(super) fn variants(
             warnings: reduction.into_iter().map(Problem::LongerInterval).collect(),
             ..Variant::new(scenario, factory, Arc::clone(backend))
         };
-        variant.warnings.extend(warm_up::lengthen(&mut variant.scenario));
+        warm_up::lengthen(&mut variant.scenario);
+        variant.warnings.extend(warm_up::too_short(&variant.scenario));
         variant.replication = Some(replication(strategy, &variant.scenario));
         variants.push(variant);
     }
@@ -76,18 +77,25 @@ fn refuse_own_strategy(scenario: &Scenario) -> Result<(), Error> {
     Err(Error::BadInput(problem.to_owned()))
 }
 
+/// The key of `[node]` that chooses a strategy, with its value.
+pub(crate) const fn setting(strategy: Strategy) -> (&'static str, &'static str) {
+    match strategy {
+        Strategy::Full => ("state", StateMode::Full.name()),
+        Strategy::Digest => ("state", StateMode::Digest.name()),
+        Strategy::Delta => ("dissemination", DisseminationMode::Periodic.name()),
+        Strategy::DeltaTree => ("dissemination", DisseminationMode::Auto.name()),
+        Strategy::DeltaPush => ("dissemination", DisseminationMode::PeriodicPush.name()),
+    }
+}
+
 fn with_strategy(
     scenario: &Scenario,
     strategy: Strategy,
     interval: Duration,
     registry: &Registry,
 ) -> Result<Scenario, Error> {
-    let mut settings = vec![match strategy {
-        Strategy::Full => ("state", SettingValue::Name(StateMode::Full.name())),
-        Strategy::Digest => ("state", SettingValue::Name(StateMode::Digest.name())),
-        Strategy::Delta => ("dissemination", SettingValue::Name(DisseminationMode::Periodic.name())),
-        Strategy::DeltaTree => ("dissemination", SettingValue::Name(DisseminationMode::Auto.name())),
-    }];
+    let (key, name) = setting(strategy);
+    let mut settings = vec![(key, SettingValue::Name(name))];
     if interval != node_settings(scenario).full_interval {
         settings.push(("full_interval", SettingValue::Duration(interval)));
     }

@@ -370,7 +370,8 @@ fn a_million_simulated_nodes_are_refused_with_a_calculation() {
 #[test]
 fn too_much_full_state_is_refused_with_a_calculation() {
     let asked = ["cluster.keys_per_node=1024", "cluster.value_bytes=65536", "node.full_interval=1ms"];
-    let mut arguments = vec!["run", "--preset", "idle", "--nodes", "10", "--set", "node.state=full"];
+    let mut arguments =
+        vec!["run", "--preset", "idle", "--nodes", "10", "--clock", "real", "--set", "node.state=full"];
     arguments.extend(asked.iter().flat_map(|setting| ["--set", setting]));
     refused(&arguments, &["10 × 67133440 bytes", "every 1ms", "node.full_interval=", "--force"]);
 }

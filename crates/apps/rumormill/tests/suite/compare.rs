@@ -2,6 +2,11 @@
 
 use std::{fs, process::Command};
 
+use rand::{
+    RngExt,
+    seq::{IndexedRandom, SliceRandom},
+};
+use rumormill_protocol::generator;
 use serde_json::Value;
 
 use crate::support::{BINARY, share_machine};
@@ -87,34 +92,72 @@ fn bandwidth(variant: &Value) -> f64 {
     number(&variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"])
 }
 
+/// A model of push and pull. Nodes are neighbours on 4 random rings. Each meets one neighbour per second, and then both have the rumor if
+/// one had it. Returns the median time until all nodes have it, in seconds.
+fn push_pull_seconds(nodes: usize) -> f64 {
+    let mut random = generator(1);
+    let mut neighbours = vec![Vec::new(); nodes];
+    for _ in 0..4 {
+        let mut ring: Vec<usize> = (0..nodes).collect();
+        ring.shuffle(&mut random);
+        for (&left, &right) in ring.iter().zip(ring.iter().cycle().skip(1)) {
+            neighbours[left].push(right);
+            neighbours[right].push(left);
+        }
+    }
+    let mut meetings_by_rumor = Vec::new();
+    for _ in 0..201 {
+        let mut has_rumor = vec![false; nodes];
+        has_rumor[random.random_range(0..nodes)] = true;
+        let mut meetings = 0;
+        while has_rumor.contains(&false) {
+            let caller = meetings % nodes;
+            let called = *neighbours[caller].choose(&mut random).expect("each node has neighbours");
+            has_rumor[caller] |= has_rumor[called];
+            has_rumor[called] = has_rumor[caller];
+            meetings += 1;
+        }
+        meetings_by_rumor.push(meetings);
+    }
+    meetings_by_rumor.sort_unstable();
+    meetings_by_rumor[100] as f64 / nodes as f64
+}
+
 #[test]
-fn deltas_converge_like_full_state_because_they_have_its_schedule() {
-    let [full, delta, tree] = &simulated("--variants full,delta,delta-tree")[..] else {
-        panic!("three variants")
-    };
-    let convergence_us = |variant: &Value| number(&variant["convergence"]["t100_us"]["p50"]);
-    assert!(
-        is_near(convergence_us(delta), convergence_us(full), 0.2),
-        "{} {}",
-        convergence_us(delta),
-        convergence_us(full)
-    );
-    // Push needs log2 n + ln n rounds if all nodes send together (Pittel, 1987), and a little less if they do not.
-    assert!((8e6..12e6).contains(&convergence_us(delta)), "{}", convergence_us(delta));
-    assert!(convergence_us(tree) < 20e3);
-    // 100 nodes have 8 values of 128 B each, and zstd shortens them.
-    let uncompressed = bandwidth(full) / (1.0 - number(&full["bandwidth"]["zstd_saved_share"]));
-    assert!(is_near(uncompressed, 102_400.0, 0.15), "{uncompressed}");
-    // A write crosses each of the 4 links per node about once, unless a later write replaces it first.
-    let copies = 1.0 + number(&delta["bandwidth"]["duplicates_per_write"]);
-    assert!((3.25..4.5).contains(&copies), "{copies}");
+fn the_periodic_variants_converge_like_a_model_of_push_and_pull() {
+    for nodes in [100, 1_000] {
+        let expected = push_pull_seconds(nodes);
+        let small = "--values random --value-size 8B --state-size 8B --rate 5 --duration 10s --set phases.crash_rounds=0";
+        for variant in simulated(&format!("--variants full,digest,delta --nodes {nodes} {small}")) {
+            let seconds = number(&variant["convergence"]["t100_us"]["p50"]) / 1e6;
+            assert!(
+                is_near(seconds, expected, 0.075),
+                "{nodes} nodes, {}: {seconds} for {expected}",
+                variant["name"]
+            );
+        }
+    }
+}
+
+#[test]
+fn full_state_crosses_a_link_in_both_directions_and_only_pushed_values_arrive_twice() {
+    let options =
+        "--variants full,delta,delta-push --values random --duration 10s --set phases.crash_rounds=0";
+    let [full, delta, push] = &simulated(options)[..] else { panic!("three variants") };
+    // 100 nodes have 8 values of 128 B each.
+    assert!(is_near(bandwidth(full), 2.0 * 102_400.0, 0.15), "{}", bandwidth(full));
+    let copies = |variant: &Value| 1.0 + number(&variant["bandwidth"]["duplicates_per_write"]);
+    assert!(copies(delta) < 1.01, "{}", copies(delta));
+    // A pushed value crosses each of the 4 links per node about once, unless a later write replaces it first.
+    assert!((3.25..4.5).contains(&copies(push)), "{}", copies(push));
 }
 
 #[test]
 fn the_ratio_depends_neither_on_the_seed_nor_on_a_longer_warm_up() {
-    let usual = simulated("");
+    let small = "--nodes 40 --duration 30s --set phases.crash_rounds=0";
+    let usual = simulated(small);
     for options in ["--seed 2", "--seed 3", "--set phases.warm_up=60s"] {
-        for (other, usual) in simulated(options).iter().zip(&usual) {
+        for (other, usual) in simulated(&format!("{small} {options}")).iter().zip(&usual) {
             assert!(
                 is_near(bandwidth(other), bandwidth(usual), 0.1),
                 "{options}, {}: {}",
@@ -126,14 +169,64 @@ fn the_ratio_depends_neither_on_the_seed_nor_on_a_longer_warm_up() {
 }
 
 #[test]
+fn crash_rounds_change_only_detection_and_cost_as_much_as_planned_crashes() {
+    let run = |options: &str| simulated(&format!("--variants delta-tree {options}")).remove(0);
+    let with_rounds = run("");
+    let without = run("--set phases.crash_rounds=0");
+    for block in ["bandwidth", "convergence", "churn", "content"] {
+        assert_eq!(with_rounds[block], without[block], "{block}");
+    }
+    assert_eq!(with_rounds["convergence"]["writes"], 1_000);
+    assert_eq!(with_rounds["detection"]["all_dead_us"]["count"], 30);
+    let idle = "--rate 0 --duration 13s --set phases.crash_rounds=0";
+    let planned = run(&format!(r#"{idle} --set fault=[{{at="0s",kind="crash",nodes=10}}]"#));
+    let expected = (bandwidth(&planned) - bandwidth(&run(idle))) * 13.0 / 10.0;
+    let stated = number(&with_rounds["detection"]["wire_bytes_per_node_per_crash"]);
+    assert!(is_near(stated, expected, 0.2), "{stated} for {expected}");
+}
+
+#[test]
+fn each_variant_survives_twice_the_writes_that_its_links_carry() {
+    let overload =
+        "--nodes 12 --values random --value-size 1kB --state-size 64kB --rate 250 --set network.rate=1mbit";
+    let phases = "--duration 10s --set phases.cool_down=10m --set phases.crash_rounds=0";
+    for variant in simulated(&format!("--variants full,digest,delta,delta-push {overload} {phases}")) {
+        assert_eq!(variant["convergence"]["unconverged_writes"], 0, "{}", variant["name"]);
+        assert_eq!(variant["detection"]["false_deaths"], 0, "{}", variant["name"]);
+    }
+}
+
+#[test]
+fn repetitions_keep_the_ratio_and_merge_their_histograms() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let compare =
+        "compare --on sim --variants full,delta --nodes 10 --duration 10s --repetitions 3 --quiet --out all";
+    for command in [compare, &format!("{compare} --overwrite"), &format!("{compare} --resume"), "report all"]
+    {
+        let output = Command::new(BINARY)
+            .current_dir(home.path())
+            .args(command.split(' '))
+            .output()
+            .expect("the binary runs");
+        assert!(output.status.success(), "{command}: {}", String::from_utf8_lossy(&output.stderr));
+        let read =
+            |name: &str| fs::read_to_string(home.path().join("all").join(name)).expect("the file exists");
+        assert!(read("summary.txt").contains("times the bandwidth of deltas (±"), "{command}");
+        assert!(read("summary.txt").contains("convergence, delta"), "{command}");
+        assert!(read("delta.convergence.hgrm").ends_with(" 300]\n"), "{command}");
+    }
+}
+
+#[test]
 fn a_digest_after_a_warm_boot_has_the_entropy_of_an_hour_of_writes() {
     let [digest] = &simulated(
-        "--variants digest --nodes 1000 --set workload.writes_per_second=0 --set fault=[] --seconds 3 --set cluster.age=1h",
+        "--variants digest --nodes 1000 --set workload.writes_per_second=0 --set phases.crash_rounds=0 --seconds 3 --set cluster.age=1h",
     )[..] else {
         panic!("one variant")
     };
-    let bytes = number(&digest["bandwidth"]["by_cause_bytes_per_node_per_second"]["digest"]);
-    // Each version has a Poisson distribution with the mean 3.6, and so an entropy of 2.9 bits. Without compression it takes 2 bytes.
-    assert!((1_000.0 * 2.9 / 8.0..1_000.0).contains(&bytes), "{bytes}");
+    // A node takes part in two exchanges per second.
+    let bytes = number(&digest["bandwidth"]["by_cause_bytes_per_node_per_second"]["digest"]) / 2.0;
+    // Each version has a Poisson distribution with the mean 3.6, and so an entropy of 2.9 bits. Without compression it takes a byte.
+    assert!((1_000.0 * 2.9 / 8.0..500.0).contains(&bytes), "{bytes}");
     assert!(number(&digest["bandwidth"]["zstd_saved_share"]) > 0.4);
 }

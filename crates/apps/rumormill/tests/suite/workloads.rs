@@ -117,7 +117,9 @@ fn a_state_that_melts_has_the_warning_drift() {
 fn simulated_messages_have_the_bytes_of_quic_packets_with_json() {
     let home = tempfile::tempdir().expect("a directory");
     let variants = |fidelity| {
-        let arguments = format!("compare --on sim --nodes 30 --rate 30 --set fault=[] --fidelity {fidelity}");
+        let arguments = format!(
+            "compare --on sim --nodes 30 --rate 30 --duration 10s --set phases.crash_rounds=0 --fidelity {fidelity}"
+        );
         result(home.path(), &arguments)["variants"].as_array().expect("a list").clone()
     };
     for (message, quic) in variants("message").iter().zip(&variants("quic")) {
@@ -143,7 +145,7 @@ fn a_named_workload_suits_protocols_without_a_state_and_keeps_other_options() {
     let home = tempfile::tempdir().expect("a directory");
     let both = result(
         home.path(),
-        "compare --on sim --nodes 10 --protocols foca,rumormill --rate 4 --set workload.name=heartbeats --set fault=[]",
+        "compare --on sim --nodes 10 --protocols foca,rumormill --rate 4 --set workload.name=heartbeats --duration 10s",
     );
     let [foca, own] = [0, 1].map(|index| &both["variants"][index]["workload"]);
     assert!(foca["state_bytes_per_node"].is_null(), "{foca}");

@@ -1,17 +1,22 @@
 //! Measures the variants of an experiment.
 
+use std::time::Duration;
+
 use humantime::format_duration;
 use rumormill_metrics::{
     Environment, METHOD_VERSION, Problem, Record, RunResult, SCHEMA_VERSION, VariantResult, Verdict,
     differences,
 };
-use rumormill_protocol::units;
+use rumormill_protocol::{text::list, units};
 use rumormill_scenario::{Clock, changed};
 
 use crate::{Capabilities, Error, Experiment, MeasuredVariant, Progress, Registry, busy_share, environment};
 
 /// Share of the CPU that other programs can use before the start without a warning.
 const BUSY_BEFORE_START_SHARE: f64 = 0.25;
+
+/// A comparison names faster ways if a variant takes longer than this.
+const LONG_VARIANT: Duration = Duration::from_secs(600);
 
 impl Experiment {
     /// Measures all variants. Returns the result, and the recorded data of each variant.
@@ -69,6 +74,9 @@ impl Experiment {
         if let Some(problem) = self.idle_settings(registry) {
             progress.say(&format!("{name}: {problem}"));
         }
+        if let Some(sentence) = self.long_variants() {
+            progress.say(&format!("{name}: {sentence}"));
+        }
         let mut scenarios = self.variants.iter().map(|variant| &variant.scenario);
         let needs_this_machine =
             scenarios.any(|scenario| scenario.clock() == Some(Clock::Real) && !scenario.run.on.has_hosts());
@@ -80,6 +88,28 @@ impl Experiment {
                 units::percent(share)
             ));
         }
+    }
+
+    /// The sentences about the variants of a comparison that take long with real nodes.
+    fn long_variants(&self) -> Option<String> {
+        let mut long = Vec::new();
+        let mut others = Vec::new();
+        for variant in self.variants.iter().filter(|variant| variant.replication.is_some()) {
+            match variant.backend.stepped_duration(variant).filter(|duration| *duration > LONG_VARIANT) {
+                Some(duration) => {
+                    let whole_minutes = Duration::from_secs(duration.as_secs() / 60 * 60);
+                    long.push(format!("{} takes about {}", variant.name, format_duration(whole_minutes)));
+                }
+                None => others.push(variant.name),
+            }
+        }
+        let fewer = if others.is_empty() {
+            "choose fewer with --variants".to_owned()
+        } else {
+            format!("run only --variants {}", others.join(","))
+        };
+        (!long.is_empty())
+            .then(|| format!("With real nodes, {}. Simulate all with --on sim, or {fewer}.", list(&long)))
     }
 
     /// Warns of settings that have no effect, if there are any.

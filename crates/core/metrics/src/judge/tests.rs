@@ -172,12 +172,12 @@ fn the_advice_names_the_cause_of_the_load() {
     };
     // In the second case, the 100 nodes use 0.90 of the CPU, and may use 0.60. So two thirds of them fit.
     expect![[r#"
-        Nodes woke up 200 ms late (p99), so the measured times and bytes depend on this machine. Stop other programs, which used 75.0 % of the CPU, or use a machine with more cores.
-        The machine's cores were busy 95.0 % of the time, which leaves no reserve for bursts. Stop other programs, which used 75.0 % of the CPU.
-        Nodes woke up 200 ms late (p99), so the measured times and bytes depend on this machine. Run fewer nodes (about 66 fit on this machine), or use a machine with more cores.
-        The machine's cores were busy 95.0 % of the time, which leaves no reserve for bursts. Run fewer nodes (about 66 fit on this machine).
-        Nodes woke up 200 ms late (p99), so the measured times and bytes depend on this machine. Run fewer nodes, or use a machine with more cores.
-        The machine's cores were busy 95.0 % of the time, which leaves no reserve for bursts. Run fewer nodes.
+        Nodes woke up 200 ms late (p99), so the measured times and bytes depend on this machine. Stop other programs, which used 75.0 % of the CPU, or use --clock stepped in one process.
+        The machine's cores were busy 95.0 % of the time, so a burst may overload it. Stop other programs, which used 75.0 % of the CPU.
+        Nodes woke up 200 ms late (p99), so the measured times and bytes depend on this machine. Run fewer nodes (about 66 fit on this machine), or use --clock stepped in one process.
+        The machine's cores were busy 95.0 % of the time, so a burst may overload it. Run fewer nodes (about 66 fit on this machine).
+        Nodes woke up 200 ms late (p99), so the measured times and bytes depend on this machine. Run fewer nodes, or use --clock stepped in one process.
+        The machine's cores were busy 95.0 % of the time, so a burst may overload it. Run fewer nodes.
     "#]].assert_eq(&texts(&[Some(0.75), Some(0.05), None].map(busy)));
 }
 
@@ -482,7 +482,7 @@ fn one_slow_host_saturates_the_run_and_is_named() {
     let verdicts = changes.map(on_host_b);
     assert_eq!(
         verdicts.each_ref().map(outcome),
-        ["saturated lag", "saturated busy-cores", "saturated throttled"]
+        ["saturated lag", "valid busy-cores", "saturated throttled"]
     );
     expect![[r#"
         On b: Nodes woke up 100 ms late (p99), so the measured times and bytes depend on this machine. Run fewer nodes, or use a machine with more cores.
@@ -505,7 +505,7 @@ fn the_worst_host_is_named_with_those_that_are_as_bad() {
         conditions.real_time = Some(RealTime { has_hosts: true, ..RealTime::default() });
     });
     expect![[r#"
-        On b: Nodes woke up 300 ms late (p99), so the measured times and bytes depend on this machine. Run fewer nodes, or use a machine with more cores. This also affects a and d.
+        On b: Nodes woke up 300 ms late (p99), so the measured times and bytes depend on this machine. Run fewer nodes, or use --clock stepped in one process. This also affects a and d.
     "#]].assert_eq(&texts(&[verdict]));
 }
 

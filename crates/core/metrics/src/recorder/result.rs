@@ -9,7 +9,7 @@ use crate::{
     Anomaly, AnomalyKind, BootResult, Capabilities, FleetResult, Gap, LoadReport, Phase, Recording,
     TimeSeries, TimedSnapshot, VariantResult,
     collector::{Details, End, Observation},
-    judge,
+    headline, judge,
     time::micros,
     traffic::Traffic,
 };
@@ -39,17 +39,12 @@ pub struct Ending {
     pub timeline: Vec<(Phase, Time)>,
 }
 
-impl Recorder<'_> {
+impl<'a> Recorder<'a> {
     /// Creates the result with its verdict, and the recorded data behind it. `series` is the course of the run.
     ///
     /// An interrupted run ends its measured phase now. If the interruption came before the measured phase, that phase is empty.
     pub fn finish(mut self, ending: &Ending, series: TimeSeries) -> (VariantResult, Recording) {
-        let last = &ending.snapshot;
-        self.observe(last.at, Observation::RunEnded);
-        let traffic = match self.meter.take() {
-            Some(meter) => meter.finish(self.scenario, &self.truth, last),
-            None => Traffic::between(self.scenario, &self.truth, last.clone(), last.clone()),
-        };
+        let traffic = self.end_traffic(&ending.snapshot);
         let mut details = Details::default();
         let mut variant = self.variant(ending, &traffic, &mut details);
         variant.verdict = judge(&variant, &self.conditions(&variant, &traffic, ending));
@@ -60,6 +55,15 @@ impl Recorder<'_> {
             nodes: traffic.by_node(),
         };
         (variant, recording)
+    }
+
+    /// Ends the run with its last snapshot, and returns the traffic of the measured phase.
+    pub(super) fn end_traffic(&mut self, last: &TimedSnapshot) -> Traffic<'a> {
+        self.observe(last.at, Observation::RunEnded);
+        match self.meter.take() {
+            Some(meter) => meter.finish(self.scenario, &self.truth, last),
+            None => Traffic::between(self.scenario, &self.truth, last.clone(), last.clone()),
+        }
     }
 
     /// The result without its verdict. Only the histograms remain in `details`.
@@ -109,6 +113,12 @@ impl Recorder<'_> {
             clock: ending.capabilities.clock,
             cpu_us_per_node_per_second: ending.load.cpu_us_per_node_second(traffic.live_seconds.iter().sum()),
             standard_errors: std::mem::take(&mut details.standard_errors),
+            intervals: headline::intervals(
+                &blocks,
+                traffic,
+                &self.collectors.convergence.completions(&self.truth),
+                &details.histograms,
+            ),
             event_hash: ending.snapshot.snapshot.event_hash.clone(),
             packet_hash: ending.snapshot.snapshot.packet_hash.clone(),
             unsupported,
@@ -121,7 +131,7 @@ impl Recorder<'_> {
     }
 
     /// Sorts anomalies, and shortens the list. The false death of a healthy node is worse than that of a node with a fault.
-    fn worst_anomalies(&self, mut all: Vec<Anomaly>) -> Vec<Anomaly> {
+    pub(super) fn worst_anomalies(&self, mut all: Vec<Anomaly>) -> Vec<Anomaly> {
         all.sort_by_cached_key(|anomaly| {
             let has_fault = anomaly.kind == AnomalyKind::FalseDeath
                 && self.truth.faults.ever_hits(NodeId(anomaly.node), NodeId(anomaly.first));

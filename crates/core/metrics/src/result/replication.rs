@@ -37,25 +37,30 @@ impl ReplicationResult {
     }
 }
 
-/// A way to share state. Each one differs from the one before in one thing.
+/// A way to share state.
 #[derive(Clone, Copy, Debug, Display, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[display("{}", self.name())]
 #[serde(rename_all = "kebab-case")]
 pub enum Strategy {
-    /// A node regularly sends its whole state to one partner.
+    /// A node regularly meets one partner, and both send their whole state.
     Full,
-    /// A node regularly sends its versions to one partner. Then both send what differs.
+    /// Both send all their versions instead, and then the missing values.
     Digest,
-    /// A node regularly sends one partner the writes that this partner has not acknowledged.
+    /// Both send only the versions that have changed since they last met, and then the missing values.
     Delta,
     /// A node sends each write once, immediately, along a tree.
     DeltaTree,
+    /// A node regularly sends one partner the values that have not crossed their link.
+    DeltaPush,
 }
 
 impl Strategy {
-    /// All strategies, in the order of the columns.
-    pub const ALL: [Self; 4] = [Self::Full, Self::Digest, Self::Delta, Self::DeltaTree];
+    /// All strategies.
+    pub const ALL: [Self; 5] = [Self::Full, Self::Digest, Self::Delta, Self::DeltaTree, Self::DeltaPush];
+
+    /// The strategies that `compare` runs by default. Each differs from the one before in one thing.
+    pub const STEPS: [Self; 4] = [Self::Full, Self::Digest, Self::Delta, Self::DeltaTree];
 
     /// The name of the variant.
     pub const fn name(self) -> &'static str {
@@ -64,6 +69,7 @@ impl Strategy {
             Self::Digest => "digest",
             Self::Delta => "delta",
             Self::DeltaTree => "delta-tree",
+            Self::DeltaPush => "delta-push",
         }
     }
 

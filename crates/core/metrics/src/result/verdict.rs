@@ -116,6 +116,16 @@ impl Verdict {
         remarks.push(Remark { code: problem.code().to_owned(), text: problem.to_string() });
     }
 
+    /// Adds the verdict on a later phase. Each problem is named once.
+    pub(crate) fn merge(&mut self, later: Self) {
+        self.worsen(later.status, later.only_times, later.machine_delay_us);
+        self.unfinished |= later.unfinished;
+        for (known, mut new) in [(&mut self.reasons, later.reasons), (&mut self.warnings, later.warnings)] {
+            new.retain(|remark| known.iter().all(|other| other.code != remark.code));
+            known.append(&mut new);
+        }
+    }
+
     /// Whether metrics with this basis can be trusted.
     pub const fn trusts(&self, basis: Basis) -> bool {
         basis.is_valid(self.status, self.only_times)

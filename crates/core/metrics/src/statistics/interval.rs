@@ -1,9 +1,12 @@
+use serde::{Deserialize, Serialize};
+
 use super::student_quantile;
 
-/// The mean of repetitions, with its 95 % confidence interval.
-#[derive(Clone, Copy, Debug, PartialEq)]
+/// An estimate of the mean over all seeds, with its 95 % confidence interval.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Interval {
-    /// The mean.
+    /// The estimate.
     pub mean: f64,
     /// Lower end of the interval. At least 0, because a metric with an interval cannot be negative.
     pub low: f64,
@@ -17,8 +20,24 @@ const NORMAL_95: f64 = 1.96;
 impl Interval {
     /// The interval of a mean with a known standard error.
     pub fn with_error(mean: f64, error: f64) -> Self {
-        let half = NORMAL_95 * error;
+        Self::around(mean, NORMAL_95 * error)
+    }
+
+    /// The interval that reaches `half` to both sides.
+    pub(crate) fn around(mean: f64, half: f64) -> Self {
         Self { mean, low: (mean - half).max(0.0), high: mean + half }
+    }
+
+    /// The distance from the estimate to the upper end, as a share of the estimate.
+    pub fn margin(&self) -> f64 {
+        if self.mean > 0.0 { self.high / self.mean - 1.0 } else { 0.0 }
+    }
+
+    /// This estimate as a multiple of another one, whose error is independent. `None` if that is 0.
+    pub fn relative_to(&self, base: &Self) -> Option<Self> {
+        let mean = self.mean / base.mean;
+        let half = (self.high - self.mean).hypot((base.high - base.mean) * mean) / base.mean;
+        (base.mean > 0.0).then(|| Self::around(mean, half))
     }
 
     /// Student's interval: mean ± t · s / √n, with n − 1 degrees of freedom. A single value is its own interval.
@@ -35,7 +54,7 @@ impl Interval {
         } else {
             student_quantile(0.05, runs - 1.0) * (squares / (runs - 1.0) / runs).sqrt()
         };
-        Some(Self { mean, low: (mean - half).max(0.0), high: mean + half })
+        Some(Self::around(mean, half))
     }
 }
 

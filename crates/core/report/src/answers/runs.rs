@@ -18,6 +18,7 @@ use super::{
 use crate::{
     Index,
     estimates::{VariantRuns, cells},
+    strategies,
 };
 
 const UNSERVED: MetricSpec = shards::UNSERVED.at(P50);
@@ -49,7 +50,7 @@ fn summarise_runs(index: &Index) -> String {
         [only] => repetition_sentences(only),
         _ => {
             rows.retain(|row| row.estimate(&WIRE.path()).is_some());
-            costs(&rows)
+            strategies::answer_of_repetitions(&rows).unwrap_or_else(|| costs(&rows))
         }
     };
     match answer.as_str() {

@@ -5,18 +5,18 @@ use rumormill_metrics::{Level, Metric, VerdictStatus};
 use rumormill_protocol::units;
 
 use super::{
-    chart_grid, fact_list, headline, invalid_mark, legend, page, section,
+    chart_grid, fact_list, headline, histograms, invalid_mark, legend, page, section,
     verdict::{omissions, status_section},
 };
 use crate::{
-    Index,
+    Index, MergedHistograms,
     answers::summarise_index,
     chart::{BOUND, Chart, Lines, VARIANTS_MAX, interval_bars},
     estimates::{VariantRuns, cells},
     matrix::{RULE, column_legend, columns, keys, ranges, unfinished},
 };
 
-pub(crate) fn write(index: &Index) -> String {
+pub(crate) fn write(index: &Index, merged: &MergedHistograms) -> String {
     let cells = cells(index);
     let body = html! {
         header {
@@ -27,6 +27,10 @@ pub(crate) fn write(index: &Index) -> String {
         (omissions(index.omissions()))
         (section("Cells", "cells", table(index, &cells)))
         (charts(index, &cells))
+        @if let Some(heading) = merged.heading() {
+            p class="note" { (heading) }
+            (histograms(&merged.variants, &merged.records))
+        }
         (footer())
     };
     page(&format!("{}: {} runs", index.scenario, index.runs.len()), body, None)

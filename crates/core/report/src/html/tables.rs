@@ -2,12 +2,17 @@ use maud::{Markup, html};
 use rumormill_metrics::{Metric, Section, VariantResult};
 
 use super::invalid_mark;
-use crate::metrics::{MARK, format_metric};
+use crate::metrics::{INTERVAL, MARK, format_cell, is_comparison};
 
 /// A table with metrics in rows and one column per variant. Each cell has the path of its metric in
 /// `result.json`.
 pub(super) fn key(metrics: &[Metric], variants: &[VariantResult]) -> Markup {
-    table("key", variants, html! { tbody { (rows(metrics, variants)) } })
+    html! {
+        (table("key", variants, html! { tbody { (rows(metrics, variants)) } }))
+        @if is_comparison(variants) && variants.iter().any(|variant| !variant.intervals.is_empty()) {
+            p class="note" { (INTERVAL) }
+        }
+    }
 }
 
 /// A table like that of [`key`], with a heading for each section.
@@ -44,14 +49,15 @@ fn rows(metrics: &[Metric], variants: &[VariantResult]) -> Markup {
         @for metric in metrics {
             tr {
                 th scope="row" { (metric.label) }
-                @for (index, variant) in variants.iter().enumerate() { (cell(metric, index, variant)) }
+                @for index in 0..variants.len() { (cell(metric, index, variants)) }
             }
         }
     }
 }
 
-fn cell(metric: &Metric, index: usize, variant: &VariantResult) -> Markup {
-    let text = with_marks(&format_metric(variant, metric));
+fn cell(metric: &Metric, index: usize, variants: &[VariantResult]) -> Markup {
+    let variant = &variants[index];
+    let text = with_marks(&format_cell(variant, metric, variants));
     let Some(measured) = metric.get(variant) else { return html! { td { (text) } } };
     let path = if measured.includes_missing { metric.path_including_missing() } else { metric.path.clone() };
     let unit = format!("{:?}", metric.unit).to_lowercase();

@@ -7,7 +7,7 @@ use rumormill_metrics::{
     LastTimes, Level, METHOD_VERSION, Metric, QueueDepths, Record, Reduction, RunResult, SCHEMA_VERSION,
     Shards, Staleness, Throughput, Utilization, VariantResult, Verdict, cause_path, metrics,
 };
-use rumormill_report::{Detail, Index, IndexEntry, comparison, exports};
+use rumormill_report::{Detail, Index, IndexEntry, MergedHistograms, comparison, exports};
 use rumormill_scenario::BackendKind;
 
 /// A variant in which all these metrics have a value. Metrics that `diff` compares get a value that depends
@@ -106,7 +106,7 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
         let index = Index { scenario: "all".into(), repetitions: 1, runs: vec![run], ..Index::default() };
         let files = [
             exports(&old, &serde_json::to_string(&old).expect("plain data"), &[Record::default()]),
-            index.exports(),
+            index.exports(&MergedHistograms::default()),
         ]
         .concat();
         let text = |name: &str| {

@@ -5,7 +5,7 @@ use rumormill_metrics::{
     AgentResult, Bandwidth, BootResult, Conflicts, Convergence, Detection, Difference, Environment,
     FailureTimes, FaultReport, FleetResult, Layers, LoadReport, METHOD_VERSION, MembershipResult, Problem,
     Reduction, Relief, ReplicationResult, RunResult, SCHEMA_VERSION, Severity, SpreadResult, Staleness,
-    Strategy, Summary, VariantResult, Verdict,
+    Strategy, Summary, VariantResult, Verdict, statistics::Interval,
 };
 use rumormill_report::{Detail, Index, IndexEntry, matrix};
 use rumormill_scenario::{BackendKind, FaultKind};
@@ -237,7 +237,10 @@ fn a_difference_that_chance_can_explain_has_no_ratio() {
     let delta = strategy(Strategy::Delta, 2_000.0, valid());
     let text = comparison(&result(vec![digest.clone(), delta.clone()]));
     assert!(text.starts_with("Digests need 1.15 times the bandwidth of deltas"), "{text}");
-    digest.seed_differences.insert("bandwidth.wire_bytes_per_node_per_second.mean".to_owned(), 0.2);
+    digest.intervals.insert(
+        "bandwidth.wire_bytes_per_node_per_second.mean".to_owned(),
+        Interval::with_error(2_300.0, 230.0),
+    );
     let text = comparison(&result(vec![digest, delta]));
     assert!(text.starts_with("Digests need about the same bandwidth as deltas"), "{text}");
 }

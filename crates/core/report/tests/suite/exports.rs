@@ -8,8 +8,8 @@ use rumormill_metrics::{
     Verdict, convergence, detection, load,
 };
 use rumormill_report::{
-    Detail, Export, Index, IndexEntry, answers_chart, comparison, export_names, exports, is_export, kept,
-    matrix, matrix_chart, possible_names,
+    Detail, Export, Index, IndexEntry, MergedHistograms, answers_chart, comparison, export_names, exports,
+    is_export, kept, matrix, matrix_chart, possible_names,
 };
 use rumormill_scenario::{BackendKind, FaultKind};
 use serde_json::Value;
@@ -215,7 +215,7 @@ fn make_all(result: &RunResult, records: &[Record]) -> Vec<String> {
     let mut texts = vec![comparison(result, &[], Detail::Full), matrix(&index)];
     texts.extend(answers_chart(result, records));
     texts.extend(matrix_chart(&index, &[]));
-    let files = files(result, records).into_iter().chain(index.exports());
+    let files = files(result, records).into_iter().chain(index.exports(&MergedHistograms::default()));
     texts.extend(files.filter_map(|file| String::from_utf8(file.content).ok()));
     texts
 }

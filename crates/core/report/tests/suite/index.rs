@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use rumormill_metrics::{Metric, VerdictStatus};
-use rumormill_report::{Index, IndexEntry, VariantOutline, matrix_chart};
+use rumormill_report::{Index, IndexEntry, MergedHistograms, VariantOutline, matrix_chart};
 use serde_json::{Number, Value, json};
 
 const WIRE: &str = "bandwidth.wire_bytes_per_node_per_second.mean";
@@ -35,7 +35,11 @@ fn index(runs: Vec<IndexEntry>) -> Index {
 }
 
 fn file(index: &Index, name: &str) -> String {
-    let made = index.exports().into_iter().find(|export| export.name == name).expect("the file exists");
+    let made = index
+        .exports(&MergedHistograms::default())
+        .into_iter()
+        .find(|export| export.name == name)
+        .expect("the file exists");
     String::from_utf8(made.content).expect("text")
 }
 

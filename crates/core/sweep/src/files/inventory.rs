@@ -41,7 +41,7 @@ pub fn files(directory: &RunDirectory) -> BTreeSet<PathBuf> {
         }
         if let Ok(Some(index)) = index::read(&path) {
             names.extend([Index::NAME, SCENARIO].map(str::to_owned));
-            names.extend(Index::MADE.map(str::to_owned));
+            names.extend(index.made_names());
             waiting.extend(index.runs.iter().map(|run| (path.join(&run.directory), depth + 1)));
         }
         let aside = RunDirectory::existing(&path).all_aside();

@@ -1,0 +1,85 @@
+//! The bytes that crashes add to the traffic of an idle cluster.
+
+use rumormill_net::TrafficCounters;
+use rumormill_protocol::{Cause, IpVersion};
+
+/// Traffic counts as idle up to this multiple of the idle rate.
+const IDLE_FACTOR_MAX: f64 = 1.5;
+
+/// The traffic of all live nodes in some time.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct TrafficWindow {
+    nodes: f64,
+    seconds: f64,
+    wire_bytes: f64,
+    message_bytes: u64,
+    /// The part of `message_bytes` for full state and digests, and that for single values.
+    exchange_bytes: u64,
+    value_bytes: u64,
+}
+
+impl TrafficWindow {
+    /// `sent` is what `nodes` nodes have sent in `seconds`.
+    pub fn new(sent: &TrafficCounters, ip: IpVersion, nodes: usize, seconds: f64) -> Self {
+        let by_cause = sent.departed().compressed;
+        Self {
+            nodes: nodes as f64,
+            seconds,
+            wire_bytes: sent.wire_bytes(ip) as f64,
+            message_bytes: by_cause.iter().sum(),
+            exchange_bytes: by_cause[Cause::FullState.index()] + by_cause[Cause::Digest.index()],
+            value_bytes: by_cause[Cause::Delta.index()],
+        }
+    }
+
+    /// Whether nodes still sent each other values.
+    pub const fn has_values(&self) -> bool {
+        self.value_bytes > 0
+    }
+
+    /// Whether nodes sent about as much as in the window `idle`.
+    pub fn is_like(&self, idle: &Self) -> bool {
+        self.wire_bytes <= IDLE_FACTOR_MAX * idle.wire_bytes * self.time_ratio(idle)
+    }
+
+    fn time_ratio(&self, other: &Self) -> f64 {
+        self.nodes * self.seconds / (other.nodes * other.seconds)
+    }
+
+    /// The bytes beyond those of an idle cluster. Exchanges with dead nodes fall out, which would hide the cost of a crash. So the idle
+    /// traffic counts for each exchanged byte, if it consists mostly of exchanges.
+    fn added_bytes(&self, idle: &Self) -> f64 {
+        let ratio = if 2 * idle.exchange_bytes > idle.message_bytes {
+            self.exchange_bytes as f64 / idle.exchange_bytes as f64
+        } else {
+            self.time_ratio(idle)
+        };
+        self.wire_bytes - ratio * idle.wire_bytes
+    }
+}
+
+/// The sum over the rounds of crashes.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct CrashCost {
+    rounds: u64,
+    crashes: usize,
+    bytes_per_node: f64,
+}
+
+impl CrashCost {
+    /// Adds a round. `window` lasts from its crashes until all nodes know of them, and contains no restart.
+    pub fn add_round(&mut self, crashes: usize, window: &TrafficWindow, idle: &TrafficWindow) {
+        self.rounds += 1;
+        self.crashes += crashes;
+        self.bytes_per_node += window.added_bytes(idle) / window.nodes;
+    }
+
+    pub(crate) const fn rounds(&self) -> u64 {
+        self.rounds
+    }
+
+    /// `None` if the nodes sent no more than before, as on full links.
+    pub(crate) fn wire_bytes_per_node_per_crash(&self) -> Option<u64> {
+        (self.bytes_per_node > 0.0).then(|| (self.bytes_per_node / self.crashes as f64).round() as u64)
+    }
+}

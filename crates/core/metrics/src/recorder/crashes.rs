@@ -1,0 +1,89 @@
+//! Records the crash rounds after a run, and adds their detection to its result.
+//!
+//! The rounds have their own recorder, so their crashes and restarts change no other metric. Its times count from the same measured phase.
+
+use rumormill_protocol::{NodeId, Time};
+
+use super::{Ending, Recorder};
+use crate::{
+    AnomalyKind, CrashCost, Detection, Family, Record, VariantResult,
+    collector::{Collector, DepartureKind, Details},
+    judge::judge_crashes,
+    metrics,
+};
+
+impl Recorder<'_> {
+    /// A node crashes now, outside of the plan of faults.
+    pub fn crashed(&mut self, node: NodeId, at: Time) {
+        self.record_node_down(node, at, DepartureKind::Crash);
+    }
+
+    /// A node that has [crashed](Self::crashed) starts again now.
+    pub fn started_again(&mut self, node: NodeId, at: Time) {
+        self.record_node_up(node, at);
+    }
+
+    /// Whether all nodes that never went down know of all crashes.
+    pub fn are_crashes_known(&self) -> bool {
+        self.collectors.detection.is_settled(&self.truth)
+    }
+
+    /// Ends the crash rounds, and adds them to the result and the record of the run before them.
+    pub fn finish_crashes(
+        mut self,
+        ending: &Ending,
+        cost: &CrashCost,
+        variant: &mut VariantResult,
+        record: &mut Record,
+    ) {
+        let traffic = self.end_traffic(&ending.snapshot);
+        let mut details = Details::default();
+        let mut rounds = self.variant(ending, &traffic, &mut details);
+        variant.verdict.merge(judge_crashes(&rounds, &self.conditions(&rounds, &traffic, ending)));
+        for metric in metrics().iter().filter(|metric| metric.family == Family::Detection) {
+            variant.standard_errors.extend(rounds.standard_errors.remove_entry(&metric.path));
+            variant.intervals.extend(rounds.intervals.remove_entry(&metric.path));
+            if let Some(row) = metric.histogram
+                && let Some(histogram) = details.histograms.get(row)
+            {
+                record.histograms.keep(row, histogram.clone());
+            }
+        }
+        rounds.anomalies.retain(|anomaly| {
+            use AnomalyKind::{CrashUnnoticed, FalseDeath, RestartUnknown, Split};
+            matches!(anomaly.kind, RestartUnknown | Split | FalseDeath | CrashUnnoticed)
+        });
+        rounds.anomalies.append(&mut variant.anomalies);
+        variant.anomalies = self.worst_anomalies(rounds.anomalies);
+        variant.detection = Detection {
+            crash_rounds: Some(cost.rounds()),
+            wire_bytes_per_node_per_crash: cost.wire_bytes_per_node_per_crash(),
+            ..rounds.detection.with_alarms_of(&variant.detection)
+        };
+        variant.event_hash = rounds.event_hash;
+        variant.packet_hash = rounds.packet_hash;
+        let opinions = record.opinions.get_or_insert_default();
+        opinions.left_out += self.collectors.opinions.left_out;
+        for opinion in self.collectors.opinions.changes {
+            opinions.add(opinion);
+        }
+    }
+}
+
+impl Detection {
+    /// Adds the false alarms of an earlier phase. Dead nodes are those of the worse phase, because both can have the same ones.
+    fn with_alarms_of(mut self, earlier: &Self) -> Self {
+        self.false_suspicions += earlier.false_suspicions;
+        self.false_deaths_of_healthy += earlier.false_deaths_of_healthy;
+        self.false_deaths_of_healthy_at_healthy += earlier.false_deaths_of_healthy_at_healthy;
+        if earlier.false_deaths > self.false_deaths {
+            self.false_deaths = earlier.false_deaths;
+            self.false_deaths_by_several = earlier.false_deaths_by_several;
+            self.deaths_in_reach = earlier.deaths_in_reach;
+            for (zone, earlier) in self.by_zone.values_mut().zip(earlier.by_zone.values()) {
+                zone.false_death_pairs.clone_from(&earlier.false_death_pairs);
+            }
+        }
+        self
+    }
+}
