@@ -215,7 +215,7 @@ fn dependence(changed_share: f64) -> String {
     )
 }
 
-/// What the variant with the lowest bandwidth gives up. `None` if it skips nothing, and no other one converges earlier.
+/// The drawbacks of the variant with the lowest bandwidth. `None` if it skips nothing, and no other one converges earlier.
 fn price_of_cheapest(columns: &[Column<'_>]) -> Option<String> {
     let cheapest = *columns
         .iter()

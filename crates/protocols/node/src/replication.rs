@@ -216,6 +216,10 @@ impl Replication {
         }
         // Conflicts are checked log by log. Otherwise a write that is merged but not yet checked would already count as known.
         for (log, run) in page.changed_logs() {
+            // Nodes of one process mostly have the same log in memory.
+            if run.first().is_some_and(|first| std::ptr::eq(run, self.store.log(first.dot.writer))) {
+                continue;
+            }
             let run = &*reject_expired(cx, from, run);
             self.fill_gaps(cx, run);
             for dot in self.store.merge(log, run) {

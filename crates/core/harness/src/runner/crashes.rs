@@ -69,19 +69,17 @@ fn without_load(scenario: &Scenario) -> Scenario {
 }
 
 impl Run<'_, '_> {
-    /// Runs the rounds. They end early if a node misses a crash or a restart.
+    /// Runs the rounds. They end early if a node misses a crash.
     fn pass_rounds(&mut self, rounds: &[Vec<NodeId>], cost: &mut CrashCost) -> Result<(), Abort> {
-        let (idle, _) = self.idle_until(|_, window| Ok(!window.has_values()))?;
+        let idle = self.idle_until(|_, window| Ok(!window.has_values()))?;
         for (index, victims) in rounds.iter().enumerate() {
             let window =
                 self.traffic_during(self.cluster.nodes() - victims.len(), |run| run.crash(victims))?;
             cost.add_round(victims.len(), &window, &idle);
-            if index + 1 == rounds.len()
-                || !self.recorder.are_crashes_known()
-                || !self.restart(victims, &idle)?
-            {
+            if index + 1 == rounds.len() || !self.recorder.are_crashes_known() {
                 break;
             }
+            self.restart(victims, &idle)?;
         }
         self.inspect_members()
     }
@@ -98,27 +96,23 @@ impl Run<'_, '_> {
         self.pass_periods(AFTERMATH_PERIODS)
     }
 
-    /// Restarts nodes, and waits until their traffic has ended. Returns whether all nodes know each other again.
-    fn restart(&mut self, victims: &[NodeId], idle: &TrafficWindow) -> Result<bool, Abort> {
+    /// Restarts nodes, and waits until their traffic has ended and all nodes know each other again.
+    fn restart(&mut self, victims: &[NodeId], idle: &TrafficWindow) -> Result<(), Abort> {
         self.carry_out(victims.iter().map(|&node| self.dispatcher.restart(node)).collect())?;
         self.pass_periods(AFTERMATH_PERIODS)?;
-        let (_, is_idle) =
-            self.idle_until(|run, window| Ok(window.is_like(idle) && run.check_agreement()?))?;
-        Ok(is_idle || self.check_agreement()?)
+        self.idle_until(|run, window| Ok(window.is_like(idle) && run.check_agreement()?)).map(drop)
     }
 
-    /// Runs the whole cluster until a window of its traffic `is_last`, for at most `phases.cool_down`. Returns the last window, and
-    /// whether it came in time.
+    /// Runs the whole cluster until a window of its traffic `is_last`, for at most `phases.cool_down`. Returns the last window.
     fn idle_until(
         &mut self,
         is_last: impl Fn(&mut Self, &TrafficWindow) -> Result<bool, ClusterError>,
-    ) -> Result<(TrafficWindow, bool), Abort> {
+    ) -> Result<TrafficWindow, Abort> {
         let deadline = self.cluster.now() + self.scenario.phases.cool_down;
         loop {
             let window = self.traffic_during(self.cluster.nodes(), |run| run.pass_periods(IDLE_PERIODS))?;
-            let is_last = is_last(self, &window)?;
-            if is_last || self.cluster.now() >= deadline {
-                return Ok((window, is_last));
+            if is_last(self, &window)? || self.cluster.now() >= deadline {
+                return Ok(window);
             }
         }
     }

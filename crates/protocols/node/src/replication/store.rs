@@ -131,10 +131,6 @@ impl NodeStore {
     /// Returns them, ascending. Nodes that repeat this with each other end with equal logs.
     pub(crate) fn fill_gaps(&mut self, writer: NodeId, run: &[Entry]) -> Vec<Dot> {
         let held = self.log(writer);
-        // Most runs of a full state are the same log in memory.
-        if std::ptr::eq(held, run) {
-            return Vec::new();
-        }
         let is_skipped = |entry: &&Entry| {
             held.binary_search_by_key(&entry.dot, |held| held.dot).is_err_and(|index| index < held.len())
         };

@@ -3,9 +3,9 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use rumormill_protocol::{WarmBoot, is_shared};
+use rumormill_protocol::{NodeId, WarmBoot, is_shared};
 
-use super::{state_page::BootPage, version_list::BootVersions};
+use super::{state_page::BootPage, version_list::BootVersions, writer_log::run_bytes_max};
 use crate::{
     membership::{MemberState, state_hash},
     util::{mix2, writes_hash},
@@ -25,6 +25,8 @@ pub(crate) struct BootState {
     pub(crate) shares: bool,
     /// The division of the state into messages. Computed on demand, like the digest.
     pages: OnceLock<Vec<BootPage>>,
+    /// By writer number, the greatest length of its log on the wire.
+    log_bytes_max: OnceLock<Vec<usize>>,
     /// The versions of all writers.
     digest: OnceLock<BootVersions>,
 }
@@ -41,6 +43,7 @@ impl BootState {
             state_hash,
             shares: warm.entries.iter().any(|entry| is_shared(&entry.key)),
             pages: OnceLock::new(),
+            log_bytes_max: OnceLock::new(),
             digest: OnceLock::new(),
         }
     }
@@ -52,6 +55,16 @@ impl BootState {
 
     pub(crate) fn pages(&self) -> &[BootPage] {
         self.pages.get_or_init(|| BootPage::all(&self.warm))
+    }
+
+    /// The greatest length of a writer's log on the wire.
+    pub(super) fn log_bytes_max(&self, writer: NodeId) -> usize {
+        let lengths = self.log_bytes_max.get_or_init(|| {
+            (0..self.writer_numbers() as u32)
+                .map(|number| run_bytes_max(self.warm.log(NodeId(number))))
+                .collect()
+        });
+        lengths.get(writer.index()).copied().unwrap_or(0)
     }
 
     /// The greatest number of a writer in the warm boot plus one.

@@ -66,7 +66,7 @@ impl Snapshot {
         for page in boot {
             let changed = self.changed_logs(page.first, page.end);
             let (grown, shrunk) = changed.iter().fold((0, 0), |(grown, shrunk), (writer, log)| {
-                (grown + log.bytes_max(), shrunk + run_bytes_max(self.boot_log(*writer)))
+                (grown + log.bytes_max(), shrunk + self.boot().map_or(0, |boot| boot.log_bytes_max(*writer)))
             });
             let bytes_max = page.bytes_max + grown - shrunk;
             let from = start_of(page.first);
@@ -352,8 +352,12 @@ const fn end_of(to: Dot) -> NodeId {
     NodeId(to.writer.0 + (to.counter > 0) as u32)
 }
 
-/// The part of a log in a range.
+/// The part of a log in a range that covers its writer.
 fn clipped(log: &[Entry], from: Dot, to: Dot) -> &[Entry] {
+    // Most pages begin and end between writers.
+    if from.counter == 0 && to.counter == 0 {
+        return log;
+    }
     let start = log.partition_point(|entry| entry.dot < from);
     &log[start..start + log[start..].partition_point(|entry| entry.dot < to)]
 }

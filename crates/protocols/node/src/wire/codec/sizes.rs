@@ -9,7 +9,7 @@
 //!
 //! The result depends only on the message. The caches save time, and never change a length.
 
-use std::{cell::RefCell, collections::BTreeMap};
+use std::cell::RefCell;
 
 use rumormill_protocol::{Dot, Entry, Sizes, Wire, length, varint_len};
 
@@ -25,12 +25,12 @@ use crate::{
 /// Writes whose compressed lengths a thread remembers.
 const CACHED_WRITES: usize = 256;
 
-/// Pages whose lengths a thread remembers. The thread forgets all of them when it reaches this number.
-const CACHED_PAGES: usize = 16_384;
+/// Slots for the pages whose lengths a thread remembers.
+const PAGE_SLOTS: usize = 1 << 14;
 
 thread_local! {
-    /// The lengths of pages, by a hash of their writes and names.
-    static PAGES: RefCell<BTreeMap<u64, Sizes>> = const { RefCell::new(BTreeMap::new()) };
+    /// The lengths of pages, by a hash of their writes and names. A slot has the last four pages whose hashes lead to it.
+    static PAGES: RefCell<Vec<[Option<(u64, Sizes)>; 4]>> = const { RefCell::new(Vec::new()) };
     static SCRATCH: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
     static SAVED: RefCell<Vec<Option<SavedBytes>>> = const { RefCell::new(Vec::new()) };
 }
@@ -126,10 +126,15 @@ fn page_sizes(page: &StatePage, names: Names) -> Sizes {
         Names::Roster(length) => mix2(fingerprint, u64::from(length)),
     };
     PAGES.with_borrow_mut(|known| {
-        if known.len() >= CACHED_PAGES {
-            known.clear();
+        known.resize(PAGE_SLOTS, [None; 4]);
+        let slot = &mut known[key as usize % PAGE_SLOTS];
+        if let Some(&(_, sizes)) = slot.iter().flatten().find(|(other, _)| *other == key) {
+            return sizes;
         }
-        *known.entry(key).or_insert_with(|| encode_page(page, names))
+        let sizes = encode_page(page, names);
+        slot.rotate_right(1);
+        slot[0] = Some((key, sizes));
+        sizes
     })
 }
 
