@@ -16,7 +16,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # Name, minutes, description. The name is that of a function, and of a directory in bench-results/.
 RESULTS="
-compare-10000 2 full state, deltas and digests at 10,000 nodes
+compare-10000 6 full state, deltas and digests at 10,000 nodes
 state 8 full state, deltas and digests by size, compression and kind of digest
 detection 1 detection and false alarms against loss, 1,000 nodes
 epidemics 1 rounds of push and push-pull with three kinds of calls
