@@ -1,7 +1,7 @@
 //! Chooses the clock of real nodes. All runs of one command have the same one, and its kept scenario names it.
 
 use rumormill_harness::{Error, Registry};
-use rumormill_scenario::{BackendKind, Clock, Scenario, ScenarioBuilder};
+use rumormill_scenario::{Clock, Scenario, ScenarioBuilder};
 
 use crate::{backends, options::BackendOptions};
 
@@ -42,10 +42,7 @@ pub(crate) fn choose(
     };
     let rule = if options.processes.is_some_and(|processes| processes > 1) {
         ClockRule::Real("--processes")
-    } else if real
-        .iter()
-        .any(|scenario| matches!(scenario.run.on, BackendKind::Fleet | BackendKind::Programs))
-    {
+    } else if real.iter().any(|scenario| scenario.run.on.needs_real_time()) {
         ClockRule::Real("this backend")
     } else {
         rule

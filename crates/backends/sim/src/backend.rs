@@ -83,11 +83,12 @@ impl Backend for Sim {
         let links = factory.limits(scenario, self.name())?;
         let cluster = self.cluster(scenario, links, factory.nodes(scenario, self.name()));
         let mut measured = variant.drive(cluster, progress)?;
-        if self.fidelity == Fidelity::Message
-            && factory.transport() == Transport::Quic
-            && let Some(problem) = congestion::warning(scenario, &measured.variant)
-        {
-            measured.variant.verdict.add(problem);
+        if self.fidelity == Fidelity::Message && factory.transport() == Transport::Quic {
+            let result = &mut measured.variant;
+            result.leaves_out = result.leaves_out.take().or_else(|| congestion::omission(scenario));
+            if let Some(problem) = congestion::warning(scenario, result) {
+                result.verdict.add(problem);
+            }
         }
         Ok(measured)
     }

@@ -96,7 +96,7 @@ pub struct VariantResult {
     /// started them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follows: Option<String>,
-    /// A sentence that says what the model leaves out, if the variant simulates a product.
+    /// A sentence that says what the model of a product or of QUIC leaves out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leaves_out: Option<String>,
     /// How the nodes share their state. Only the variants of a comparison of full state with deltas have it.

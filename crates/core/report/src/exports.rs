@@ -77,7 +77,7 @@ pub fn exports(result: &RunResult, json: &str, records: &[Record]) -> Vec<Export
 }
 
 /// The log and the percentiles of each variant.
-pub(crate) fn histogram_files(variants: &[VariantResult], records: &[Record]) -> Vec<Export> {
+fn histogram_files(variants: &[VariantResult], records: &[Record]) -> Vec<Export> {
     let mut exports = Vec::new();
     for ((variant, record), stem) in
         variants.iter().zip(records).zip(stems(variants.iter().map(|variant| variant.name.as_str())))
@@ -222,6 +222,14 @@ pub fn kept(
 }
 
 impl Index {
+    /// The names of the files that can be made from this index.
+    pub fn made_names(&self) -> Vec<String> {
+        let merged =
+            self.runs.iter().filter(|_| self.has_one_scenario()).max_by_key(|run| run.variants.len());
+        let variants = merged.into_iter().flat_map(|run| &run.variants).map(|outline| outline.name.as_str());
+        [Self::MADE.map(str::to_owned).into(), histogram_names(variants)].concat()
+    }
+
     /// The index and all files that are created from it, and from the histograms of its runs.
     pub fn exports(&self, merged: &MergedHistograms) -> Vec<Export> {
         [
@@ -233,7 +241,7 @@ impl Index {
         ]
         .map(|(name, text)| Export { name: name.to_owned(), content: text.into_bytes() })
         .into_iter()
-        .chain(merged.exports())
+        .chain(histogram_files(&merged.variants, &merged.records))
         .collect()
     }
 }

@@ -57,7 +57,7 @@ pub struct VariantOutline {
     /// The clock of real nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock: Option<Clock>,
-    /// A sentence that says what the model leaves out, if the variant simulates a product.
+    /// A sentence that says what the model of a product or of QUIC leaves out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leaves_out: Option<String>,
     /// The metrics, by their paths in a variant of `result.json`. Times include events that had not happened
@@ -101,14 +101,6 @@ impl Index {
     /// Whether all runs are repetitions of one scenario, without a matrix.
     pub fn has_one_scenario(&self) -> bool {
         self.runs.first().is_some_and(|run| run.cell.is_empty())
-    }
-
-    /// The names of the files that can be made from this index.
-    pub fn made_names(&self) -> Vec<String> {
-        let merged =
-            self.runs.iter().filter(|_| self.has_one_scenario()).max_by_key(|run| run.variants.len());
-        let variants = merged.into_iter().flat_map(|run| &run.variants).map(|outline| outline.name.as_str());
-        [Self::MADE.map(str::to_owned).into(), crate::histogram_names(variants)].concat()
     }
 
     /// Whether a finished run has this metric.

@@ -6,7 +6,7 @@ use rumormill_metrics::{
 };
 use rumormill_protocol::units;
 
-use crate::{Distribution, Export, Index, P99_SAMPLES_MIN, exports::histogram_files, table::Table};
+use crate::{Distribution, Index, P99_SAMPLES_MIN, table::Table};
 
 /// The samples of all valid runs of each variant.
 #[derive(Debug, Default)]
@@ -91,9 +91,5 @@ impl MergedHistograms {
             }
         }
         format!("\n{heading}\n{}", table.render())
-    }
-
-    pub(crate) fn exports(&self) -> Vec<Export> {
-        histogram_files(&self.variants, &self.records)
     }
 }

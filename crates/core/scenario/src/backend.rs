@@ -34,6 +34,11 @@ impl BackendKind {
     pub const fn has_host_tcp(self) -> bool {
         matches!(self, Self::Programs)
     }
+
+    /// Whether the nodes run in other processes, which no clock can stop.
+    pub const fn needs_real_time(self) -> bool {
+        matches!(self, Self::Fleet | Self::Programs)
+    }
 }
 
 impl BackendKind {

@@ -4,7 +4,7 @@ use rumormill_protocol::choices;
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
-use crate::{BackendKind, Scenario, ScenarioError};
+use crate::{Scenario, ScenarioError};
 
 /// Kept scenarios of earlier versions have this key. It chose real TLS in a simulation, and changed no result.
 pub(crate) const REMOVED_KEY: &str = "crypto";
@@ -36,7 +36,7 @@ impl Scenario {
         if self.clock() != Some(Clock::Stepped) {
             return Ok(());
         }
-        if self.run.on != BackendKind::Local {
+        if self.run.on.needs_real_time() {
             let problem = "is \"stepped\", but programs and hosts always use real time".to_owned();
             return Err(ScenarioError::conflict("clock", problem, "use --clock real"));
         }

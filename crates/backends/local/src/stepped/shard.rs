@@ -99,7 +99,7 @@ impl SteppedShard {
         // The cluster keeps each receiver until this call returns.
         match request {
             ShardRequest::Act { index, action, .. } => {
-                self.count_cpu_time(|shard| shard.act(now, index, action))
+                self.count_cpu_time(|shard| shard.act(now, index, action));
             }
             ShardRequest::Events(reply) => {
                 let _ = reply.send(std::mem::take(&mut self.state.events));

@@ -20,3 +20,13 @@ pub(crate) fn warning(scenario: &Scenario, result: &VariantResult) -> Option<Pro
     (sent_bytes_per_second > limit_bytes_per_second * WARNING_SHARE)
         .then_some(Problem::NoCongestionControl { limit_bytes_per_second, sent_bytes_per_second })
 }
+
+/// The sentence for a result whose writes had to catch up after a cut.
+pub(crate) fn omission(scenario: &Scenario) -> Option<String> {
+    let has_healed_cut = scenario.faults.iter().any(|fault| fault.kind.cuts_off() && fault.lasts.is_some());
+    (has_healed_cut && scenario.has_writes()).then(|| {
+        "This simulation has no congestion control. After a cut, real QUIC can need some seconds longer for the missed writes. \
+         --fidelity quic shows this."
+            .to_owned()
+    })
+}

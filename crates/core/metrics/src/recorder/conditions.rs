@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use rumormill_net::TrafficCounters;
-use rumormill_protocol::{Cause, NodeId, TextEncoding, connections_kept};
-use rumormill_scenario::{BackendKind, Boot, PlannedFault, Scenario};
+use rumormill_protocol::{Cause, NodeId, NodeKind, TextEncoding, connections_kept};
+use rumormill_scenario::{Boot, PlannedFault, Scenario};
 
 use super::{Ending, Recorder};
 use crate::{
@@ -82,7 +82,7 @@ impl Recorder<'_> {
                 boot_stall: longest_stall(&last.stalls, &ending.timeline, |phase| phase < Phase::WarmUp),
                 stall: longest_stall(&last.stalls, &ending.timeline, |phase| phase >= Phase::WarmUp),
                 stall_effects: self.stall_effects(&stall::merge_overlapping(last.stalls.clone())),
-                has_programs: scenario.run.on == BackendKind::Programs,
+                has_programs: scenario.node.kind == NodeKind::Program,
                 has_hosts: scenario.run.on.has_hosts(),
             }),
         }

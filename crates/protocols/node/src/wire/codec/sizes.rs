@@ -28,9 +28,12 @@ const CACHED_WRITES: usize = 256;
 /// Slots for the pages whose lengths a thread remembers.
 const PAGE_SLOTS: usize = 1 << 14;
 
+/// The hashes and the lengths of the last pages that have led to one slot.
+type PageSlot = [Option<(u64, Sizes)>; 4];
+
 thread_local! {
-    /// The lengths of pages, by a hash of their writes and names. A slot has the last four pages whose hashes lead to it.
-    static PAGES: RefCell<Vec<[Option<(u64, Sizes)>; 4]>> = const { RefCell::new(Vec::new()) };
+    /// The lengths of pages, by a hash of their writes and names.
+    static PAGES: RefCell<Vec<PageSlot>> = const { RefCell::new(Vec::new()) };
     static SCRATCH: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
     static SAVED: RefCell<Vec<Option<SavedBytes>>> = const { RefCell::new(Vec::new()) };
 }
@@ -126,7 +129,7 @@ fn page_sizes(page: &StatePage, names: Names) -> Sizes {
         Names::Roster(length) => mix2(fingerprint, u64::from(length)),
     };
     PAGES.with_borrow_mut(|known| {
-        known.resize(PAGE_SLOTS, [None; 4]);
+        known.resize(PAGE_SLOTS, PageSlot::default());
         let slot = &mut known[key as usize % PAGE_SLOTS];
         if let Some(&(_, sizes)) = slot.iter().flatten().find(|(other, _)| *other == key) {
             return sizes;
