@@ -95,8 +95,8 @@ def check_random(seed, values):
 def check_state(variant, load, seconds, seed):
     stated = variant["workload"]["state_bytes_per_node"]
     witness = measure("run", f"{load} --set node.state=full --set node.compression=none --set node.full_interval=200ms", seconds, seed)[0]
-    # Each node sends the state of all nodes five times per second, so the copies of other nodes are recent.
-    sent = witness["bandwidth"]["by_cause_bytes_per_node_per_second"]["full-state"] / witness["nodes"] / 5
+    # Each node sends the state of all nodes in ten exchanges per second, so the copies of other nodes are recent.
+    sent = witness["bandwidth"]["by_cause_bytes_per_node_per_second"]["full-state"] / witness["nodes"] / 10
     keys = 1 + int(option(load, "cluster.keys_per_node") or 8) + int(option(load, "workload.hot_keys") or 0)
     if sent * (1 - STATE_TOLERANCE) - keys * KEY_BYTES <= stated <= sent * (1 + STATE_TOLERANCE):
         return []

@@ -305,7 +305,7 @@ fn two_settings_of_one_result_are_compared() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let home = directory.path();
     let matrix = r#"--set matrix.node.fanout=[2,3] --set matrix.node.compression=["zstd","none"]"#;
-    run(home, &format!("--seed 1 --set node.state=digest --values json {matrix}"), "cells");
+    run(home, &format!("--seed 1 --set node.state=digest --values json --rate 1 {matrix}"), "cells");
     let (code, text) = diff(home, "cells --across node.compression=zstd,none");
     assert!(code == 0 && text.contains("metrics are compared exactly"), "{text}");
     for fanout in [2, 3] {

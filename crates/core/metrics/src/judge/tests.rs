@@ -485,8 +485,8 @@ fn one_slow_host_saturates_the_run_and_is_named() {
         ["saturated lag", "valid busy-cores", "saturated throttled"]
     );
     expect![[r#"
-        On b: Nodes woke up 100 ms late (p99), so the measured times and bytes depend on this machine. Run fewer nodes, or use a machine with more cores.
-        On b: The machine's cores were busy 95.0 % of the time, which leaves no reserve for bursts. Run fewer nodes (about 20 fit on this machine).
+        On b: Nodes woke up 100 ms late (p99), so the measured times and bytes depend on this machine. Run fewer nodes, or use --clock stepped in one process.
+        On b: The machine's cores were busy 95.0 % of the time, so a burst may overload it. Run fewer nodes (about 20 fit on this machine).
         On b: The container used up its CPU limit of 0 cores in 50.0 % of all periods, and the kernel throttled it for 0 s. Raise the limit, or run fewer nodes.
     "#]].assert_eq(&texts(&verdicts));
 }

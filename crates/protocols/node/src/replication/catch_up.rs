@@ -89,6 +89,7 @@ impl Replication {
     pub(crate) fn handle_delta(&mut self, cx: &mut Context, from: NodeId, complete: bool, entries: &[Entry]) {
         let hash_before = self.store.hash();
         let has_filled_gap = self.apply(cx, from, entries);
+        self.record_crossed(cx, from, entries);
         if has_filled_gap {
             self.send_closed_hash(cx, from);
         }

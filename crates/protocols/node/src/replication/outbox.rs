@@ -65,9 +65,17 @@ impl Replication {
     /// Queues the writes of the log for a peer, up to the position `end`.
     pub(super) fn queue_pushes(&mut self, cx: &mut Context, to: NodeId, start: u64, end: u64) {
         let link = cx.links.bit(to);
+        let reason = if cx.config.has_tree() {
+            Reason::Push
+        } else if cx.config.is_sticky() {
+            // A partner has all writes before its cursor.
+            Reason::Repair
+        } else {
+            Reason::Rumor
+        };
         for position in start..end {
             if let Some(dot) = self.log.deliver_to(position, link) {
-                self.outbox(to).backlog.add(dot, Reason::Push);
+                self.outbox(to).backlog.add(dot, reason);
             }
         }
         self.send_backlog(cx, to);
@@ -231,7 +239,7 @@ impl Replication {
             let Some((body, bytes)) = outbox.backlog.pop(&self.store, bytes_max) else { return };
             outbox.window.record_sent(bytes);
             // The backlog also sends the writes that were applied while it waited.
-            if let Body::Delta { entries, .. } | Body::Rumors(entries) | Body::Run { entries, .. } = &body {
+            if let Body::Delta { entries, .. } = &body {
                 self.record_crossed(cx, to, entries);
             }
             cx.send(to, Channel::Stream, Cause::Delta, body);

@@ -52,8 +52,6 @@ impl Replication {
         for run in entries.chunk_by(|previous, next| previous.dot.writer == next.dot.writer) {
             let version = self.store.version(run[0].dot.writer);
             known += run.iter().filter(|entry| entry.dot.counter <= version).count();
-            // A node that has missed the rumor of a replaced write has probably missed others too.
-            has_gap |= !cx.config.is_sticky() && run[0].dot.counter > version.saturating_add(1);
             let (applied, rest) = run.split_at(usable(version, run));
             if let Some(new) = applied.last().filter(|last| last.dot.counter > version) {
                 self.missing.measure_lateness(cx.now, new.dot.writer);
@@ -68,7 +66,6 @@ impl Replication {
                 }
             }
         }
-        self.record_crossed(cx, from, entries);
         let is_redundant = 2 * known > entries.len();
         if is_redundant
             && self.tree.as_mut().is_some_and(|tree| tree.try_prune(cx.now, settle_time(cx), from))

@@ -34,9 +34,11 @@ struct Pending {
 /// The reason why writes wait for a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reason {
-    /// The peer has not asked for them, and may lack earlier ones.
+    /// They follow the tree. The peer may lack earlier ones.
     Push,
-    /// The peer has named its version, and lacks exactly these.
+    /// They go to a random member. If it finds a gap, it has probably missed other rumors too, and sends its digest.
+    Rumor,
+    /// The peer has all earlier writes, and lacks exactly these.
     Repair,
 }
 
@@ -45,10 +47,11 @@ impl Backlog {
     pub(super) fn add(&mut self, first: Dot, reason: Reason) {
         let pending = self.pending.entry(first.writer).or_insert_with(|| {
             self.order.push_back(first.writer);
-            Pending { first: first.counter, reason: Reason::Push }
+            self.repairs += usize::from(reason == Reason::Repair);
+            Pending { first: first.counter, reason }
         });
         pending.first = pending.first.min(first.counter);
-        if reason == Reason::Repair && std::mem::replace(&mut pending.reason, reason) == Reason::Push {
+        if reason == Reason::Repair && std::mem::replace(&mut pending.reason, reason) != Reason::Repair {
             self.repairs += 1;
         }
     }
@@ -99,11 +102,16 @@ impl Backlog {
                     Some(after) => Body::Run { after, entries: batch.entries },
                     None => Body::Rumors(batch.entries),
                 },
+                Reason::Rumor => {
+                    self.fill(Reason::Rumor, store, bytes_max, &mut batch);
+                    if batch.entries.is_empty() {
+                        continue;
+                    }
+                    Body::Rumors(batch.entries)
+                }
                 Reason::Repair => {
                     let bytes_max = if self.owes_completion { CHUNK_BYTES } else { bytes_max };
-                    while batch.bytes < bytes_max && self.front_has(Reason::Repair) {
-                        self.take_front(store, bytes_max, &mut batch);
-                    }
+                    self.fill(Reason::Repair, store, bytes_max, &mut batch);
                     let complete = self.repairs == 0 && std::mem::take(&mut self.owes_completion);
                     if batch.entries.is_empty() && !complete {
                         continue;
@@ -112,6 +120,13 @@ impl Backlog {
                 }
             };
             return Some((body, batch.bytes));
+        }
+    }
+
+    /// Takes the writes of the first writers, while they wait for this reason.
+    fn fill(&mut self, reason: Reason, store: &NodeStore, bytes_max: usize, batch: &mut Batch) {
+        while batch.bytes < bytes_max && self.front_has(reason) {
+            self.take_front(store, bytes_max, batch);
         }
     }
 
