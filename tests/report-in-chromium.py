@@ -104,7 +104,7 @@ def wrong_metrics(metrics: list[dict], result: dict) -> list[str]:
         if float(metric["value"]) != float(value):
             wrong.append(f"{where} is {metric['value']}, but {value} in result.json")
         if "unit" in metric:
-            number, _, unit = metric["text"].replace("!", "").replace(">", "").strip().replace(",", "").partition(" ")
+            number, _, unit = metric["text"].partition("±")[0].replace("!", "").replace(">", "").strip().replace(",", "").partition(" ")
             shown, expected = float(number) * UNITS[unit], value * OWN.get(metric["unit"], 1)
             # The page shows three significant digits, or three decimals.
             if abs(shown - expected) > max(0.0051 * abs(expected), 0.00051 * UNITS[unit]):

@@ -320,7 +320,7 @@ fn two_settings_of_one_result_are_compared() {
     let (code, text) = diff(home, "cells cells --require bandwidth-node-p50<=+0%");
     assert_eq!(code, 0, "{text}");
     let (code, text) = diff(home, "cells --across compression=none,zstd");
-    assert!(code == 0 && text.contains(" less ("), "{text}");
+    assert!(code == 0 && text.contains("% less"), "{text}");
     let (code, text) = diff(home, "cells --across node.fanout=2,9");
     assert!(code == 2 && text.contains("no finished run has node.fanout=9"), "{text}");
     for line in [

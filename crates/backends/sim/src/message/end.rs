@@ -215,8 +215,10 @@ impl<M> End<M> {
     /// received packets, including pure acknowledgements. It skips this if it owes none, and its last ACK frame is too recent
     /// to have been acknowledged itself.
     pub(super) fn take_ack_frame(&mut self, now: Time, timeouts: &QuicTimeouts) -> usize {
+        // The first message of a server leaves with the end of the handshake, and crosses the first message of the client.
+        let crosses = self.confirms_handshake && !self.acknowledges_now();
         let acks = &mut self.acks;
-        if acks.owed == 0 && now < acks.acked_at + timeouts.bundling {
+        if (acks.owed == 0 || crosses) && now < acks.acked_at + timeouts.bundling {
             return 0;
         }
         // A packet from the peer within one round trip cannot acknowledge our last packet. The peer
