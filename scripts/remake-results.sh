@@ -8,8 +8,8 @@
 # RUMORMILL names the program. Without it the script builds one. The tables of docs/results/MEASUREMENTS.md come from these results. A
 # test compares them and prints the correct table (cargo test -p rumormill-report published).
 #
-# The script keeps result.json of each run. For compare-10000 it also keeps the data of the report, and draws the chart
-# of the README. Simulated nodes give the same values on any machine, except for metrics about the machine itself. Real nodes need a
+# The script keeps result.json of each run. For compare-10000 it also keeps the data of the report.
+# Simulated nodes give the same values on any machine, except for metrics about the machine itself. Real nodes need a
 # machine that runs nothing else.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -17,6 +17,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # Name, minutes, description. The name is that of a function, and of a directory in bench-results/.
 RESULTS="
 compare-10000 6 full state, deltas and digests at 10,000 nodes
+sizes-and-rates 3 the first chart of the README
 state 8 full state, deltas and digests by size, compression and kind of digest
 detection 1 detection and false alarms against loss, 1,000 nodes
 epidemics 1 rounds of push and push-pull with three kinds of calls
@@ -65,10 +66,16 @@ compare_10000() {
     local nodes=10000
     [[ -z $quick ]] || nodes=20
     run compare --nodes "$nodes" --on sim
-    keep result.json scenario.toml series.csv convergence.csv full.hlog digest.hlog delta.hlog delta-tree.hlog
-    local chart=docs/images/compare-10000.svg
-    [[ -z $quick ]] || chart=$scratch/chart.svg
-    "$RUMORMILL" report "$scratch/run" --picture "$chart" --chart bandwidth >/dev/null
+    keep result.json scenario.toml series.csv convergence.csv histograms/{full,digest,delta,delta-tree}.hlog
+}
+
+sizes_and_rates() {
+    local nodes=10,100,1k chart=docs/images/sizes-and-rates.svg
+    [[ -z $quick ]] || { nodes=10,20 && chart=$scratch/chart.svg; }
+    run compare --on sim --nodes "$nodes" --rate 0.1,1,10,100
+    keep index.json scenario.toml summary.txt summary.csv
+    "$RUMORMILL" report "$scratch/run" --picture "$chart" --metric bandwidth \
+        --title 'Full state grows with the nodes, and deltas with the writes' >/dev/null
 }
 
 state() {
@@ -203,7 +210,7 @@ keep() {
     local file
     for file in "$@"; do
         [[ -f $scratch/run/$file ]] || { echo "remake-results: the run did not write $file" >&2; return 1; }
-        [[ -n $quick ]] || cp "$scratch/run/$file" "$directory/"
+        [[ -n $quick ]] || cp "$scratch/run/$file" "$directory/$file"
     done
 }
 

@@ -101,6 +101,7 @@ def run(commands: str, home: str) -> tuple[int, str]:
 
 def small(text: str) -> str:
     """The same commands or file with at most 20 nodes. Different sizes stay different. Real nodes run for 6 s, and load tests end early."""
+    text = re.sub(r"--nodes \S+", lambda nodes: nodes[0].replace("k", "000"), text)
     text = re.sub(r"nodes[ =]+[\d\[][\d, ]*", lambda nodes: re.sub(r"\d{2,}", few, nodes[0]), text)
     lines = text.replace("cargo run --release -- ", "rumormill ").split("\n")
     lines = [line if re.search("--on sim|epidemic|--print", line) else quick(line) for line in lines]

@@ -28,6 +28,11 @@ main() {
     printf '%s\n' 'name = "many"' 'repetitions = 2' '[workload]' 'writes_per_second = 4.0' '[phases]' 'measure = "5s"' \
         '[network]' 'latency = "5ms"' '[matrix]' 'nodes = [10, 40, 120]' '"network.loss" = [0.0, 0.1]' >"$home/many.toml"
     run run "$home/many.toml" --on sim --out "$home/many"
+    run compare --on sim --nodes 20 --seconds 12 --repetitions 3 --require 'convergence <= 10s' --out "$home/seeds"
+    run compare --on sim --nodes 10,30,100 --seconds 12 --out "$home/curve"
+    run compare --on sim --nodes 5,10,20 --rate 1,10,100 --seconds 12 --out "$home/map"
+    run load --on sim --nodes 3,5,10 --seconds 10 --set network.rate=500kbit --out "$home/load"
+    "$rumormill" diff "$home/seeds" --across variant=full,delta --out "$home/diff" >/dev/null
     # A result without histograms and time series.
     mkdir "$home/bare"
     cp bench-results/compare-10000/result.json "$home/bare"
@@ -63,16 +68,16 @@ print(f"{compared} metrics of {len(runs)} runs agree with their results")
 PYTHON
     "$python" tests/read-histograms.py "$home/compare" "$home/faults"
     # The program of the guide.
-    sed -n '/^```python$/,/^```$/{/^```/!p}' docs/guide/histograms.md | "$python" - "$home/compare/delta.hlog"
+    sed -n '/^```python$/,/^```$/{/^```/!p}' docs/guide/histograms.md | "$python" - "$home/compare/histograms/delta.hlog"
     "$python" tests/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} \
-        --charts bandwidth,convergence,detection,totals,causes,layers,delivery,percentiles,timeline,causes-over-time \
+        --charts bandwidth,convergence,detection,causes,layers,delivery,percentiles,timeline,causes-over-time \
         "$home/compare" "$home/faults"
     "$python" tests/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts answer,rounds "$home/epidemic"
-    "$python" tests/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts matrix "$home/many"
-    "$python" tests/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts totals,causes "$home/bare"
+    "$python" tests/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts lines "$home/many" "$home/curve" "$home/map" "$home/load"
+    "$python" tests/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts intervals "$home/bare" "$home/seeds" "$home/diff"
 
     local charts=()
-    for run in compare faults epidemic many; do
+    for run in compare faults epidemic many map; do
         "$rumormill" report "$home/$run" --picture "$home/$run.svg" >/dev/null
         charts+=("$home/$run.svg")
     done

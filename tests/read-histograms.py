@@ -111,7 +111,7 @@ def check(directory: pathlib.Path) -> tuple[int, list[str]]:
     read, problems = 0, []
     for variant in result["variants"]:
         name = variant["name"]
-        log = read_log(directory / f"{name}.hlog")
+        log = read_log(directory / f"histograms/{name}.hlog")
         for metric in METRICS:
             summary = summary_of(variant, metric)
             if (summary["count"] > 0) != (metric in log):
@@ -123,7 +123,7 @@ def check(directory: pathlib.Path) -> tuple[int, list[str]]:
         if not math.isclose(sampled_bytes, sent_bytes := variant["bandwidth"]["reported_wire_bytes"], rel_tol=0.01):
             problems.append(f"{name}: the samples of bandwidth add up to {sampled_bytes} B, but the run sent {sent_bytes} B")
         for file, metric in PLOTTED.items():
-            path = directory / f"{name}.{file}.hgrm"
+            path = directory / f"histograms/{name}.{file}.hgrm"
             if path.exists() != (metric in log):
                 problems.append(f"only one of {path.name} and the log has {metric}")
             elif path.exists():

@@ -31,6 +31,7 @@ INSPECTION = r"""
   const problems = [];
   const answers = document.getElementById('answer'), isReport = document.getElementById('laboratory');
   if (isReport && innerWidth > 1000 && !(answers?.getBoundingClientRect().top < 400)) problems.push('the first screen has no answers');
+  if (!/simulated|real nodes/.test(document.getElementById('conditions').textContent)) problems.push('the page names no backend');
   document.querySelectorAll('details').forEach(part => { part.open = true; });
   const shown = element => element.checkVisibility();
   const over = document.documentElement.scrollWidth - innerWidth;
@@ -80,8 +81,8 @@ INSPECTION = r"""
     }
   });
   const metrics = [...document.querySelectorAll('[data-path]')].map(element => ({...element.dataset, text: element.textContent}));
-  return {problems, charts, metrics, result: document.getElementById('result')?.textContent,
-    status: document.getElementById('verdict').dataset.status};
+  return {text: document.body.innerText, problems, charts, metrics, result: document.getElementById('result')?.textContent,
+    status: document.getElementById('verdict')?.dataset.status};
 })()
 """
 
@@ -97,7 +98,8 @@ def wrong_metrics(metrics: list[dict], result: dict) -> list[str]:
     """Returns an error for each metric of the page that differs from result.json."""
     wrong = []
     for metric in metrics:
-        value = result["variants"][int(metric["variant"])]
+        names = [variant["name"] for variant in result["variants"]]
+        value = result["variants"][names.index(metric["variant"]) if "cell" in metric else int(metric["variant"])]
         where = f"{value['name']} {metric['path']}"
         for key in metric["path"].split("."):
             value = value[int(key)] if isinstance(value, list) else value[key]
@@ -135,10 +137,18 @@ def wrong_in_result(page: dict, result: dict) -> list[str]:
     return wrong
 
 
+def wrong_rates(page: dict, load: dict) -> list[str]:
+    """Returns an error for each sustained rate that the page of a load test lacks."""
+    rates = [f"{variant['sustained_writes_per_second']:,g} writes/s" for variant in load["variants"]]
+    return [f"the page lacks {rate}" for rate in rates if rate not in page["text"]]
+
+
 def check(browser: Browser, directory: pathlib.Path, kinds: list[str], screenshots: pathlib.Path | None) -> list[str]:
     many = (directory / "index.json").exists()
     shown, source, wrong = ("index.html", "index.json", lambda page, index: wrong_means(page["metrics"], index)) if many \
         else ("report.html", "result.json", wrong_in_result)
+    if (directory / "load.json").exists():
+        source, wrong = "load.json", wrong_rates
     url = (directory / shown).resolve().as_uri()
     data = json.loads((directory / source).read_text(encoding="utf-8"))
     problems = []
@@ -147,7 +157,7 @@ def check(browser: Browser, directory: pathlib.Path, kinds: list[str], screensho
         page = browser.evaluate(INSPECTION)
         found = page["problems"] + browser.complaints(url) + wrong(page, data)
         found += [f"there is no chart {kind}" for kind in kinds if kind not in page["charts"]]
-        if len(page["metrics"]) < 5:
+        if len(page["metrics"]) < 5 and source != "load.json" and "diff_answer" not in data:
             found.append(f"the page has only {len(page['metrics'])} metrics")
         problems += [f"{directory.name} at {width} px, {scheme}: {problem}" for problem in found]
         print(f"{directory.name} at {width} px, {scheme}: {len(page['charts'])} charts, {len(page['metrics'])} metrics, "

@@ -1,57 +1,151 @@
 //! Checks whether two results can be compared.
 
-use std::{collections::BTreeSet, fmt};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 use rumormill_metrics::{RunResult, VariantResult, Verdict};
-use rumormill_scenario::{Protocols, differences};
+use rumormill_scenario::{KeyDifference, Protocols, differences};
 
 use crate::{ComparedCell, Sides, text::list};
 
-/// The reason why two results are not compared.
+/// Some results are not valid, so they are not compared. Has one line per result.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Refusal {
-    /// Some results are not valid. Has one line per result.
-    NotValid(Vec<String>),
-    /// The results come from different experiments. Has one line per difference.
-    NotComparable(Vec<String>),
-}
+pub struct NotValid(pub Vec<String>);
 
-impl fmt::Display for Refusal {
+impl fmt::Display for NotValid {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(&match self {
-            Self::NotValid(lines) => list("Not valid", lines),
-            Self::NotComparable(lines) => list("Not comparable", lines),
-        })
+        out.write_str(&list("Not valid", &self.0))
     }
 }
 
-/// Checks that two results come from the same experiment. Returns the keys that differ only because their programs have other defaults.
-pub(crate) fn check_experiment(
-    old: &[ComparedCell],
-    new: &[ComparedCell],
-    protocols: &Protocols,
-) -> Result<Vec<String>, Refusal> {
-    let mut reasons = incomparable_reasons(old, new);
-    let mut defaults = Vec::new();
-    for cell in old {
-        let other = new.iter().find(|other| other.name == cell.name).and_then(|other| other.runs.first());
-        let Some((old, new)) = cell.runs.first().zip(other) else { continue };
-        let Some(old_text) = &old.scenario_toml else { continue };
-        let Some(new_text) = &new.scenario_toml else { continue };
-        let name = if cell.name.is_empty() { String::new() } else { format!("{}: ", cell.name) };
-        let changed = old.changed_settings.as_deref().zip(new.changed_settings.as_deref());
-        for difference in differences(old_text, new_text, false, ["in OLD", "in NEW"], protocols) {
-            let is_changed_default =
-                changed.is_some_and(|(old, new)| difference.is_changed_default([old, new]));
-            let lines = if is_changed_default { &mut defaults } else { &mut reasons };
-            lines.push(format!("{name}{}", difference.text));
+/// The differences between the scenarios of two results, one line each.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SettingDifferences {
+    /// The variants, the protocol and its settings. A comparison judges their effect.
+    pub of_nodes: Vec<String>,
+    /// The cluster, the network, the workload and the way of measuring. With any of them, a comparison judges nothing.
+    pub of_experiment: Vec<String>,
+    /// The keys that differ only because the programs of both sides have other defaults.
+    pub of_defaults: Vec<String>,
+}
+
+/// Pairs the cells and the variants of both sides, and removes those without a partner. Returns all differences.
+pub(crate) fn pair(sides: &mut Sides<Vec<ComparedCell>>, protocols: &Protocols) -> SettingDifferences {
+    let mut found = SettingDifferences::default();
+    if let ([only], many) | (many, [only]) = (&mut sides.old[..], &mut sides.new[..]) {
+        // The most similar cell becomes the partner.
+        let text = |cell: &ComparedCell| {
+            cell.runs.first().and_then(|run| run.scenario_toml.clone()).unwrap_or_default()
+        };
+        many.sort_by_cached_key(|cell| {
+            differences(&text(only), &text(cell), false, [""; 2], protocols).len()
+        });
+    }
+    let cells = sides.as_ref().map(|cells| cells.iter().map(|cell| cell.name.clone()).collect());
+    let cells = Partners::new(&cells, "cell", &mut found.of_experiment);
+    sides.old.retain_mut(|cell| rename(&mut cell.name, &cells.old));
+    sides.new.retain_mut(|cell| rename(&mut cell.name, &cells.new));
+    for old in &mut sides.old {
+        let Some(new) = sides.new.iter_mut().find(|new| new.name == old.name) else { continue };
+        let names = Sides { old: &*old, new: &*new }.map(|cell| {
+            cell.runs
+                .iter()
+                .take(1)
+                .flat_map(|run| &run.variants)
+                .map(|variant| variant.name.clone())
+                .collect()
+        });
+        let variants = Partners::new(&names, "variant", &mut found.of_nodes);
+        for (cell, names) in [(&mut *old, &variants.old), (&mut *new, &variants.new)] {
+            cell.runs
+                .iter_mut()
+                .for_each(|run| run.variants.retain_mut(|variant| rename(&mut variant.name, names)));
+        }
+        if let Some((old, new)) = old.runs.first().zip(new.runs.first()) {
+            found.add(old, new, protocols);
         }
     }
-    if reasons.is_empty() { Ok(defaults) } else { Err(Refusal::NotComparable([reasons, defaults].concat())) }
+    for lines in [&mut found.of_nodes, &mut found.of_experiment, &mut found.of_defaults] {
+        let mut seen = BTreeSet::new();
+        lines.retain(|line| seen.insert(line.clone()));
+    }
+    found
+}
+
+/// For each side, the name of the pair to which each name belongs.
+pub(crate) type Partners = Sides<BTreeMap<String, String>>;
+
+impl Partners {
+    /// Equal names are partners, and the others pair in their order. Adds a line for each name without a partner.
+    pub(crate) fn new(names: &Sides<Vec<String>>, noun: &str, lines: &mut Vec<String>) -> Self {
+        let is_common = |name: &&String| names.iter().all(|side| side.contains(name));
+        let mut partners = names.as_ref().map(|side| {
+            side.iter().filter(is_common).map(|name| (name.clone(), name.clone())).collect::<BTreeMap<_, _>>()
+        });
+        let others = names.as_ref().map(|side| side.iter().filter(|name| !is_common(name)));
+        for (old, new) in others.old.zip(others.new) {
+            let both = if old.is_empty() || new.is_empty() {
+                format!("{old}{new}")
+            } else {
+                format!("{old} → {new}")
+            };
+            partners.old.insert(old.clone(), both.clone());
+            partners.new.insert(new.clone(), both);
+        }
+        for (side, all, paired) in [("OLD", &names.old, &partners.old), ("NEW", &names.new, &partners.new)] {
+            lines.extend(
+                all.iter()
+                    .filter(|name| !paired.contains_key(*name))
+                    .map(|name| format!("only {side} has the {noun} {name}")),
+            );
+        }
+        partners
+    }
+}
+
+/// Gives a name that of its pair. Returns whether it has one.
+fn rename(name: &mut String, pairs: &BTreeMap<String, String>) -> bool {
+    pairs.get(name).map(|pair| name.clone_from(pair)).is_some()
+}
+
+impl SettingDifferences {
+    /// Adds the differences of two runs.
+    fn add(&mut self, old: &RunResult, new: &RunResult, protocols: &Protocols) {
+        let texts = old.scenario_toml.as_ref().zip(new.scenario_toml.as_ref());
+        let all = texts
+            .map(|(old, new)| differences(old, new, false, ["in OLD", "in NEW"], protocols))
+            .unwrap_or_default();
+        let changed = old.changed_settings.as_deref().zip(new.changed_settings.as_deref());
+        let has_other_nodes = all.iter().any(KeyDifference::is_of_nodes);
+        let has_other_protocol = all.iter().any(|difference| difference.path == "protocol");
+        let known = self.of_experiment.len();
+        for difference in all {
+            let is_default = changed.is_some_and(|(old, new)| difference.is_changed_default([old, new]));
+            let lines = match is_default {
+                // Each protocol has its own keys.
+                true if has_other_protocol && difference.is_of_nodes() => continue,
+                true => &mut self.of_defaults,
+                // Other nodes need another time until their traffic is steady.
+                false
+                    if difference.is_of_nodes() || has_other_nodes && difference.path == "phases.warm_up" =>
+                {
+                    &mut self.of_nodes
+                }
+                false => &mut self.of_experiment,
+            };
+            lines.push(difference.text);
+        }
+        // The scenarios tell most differences in fewer lines.
+        if self.of_experiment.len() == known {
+            self.of_experiment.extend(run_differences(old, new));
+        }
+    }
 }
 
 /// Checks that all runs of both results are valid.
-pub(crate) fn check_verdicts(old: &[ComparedCell], new: &[ComparedCell]) -> Result<(), Refusal> {
+pub(crate) fn check_verdicts(old: &[ComparedCell], new: &[ComparedCell]) -> Result<(), NotValid> {
     let mut lines = Vec::new();
     for (side, cells) in [("OLD", old), ("NEW", new)] {
         for cell in cells {
@@ -64,36 +158,7 @@ pub(crate) fn check_verdicts(old: &[ComparedCell], new: &[ComparedCell]) -> Resu
             }
         }
     }
-    if lines.is_empty() { Ok(()) } else { Err(Refusal::NotValid(lines)) }
-}
-
-/// Lists the differences that make two results incomparable, one line each.
-fn incomparable_reasons(old: &[ComparedCell], new: &[ComparedCell]) -> Vec<String> {
-    let olds = names(old);
-    let news = names(new);
-    let mut lines: Vec<String> =
-        olds.difference(&news).map(|name| format!("only OLD has the cell {}", display_name(name))).collect();
-    lines.extend(news.difference(&olds).map(|name| format!("only NEW has the cell {}", display_name(name))));
-    for cell in old {
-        let Some(other) = new.iter().find(|other| other.name == cell.name) else { continue };
-        if let Some((old_run, new_run)) = cell.runs.first().zip(other.runs.first()) {
-            lines.extend(run_differences(old_run, new_run).into_iter().map(
-                |line| match cell.name.as_str() {
-                    "" => line,
-                    name => format!("{name}: {line}"),
-                },
-            ));
-        }
-    }
-    lines
-}
-
-fn names(cells: &[ComparedCell]) -> BTreeSet<&str> {
-    cells.iter().map(|cell| cell.name.as_str()).collect()
-}
-
-fn display_name(name: &str) -> &str {
-    if name.is_empty() { "without a matrix" } else { name }
+    if lines.is_empty() { Ok(()) } else { Err(NotValid(lines)) }
 }
 
 fn run_name(cell: &ComparedCell, index: usize) -> String {
@@ -114,17 +179,17 @@ fn run_differences(old: &RunResult, new: &RunResult) -> Vec<String> {
         }
     }
     facts.retain(|(_, Sides { old, new })| old != new);
-    let lines =
-        facts.iter().map(|(what, Sides { old, new })| format!("{what} is {old} in OLD and {new} in NEW"));
-    lines.chain(variants_only_in(old, new, "OLD")).chain(variants_only_in(new, old, "NEW")).collect()
+    facts
+        .iter()
+        .map(|(what, Sides { old, new })| format!("{what} is {old} in OLD and {new} in NEW"))
+        .collect()
 }
 
 /// The conditions of an experiment that change its metrics.
-fn conditions(variant: &VariantResult) -> [(&'static str, String); 8] {
+fn conditions(variant: &VariantResult) -> [(&'static str, String); 7] {
     let interval = variant.bandwidth.reduction.map(|reduction| reduction.used_interval_us.to_string());
     [
         ("the number of nodes", variant.nodes.to_string()),
-        ("the protocol", variant.protocol.clone()),
         ("the backend", variant.backend.map_or("none".into(), |backend| backend.to_string())),
         ("the clock", variant.clock.map_or("none".into(), |clock| clock.to_string())),
         ("the fidelity", variant.fidelity.clone().unwrap_or("none".into())),
@@ -132,11 +197,4 @@ fn conditions(variant: &VariantResult) -> [(&'static str, String); 8] {
         ("the measured phase in seconds", format!("{:.0}", variant.measured_seconds)),
         ("the interval of full state in µs", interval.unwrap_or("none".into())),
     ]
-}
-
-/// Lists the variants that only one result has.
-fn variants_only_in(here: &RunResult, there: &RunResult, side: &str) -> Vec<String> {
-    let mut names: Vec<_> = here.variants.iter().map(|variant| &variant.name).collect();
-    names.retain(|name| there.variants.iter().all(|other| other.name != **name));
-    names.iter().map(|name| format!("only {side} has the variant \"{name}\"")).collect()
 }

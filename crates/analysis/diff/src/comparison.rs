@@ -1,10 +1,17 @@
 //! Decides whether the new result is worse than the old one.
 
-use rumormill_metrics::{Limit, Metric};
+use std::collections::BTreeSet;
+
+use rumormill_metrics::{Limit, Metric, statistics::Interval};
 use rumormill_scenario::Protocols;
 use serde::Serialize;
 
-use crate::{ComparedCell, Diff, Refusal, Sides, comparable, limits, regression};
+use crate::{
+    ComparedCell, ComparedMetric, Diff, NotValid, SettingDifferences, Sides, comparable, limits, regression,
+};
+
+/// The test of a change gives both sides the same noise. From this ratio on, the interval comes from the noise of each side instead.
+const LARGE_RATIO: f64 = 1.5;
 
 /// The user's definition of a regression. By default, each compared metric counts.
 #[derive(Clone, Debug, Default)]
@@ -28,10 +35,12 @@ pub enum Conclusion {
     /// Two settings were compared without limits. They often make one metric better and another one worse, and only the user knows
     /// what that is worth.
     NotJudged,
+    /// The results have another cluster, network or workload.
+    NotComparable,
 }
 
 /// Two results of `run` or `compare`, with their differences and the answer.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub struct Comparison {
     /// The answer.
     pub conclusion: Conclusion,
@@ -39,46 +48,103 @@ pub struct Comparison {
     pub diff: Diff,
     /// A sentence for each limit that is not kept. `None` if the user chose neither limits nor metrics.
     pub broken_limits: Option<Vec<String>>,
-    /// The keys that differ only because the programs of both sides have other defaults.
-    pub different_defaults: Vec<String>,
+    /// The differences between the scenarios.
+    pub settings: SettingDifferences,
+    /// The runs, in pairs of cells and variants.
+    pub sides: Sides<Vec<ComparedCell>>,
 }
 
 impl Comparison {
-    /// Compares two results of the same experiment. `protocols` has the defaults of `[node]`.
+    /// Compares any two results. `protocols` has the defaults of `[node]`.
     ///
     /// # Errors
-    /// If a result is not valid, or if the experiments differ.
+    /// If a result is not valid.
     pub fn of_results(
         sides: &Sides<Vec<ComparedCell>>,
         criteria: &Criteria,
         protocols: &Protocols,
-    ) -> Result<Self, Refusal> {
-        comparable::check_verdicts(&sides.old, &sides.new)?;
-        let different_defaults = comparable::check_experiment(&sides.old, &sides.new, protocols)?;
-        Ok(Self { different_defaults, ..Self::new(sides, criteria) })
+    ) -> Result<Self, NotValid> {
+        let mut comparison = Self::new(sides.clone(), criteria, protocols)?;
+        if !comparison.settings.of_experiment.is_empty() {
+            comparison.conclusion = Conclusion::NotComparable;
+            comparison.broken_limits = None;
+        }
+        Ok(comparison)
     }
 
     /// Compares two settings of one experiment, which come from [`split`](crate::split). Only limits and chosen metrics judge them.
     ///
     /// # Errors
     /// If a result is not valid.
-    pub fn of_settings(sides: &Sides<Vec<ComparedCell>>, criteria: &Criteria) -> Result<Self, Refusal> {
-        comparable::check_verdicts(&sides.old, &sides.new)?;
-        let mut comparison = Self::new(sides, criteria);
+    pub fn of_settings(
+        sides: &Sides<Vec<ComparedCell>>,
+        criteria: &Criteria,
+        protocols: &Protocols,
+    ) -> Result<Self, NotValid> {
+        let mut comparison = Self::new(sides.clone(), criteria, protocols)?;
         if comparison.broken_limits.is_none() {
             comparison.conclusion = Conclusion::NotJudged;
         }
         Ok(comparison)
     }
 
-    fn new(sides: &Sides<Vec<ComparedCell>>, criteria: &Criteria) -> Self {
-        let diff = regression::judge(&sides.old, &sides.new, criteria.min_effect);
-        let broken_limits = limits::broken(criteria, &diff, sides);
+    fn new(
+        mut sides: Sides<Vec<ComparedCell>>,
+        criteria: &Criteria,
+        protocols: &Protocols,
+    ) -> Result<Self, NotValid> {
+        comparable::check_verdicts(&sides.old, &sides.new)?;
+        let mut settings = comparable::pair(&mut sides, protocols);
+        let variants = sides.as_ref().map(|cells| kinds_of_nodes(cells));
+        if settings.of_nodes.is_empty() && variants.old != variants.new {
+            settings
+                .of_nodes
+                .push(format!("the variant is {} in OLD and {} in NEW", variants.old, variants.new));
+        }
+        if !settings.of_experiment.is_empty() || !settings.of_nodes.is_empty() {
+            // The number of applied writes then differs for a reason, so the bytes must not be corrected for it.
+            let runs = sides.old.iter_mut().chain(&mut sides.new).flat_map(|cell| &mut cell.runs);
+            runs.flat_map(|run| &mut run.variants).for_each(|variant| variant.bandwidth.writes_applied = 0);
+        }
+        let mut diff = regression::judge(&sides.old, &sides.new, criteria.min_effect);
+        for row in diff
+            .rows
+            .iter_mut()
+            .filter(|row| row.noise.is_some() && row.old.max(row.new) > LARGE_RATIO * row.old.min(row.new))
+        {
+            row.noise = own_noise(row, &sides).or(row.noise);
+        }
+        let broken_limits = limits::broken(criteria, &diff, &sides);
         let is_worse = match &broken_limits {
             Some(broken) => !broken.is_empty(),
             None => diff.regressions().next().is_some(),
         };
         let conclusion = if is_worse { Conclusion::Regression } else { Conclusion::NoRegression };
-        Self { conclusion, diff, broken_limits, different_defaults: Vec::new() }
+        Ok(Self { conclusion, diff, broken_limits, settings, sides })
     }
+}
+
+/// The ways to share state or the protocols of all variants.
+fn kinds_of_nodes(cells: &[ComparedCell]) -> String {
+    let variants = cells.iter().flat_map(|cell| &cell.runs).flat_map(|run| &run.variants);
+    let kinds = variants.map(|variant| {
+        variant.replication.map_or(variant.protocol.as_str(), |replication| replication.strategy.name())
+    });
+    Vec::from_iter(kinds.collect::<BTreeSet<_>>()).join(", ")
+}
+
+/// Half of the width of the interval of a ratio, from the intervals of both sides. `None` if a single run has none.
+fn own_noise(row: &ComparedMetric, sides: &Sides<Vec<ComparedCell>>) -> Option<f64> {
+    let interval = |cells: &Vec<ComparedCell>| match &cells
+        .iter()
+        .find(|cell| cell.name == row.cell)?
+        .variants(&row.variant)[..]
+    {
+        [only] => only.intervals.get(&row.metric.path).copied(),
+        runs => {
+            Interval::from_values(&runs.iter().filter_map(|run| row.metric.compared(run)).collect::<Vec<_>>())
+        }
+    };
+    let ratio = interval(&sides.new)?.relative_to(&interval(&sides.old)?)?;
+    Some(ratio.margin() * (1.0 + row.change?))
 }

@@ -1,10 +1,17 @@
 //! Compares the results of two load tests.
 
+use std::collections::BTreeSet;
+
 use rumormill_load::{Bottleneck, LoadResult, LoadStep, SustainedLimit, VariantLoad, writes_per_second};
 use rumormill_protocol::{printable, text::paragraph, units};
+use rumormill_report::{Header, Table};
 use serde::Serialize;
 
-use crate::{Conclusion, Refusal, text::list};
+use crate::{
+    Conclusion, NotValid, Sides,
+    comparable::Partners,
+    text::{NOT_COMPARABLE, limits, list},
+};
 
 /// The smallest change of a simulated rate that counts. The search narrows a rate only to 10 %.
 const SIMULATED_EFFECT: f64 = 0.15;
@@ -28,18 +35,21 @@ impl LoadComparison {
     /// regression counts.
     ///
     /// # Errors
-    /// If a test ended early, or if the tests differ in more than the settings of the nodes and the seed.
+    /// If a test ended early.
     pub fn new(
         old: &LoadResult,
         new: &LoadResult,
         min_effect: Option<f64>,
         limits: &[SustainedLimit],
-    ) -> Result<Self, Refusal> {
+    ) -> Result<Self, NotValid> {
         if !old.finished || !new.finished {
             let side = if old.finished { "new" } else { "old" };
-            return Err(Refusal::NotValid(vec![format!("The {side} load test ended early.")]));
+            return Err(NotValid(vec![format!("The {side} load test ended early.")]));
         }
-        let diff = LoadDiff::new(old, new, min_effect)?;
+        let diff = LoadDiff::new(old, new, min_effect);
+        if !diff.reasons.is_empty() {
+            return Ok(Self { conclusion: Conclusion::NotComparable, diff, broken_limits: Vec::new() });
+        }
         let mut broken_limits = Vec::new();
         for change in &diff.variants {
             let broken = limits.iter().filter(|limit| !limit.is_kept(change.new, change.old));
@@ -56,10 +66,12 @@ impl LoadComparison {
 
     /// The changes and the broken limits, for the terminal.
     pub fn text(&self) -> String {
-        if self.broken_limits.is_empty() {
+        if self.conclusion == Conclusion::NotComparable {
+            self.diff.text() + &list(NOT_COMPARABLE, &self.diff.reasons)
+        } else if self.broken_limits.is_empty() {
             self.diff.text()
         } else {
-            self.diff.text() + &list("Broken limits:", &self.broken_limits)
+            self.diff.text() + &limits(&self.broken_limits)
         }
     }
 }
@@ -73,6 +85,10 @@ pub struct LoadDiff {
     pub old_settings: Vec<String>,
     /// Settings that only the new test has.
     pub new_settings: Vec<String>,
+    /// The differences in the cluster, the network and the workload.
+    pub reasons: Vec<String>,
+    /// The facts that both tests have in common.
+    pub conditions: String,
 }
 
 /// The sustained rate of one variant in two tests.
@@ -91,43 +107,58 @@ pub struct RateChange {
 }
 
 impl LoadDiff {
-    fn new(old: &LoadResult, new: &LoadResult, min_effect: Option<f64>) -> Result<Self, Refusal> {
-        let mut diff =
-            Self { variants: Vec::new(), old_settings: only_in(old, new), new_settings: only_in(new, old) };
+    fn new(old: &LoadResult, new: &LoadResult, min_effect: Option<f64>) -> Self {
+        let old_settings = only_in(old, new);
+        let new_settings = only_in(new, old);
         let mut reasons = Vec::new();
-        if old.conditions() != new.conditions() {
-            reasons.push(format!(
-                "The old test has {} The new one has {}",
-                old.conditions(),
-                new.conditions()
-            ));
+        if old.question() != new.question() {
+            reasons.push(format!("The old test has {} The new one has {}", old.question(), new.question()));
         }
-        for (side, settings) in [("old", &diff.old_settings), ("new", &diff.new_settings)] {
+        for (side, settings) in [("old", &old_settings), ("new", &new_settings)] {
             let others = settings.iter().filter(|setting| !setting.starts_with("node."));
             reasons.extend(others.map(|setting| format!("Only the {side} test has {setting}.")));
         }
+        let names = Sides { old, new }.map(|test| test.variants.iter().map(VariantLoad::label).collect());
+        let partners = Partners::new(&names, "variant", &mut Vec::new());
+        let clusters = Sides { old, new }
+            .map(|test| test.variants.iter().map(without_node_settings).collect::<BTreeSet<_>>());
+        let others = clusters.old.symmetric_difference(&clusters.new).filter(|cell| !cell.is_empty());
+        reasons.extend(others.map(|cell| format!("Only one test has {cell}.")));
+        let mut pairs = Vec::new();
         for after in &new.variants {
-            let Some(before) = old.variants.iter().find(|before| before.name == after.name) else { continue };
+            let Some(name) = partners.new.get(&after.label()) else { continue };
+            let Some(before) =
+                old.variants.iter().find(|before| partners.old.get(&before.label()) == Some(name))
+            else {
+                continue;
+            };
             if before.backend != after.backend {
-                reasons.push(format!(
-                    "{} ran on {}, and then on {}.",
-                    after.name, before.backend, after.backend
-                ));
+                reasons.push(format!("{name} ran on {}, and then on {}.", before.backend, after.backend));
             }
-            diff.variants.push(RateChange::new(before, after, min_effect));
+            pairs.push((name, Sides { old: before, new: after }));
         }
-        if diff.variants.is_empty() {
-            reasons.push("The tests have no variant in common.".to_owned());
-        }
-        if reasons.is_empty() { Ok(diff) } else { Err(Refusal::NotComparable(reasons)) }
+        let variants = pairs
+            .into_iter()
+            .map(|(name, pair)| RateChange::new(name, pair, min_effect, reasons.is_empty()))
+            .collect();
+        let mut conditions = old.conditions.clone();
+        conditions.narrow(&new.conditions);
+        Self { variants, old_settings, new_settings, reasons, conditions: conditions.to_string() }
     }
 
-    /// A paragraph for each variant, and the settings that differ.
+    /// A table and a paragraph for each variant, with regressions first, and the settings that differ.
     fn text(&self) -> String {
-        let mut text = String::new();
-        for change in &self.variants {
-            text += &paragraph("", &printable(&format!("{}: {}", change.name, change.summary)));
+        let mut changes: Vec<_> = self.variants.iter().collect();
+        changes.sort_by_key(|change| !change.is_regression);
+        let mut table = Table::new(["old", "new", "ratio"].map(str::to_owned).into());
+        for RateChange { name, old, new, .. } in &changes {
+            let ratio = if *old > 0.0 { units::significant(new / old) } else { "from 0".to_owned() };
+            table.row(name.clone(), vec![writes_per_second(*old), writes_per_second(*new), ratio]);
         }
+        let mut summaries = changes.iter().map(|change| format!("{}: {}", change.name, change.summary));
+        let mut text = Header::new(&summaries.next().unwrap_or_default(), self.conditions.clone())
+            .around(&table.render());
+        text.extend(summaries.map(|summary| paragraph("", &summary)));
         for (label, settings) in
             [("Only the old test has: ", &self.old_settings), ("Only the new test has: ", &self.new_settings)]
         {
@@ -140,15 +171,22 @@ impl LoadDiff {
 }
 
 impl RateChange {
-    fn new(before: &VariantLoad, after: &VariantLoad, min_effect: Option<f64>) -> Self {
+    fn new(
+        name: &str,
+        Sides { old: before, new: after }: Sides<&VariantLoad>,
+        min_effect: Option<f64>,
+        is_judged: bool,
+    ) -> Self {
         let old = before.sustained_writes_per_second;
         let new = after.sustained_writes_per_second;
         let usual_effect = if after.backend.has_virtual_time() { SIMULATED_EFFECT } else { REAL_EFFECT };
         let min_effect = min_effect.unwrap_or(usual_effect);
         let is_lower = new < old * (1.0 - min_effect);
         // A test that ended at its last rate says nothing about higher ones.
-        let is_regression = is_lower && after.limited_by != Bottleneck::None;
-        let judgement = if is_lower && !is_regression {
+        let is_regression = is_judged && is_lower && after.limited_by != Bottleneck::None;
+        let judgement = if !is_judged {
+            String::new()
+        } else if is_lower && !is_regression {
             "The new test found no limit, so it shows no regression.".to_owned()
         } else if is_regression {
             "This is a regression.".to_owned()
@@ -161,8 +199,13 @@ impl RateChange {
         let mut summary =
             format!("sustained {}, and now {}{change}. {judgement}", before.sustained(), after.sustained());
         summary.extend(at_common_rate(before, after));
-        Self { name: after.name.clone(), old, new, is_regression, summary }
+        Self { name: name.to_owned(), old, new, is_regression, summary }
     }
+}
+
+/// The values of a variant's lists that describe the cluster, the network or the workload.
+fn without_node_settings(variant: &VariantLoad) -> String {
+    variant.cell.split(", ").filter(|setting| !setting.starts_with("node.")).collect::<Vec<_>>().join(", ")
 }
 
 /// Latency and bandwidth at the highest rate that both tests kept.

@@ -1,33 +1,118 @@
 //! A comparison as text for the terminal, and as Markdown.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
-use rumormill_metrics::{Better, Level, Metric};
+use rumormill_metrics::{Better, Level, Metric, bandwidth::WIRE};
 use rumormill_protocol::{Unit, printable, text::paragraph, units};
-use rumormill_report::{LOWER_BOUND_MARK, Table, markup};
+use rumormill_report::{Checklist, Header, LOWER_BOUND_MARK, Table, markup};
 
 use crate::{ComparedMetric, Comparison, Conclusion, Diff, Finding, Method};
 
+/// The answer if two experiments differ.
+pub(crate) const NOT_COMPARABLE: &str =
+    "Not comparable: the cluster, the network or the workload differs, so no change counts as a regression.";
+
 impl Comparison {
-    /// The table of all metrics and the answer, for the terminal.
+    /// The finding, the settings that differ, the table of all metrics and the answer, for the terminal.
     pub fn text(&self) -> String {
-        if self.conclusion == Conclusion::NotJudged {
-            return settings_diff(&self.diff);
+        let mut parts: Vec<_> = self.lists().iter().map(|(heading, lines)| list(heading, lines)).collect();
+        if !self.diff.is_same() {
+            parts.extend(self.tables().iter().map(|(name, table)| printable(name) + "\n" + &table.render()));
+            parts.push(notes(self).iter().map(|note| paragraph("- ", note)).collect());
         }
-        let answer = self.broken_limits.as_deref().map_or_else(|| verdict(&self.diff), limits);
-        comparison_table(&self.diff) + &answer + &self.defaults()
+        parts.push(match self.conclusion {
+            Conclusion::NotComparable => paragraph("", NOT_COMPARABLE),
+            Conclusion::NotJudged => settings_diff(&self.diff),
+            _ => self.broken_limits.as_deref().map_or_else(|| verdict(&self.diff), limits),
+        });
+        Header { remarks: String::new(), ..self.index().header() }.around(&parts.join("\n"))
     }
 
     /// A comment for a pull request. It shows the metrics that changed, and all metrics in a collapsed section.
     pub fn markdown(&self) -> String {
-        diff_markdown(&self.diff, self.broken_limits.as_deref()) + &self.defaults()
+        let mut text = diff_markdown(self);
+        for (heading, lines) in self.lists() {
+            text += &format!("\n{heading}\n");
+            text.extend(lines.iter().map(|line| format!("- {}\n", markup::escape(line))));
+        }
+        text
     }
 
-    fn defaults(&self) -> String {
-        if self.different_defaults.is_empty() {
-            return String::new();
+    /// The sentence about the most important metric that became worse, or else about the largest change of the bandwidth.
+    pub(crate) fn finding(&self) -> String {
+        let rows = &self.diff.rows;
+        let size = |row: &ComparedMetric| row.change.map_or(0.0, |change| change.ln_1p().abs());
+        let regressions = self.diff.regressions().filter(|_| self.conclusion == Conclusion::Regression);
+        let regression = regressions.min_by_key(|row| Reverse(row.metric.level));
+        let bandwidth = rows
+            .iter()
+            .filter(|row| row.metric.is(WIRE))
+            .max_by(|left, right| size(left).total_cmp(&size(right)));
+        let Some(row) = regression.or(bandwidth).or(rows.first()) else {
+            return "The results have no metric in common.".to_owned();
+        };
+        let place = if rows.iter().any(|other| run_name(other) != run_name(row)) {
+            format!(" with {}", run_name(row))
+        } else {
+            String::new()
+        };
+        let [old, new, ratio, _] = cells(row, true);
+        let name =
+            format!("{}{}", row.metric.name, if row.metric.unit == Unit::Micros { " time" } else { "" });
+        let doubt = if row.finding == Finding::Chance { ", which chance can explain" } else { "" };
+        match row.change {
+            _ if row.old == row.new => format!("NEW has the same {name} as OLD{place}: {new}."),
+            Some(_) if row.metric.unit != Unit::Count && row.metric.level == Level::Matrix => {
+                format!("NEW has {ratio} times the {name} of OLD{place}{doubt}: {new} against {old}.")
+            }
+            _ => format!("{}{place}: {new} in NEW against {old} in OLD.", row.metric.label),
         }
-        list("\nOther differences between the two scenarios:", &self.different_defaults)
+    }
+
+    /// The answer as a sentence.
+    pub(crate) fn conclusion_in_words(&self) -> String {
+        match self.conclusion {
+            Conclusion::NotComparable => NOT_COMPARABLE.to_owned(),
+            Conclusion::NotJudged => "Only --require and --only judge two settings of one result.".to_owned(),
+            _ => format!(
+                "Result: {}. {}",
+                title(self),
+                self.broken_limits.as_deref().unwrap_or_default().join(" ")
+            ),
+        }
+    }
+
+    /// The differences between the scenarios, with their headings.
+    pub(crate) fn lists(&self) -> Vec<(&'static str, Vec<String>)> {
+        let set = [&self.settings.of_experiment[..], &self.settings.of_nodes].concat();
+        let mut lists =
+            vec![("Settings that differ", set), ("Defaults that differ", self.settings.of_defaults.clone())];
+        lists.retain(|(_, lines)| !lines.is_empty());
+        lists
+    }
+
+    /// The name and the table of each variant of each cell.
+    pub(crate) fn tables(&self) -> Vec<(String, Table)> {
+        let groups = self.diff.rows.chunk_by(|a, b| (&a.cell, &a.variant) == (&b.cell, &b.variant));
+        groups
+            .map(|rows| (run_name(&rows[0]), self.table(rows, |row| format!("  {}", row.metric.label))))
+            .collect()
+    }
+
+    fn table<'a>(
+        &self,
+        rows: impl IntoIterator<Item = &'a ComparedMetric>,
+        label: fn(&ComparedMetric) -> String,
+    ) -> Table {
+        let ratio = if self.diff.method == Method::Exact { "ratio, exact" } else { "ratio" };
+        let mut table = Table::new(["old", "new", ratio, "finding"].map(str::to_owned).to_vec());
+        for row in rows.into_iter().filter(|row| row.old != 0.0 || row.new != 0.0) {
+            table.row(label(row), cells(row, self.conclusion != Conclusion::NotComparable).to_vec());
+        }
+        table
     }
 }
 
@@ -54,7 +139,7 @@ fn settings_diff(diff: &Diff) -> String {
     if changes.is_empty() {
         "  No main metric changed by more than chance.\n".clone_into(&mut changes);
     }
-    format!("{}What the second setting changes\n{changes}", comparison_table(diff))
+    format!("What the second setting changes\n{changes}")
 }
 
 /// A change in words, such as `99 % fewer false deaths of live nodes (8 → 0.1)`.
@@ -83,25 +168,11 @@ fn change_in_words(row: &ComparedMetric) -> String {
     }
 }
 
-/// The table of all metrics, with notes.
-fn comparison_table(diff: &Diff) -> String {
-    let mut text = String::new();
-    if !diff.is_same() {
-        text += &paragraph("", &method(diff));
-        for rows in diff.rows.chunk_by(|a, b| (&a.cell, &a.variant) == (&b.cell, &b.variant)) {
-            text += &(String::from("\n") + &metrics(rows));
-        }
-        text += &(notes(diff) + "\n");
-    }
-    text
-}
-
-fn limits(broken: &[String]) -> String {
-    if broken.is_empty() {
-        return "All limits are kept.\n".to_owned();
-    }
-    let lines = broken.iter().map(|line| paragraph("  ", line));
-    String::from("Limits that are not kept\n") + &lines.collect::<String>()
+/// The block of limits.
+pub(crate) fn limits(broken: &[String]) -> String {
+    let mut items: Vec<_> = broken.iter().map(|line| (false, line.clone())).collect();
+    items.extend(broken.is_empty().then(|| (true, "All limits are kept.".to_owned())));
+    Checklist { heading: "Limits".to_owned(), items }.text()
 }
 
 fn method(diff: &Diff) -> String {
@@ -126,8 +197,10 @@ fn method(diff: &Diff) -> String {
     }
 }
 
-fn diff_markdown(diff: &Diff, broken: Option<&[String]>) -> String {
-    let title = match (broken.map(<[_]>::len), diff.regressions().count()) {
+/// The answer in a few words.
+fn title(Comparison { conclusion, diff, broken_limits, .. }: &Comparison) -> String {
+    match (broken_limits.as_ref().map(Vec::len), diff.regressions().count()) {
+        _ if *conclusion == Conclusion::NotComparable => "not comparable".to_owned(),
         (Some(0), _) => "all limits are kept".to_owned(),
         (Some(1), _) => "1 limit is not kept".to_owned(),
         (Some(several), _) => format!("{several} limits are not kept"),
@@ -137,48 +210,47 @@ fn diff_markdown(diff: &Diff, broken: Option<&[String]>) -> String {
         },
         (None, 1) => "1 metric is worse".to_owned(),
         (None, several) => format!("{several} metrics are worse"),
-    };
+    }
+}
+
+fn diff_markdown(comparison: &Comparison) -> String {
+    let Comparison { diff, broken_limits, .. } = comparison;
     let broken: String =
-        broken.into_iter().flatten().map(|line| format!("- {}\n", markup::escape(line))).collect();
+        broken_limits.iter().flatten().map(|line| format!("- {}\n", markup::escape(line))).collect();
     let broken = if broken.is_empty() { broken } else { broken + "\n" };
+    let table = |rows: Vec<_>| {
+        comparison.table(rows, |row| format!("{}: {}", run_name(row), row.metric.label)).markdown("")
+    };
     let mut changed: Vec<_> = diff.rows.iter().collect();
     changed.retain(|row| matches!(row.finding, Finding::Worse | Finding::Better | Finding::CannotTell));
-    let all: Vec<_> = diff.rows.iter().filter(|row| row.old != 0.0 || row.new != 0.0).collect();
-    let changed = if changed.is_empty() { String::new() } else { markdown_table(&changed) + "\n" };
+    let changed = if changed.is_empty() { String::new() } else { table(changed) + "\n" };
     format!(
-        "### rumormill: {title}\n\n{broken}{}\n\n{changed}<details><summary>All metrics</summary>\n\n{}\n</details>\n",
+        "### rumormill: {}\n\n{broken}{}\n\n{changed}<details><summary>All metrics</summary>\n\n{}\n</details>\n",
+        title(comparison),
         markup::escape(&method(diff)),
-        markdown_table(&all)
+        table(diff.rows.iter().collect())
     )
 }
 
-fn markdown_table(rows: &[&ComparedMetric]) -> String {
-    let mut table = Table::new(COLUMNS.map(str::to_owned).to_vec());
-    for row in rows {
-        table.row(format!("{}: {}", run_name(row), row.metric.label), cells(row).to_vec());
-    }
-    table.markdown("")
-}
-
-const COLUMNS: [&str; 5] = ["old", "new", "change", "noise ±", "finding"];
-
-/// The table for one variant of one cell.
-fn metrics(rows: &[ComparedMetric]) -> String {
-    let mut table = Table::new(COLUMNS.map(str::to_owned).to_vec());
-    for row in rows.iter().filter(|row| row.old != 0.0 || row.new != 0.0) {
-        table.row(format!("  {}", row.metric.label), cells(row).to_vec());
-    }
-    printable(&run_name(&rows[0])) + "\n" + &table.render()
-}
-
-fn cells(row: &ComparedMetric) -> [String; COLUMNS.len()] {
+/// Unless the results are judged, a change is neither better nor worse.
+fn cells(row: &ComparedMetric, is_judged: bool) -> [String; 4] {
     let unit = row.metric.unit;
+    let noise = row
+        .noise
+        .filter(|_| row.new != 0.0)
+        .map(|noise| format!(" ±{}", units::significant(noise)))
+        .unwrap_or_default();
+    let finding = match row.finding {
+        Finding::Worse | Finding::Better if !is_judged => {
+            if row.new > row.old { "higher" } else { "lower" }.to_owned()
+        }
+        finding => finding.to_string(),
+    };
     [
         mark_lower_bound(row.old_is_bound, unit.show(row.old)),
         mark_lower_bound(row.new_is_bound, unit.show(row.new)),
-        row.change.map_or_else(|| "from 0".to_owned(), units::change),
-        row.noise.map_or_else(String::new, units::percent),
-        row.finding.to_string(),
+        row.change.map_or_else(|| "from 0".to_owned(), |change| units::precise(1.0 + change) + &noise),
+        finding,
     ]
 }
 
@@ -192,8 +264,9 @@ fn mark_lower_bound(is_bound: bool, time: String) -> String {
     if is_bound { LOWER_BOUND_MARK.to_owned() + &time } else { time }
 }
 
-fn notes(diff: &Diff) -> String {
-    let mut notes = Vec::new();
+/// The method, and the meaning of the words in the tables.
+pub(crate) fn notes(Comparison { diff, .. }: &Comparison) -> Vec<String> {
+    let mut notes = vec![method(diff)];
     let mut reasons = BTreeMap::<&str, BTreeSet<String>>::new();
     for row in diff.rows.iter().filter(|row| row.old != 0.0 || row.new != 0.0) {
         if let Some(reason) = &row.reason {
@@ -225,13 +298,9 @@ fn notes(diff: &Diff) -> String {
         );
     }
     if diff.method == Method::Statistical {
-        notes.push(
-            "noise: if both sides were the same program, they would differ by less than this in 95 of 100 comparisons. The true change is within this \
-             distance of the measured one with 95 % confidence.".to_owned(),
-        );
+        notes.push("ratio: new divided by old, with its 95 % confidence interval.".to_owned());
     }
-    let lines: String = notes.iter().map(|note| paragraph("- ", note)).collect();
-    if lines.is_empty() { lines } else { String::from("\n") + &lines }
+    notes
 }
 
 /// Whether more repetitions could reveal a change.

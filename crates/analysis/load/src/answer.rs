@@ -36,6 +36,8 @@ pub(crate) fn answer(variant: &Variant, stepper: &Stepper, command: &str) -> Var
     notes.extend(variant.scenario.node.product.map(Product::omissions));
     let mut result = VariantLoad {
         name: variant.name.to_owned(),
+        cell: String::new(),
+        limits: Vec::new(),
         backend: variant.backend.name(),
         sustained_writes_per_second: best.map_or(0.0, |step| step.offered_per_second),
         confirmed: best.is_some_and(|step| step.long),

@@ -8,16 +8,17 @@ use std::{
 };
 
 use rumormill_harness::{Error, NEW_LOGS};
-use rumormill_report::PAGE;
+use rumormill_report::{PAGE, summary};
 use rumormill_sweep::files::{Existing, RunDirectory, inventory, result::SCENARIO};
 
-use crate::{LoadOutcome, LoadResult, LoadTest};
+use crate::{LoadOutcome, LoadResult};
 
 /// Limit for the size of a result file.
 const BYTES_MAX: u64 = 16 << 20;
 
 /// The files of each result, besides the scenarios of its boots.
-const NAMES: [&str; 5] = [LoadResult::NAME, LoadResult::CHART, LoadResult::STEPS, PAGE, SCENARIO];
+const NAMES: [&str; 6] =
+    [summary::NAME, LoadResult::NAME, LoadResult::CHART, LoadResult::STEPS, PAGE, SCENARIO];
 
 /// The directory with the logs of programs, from their last boot.
 const LOGS: &str = "logs";
@@ -82,16 +83,16 @@ impl LoadDirectory {
     ///
     /// # Errors
     /// If a file cannot be written.
-    pub fn save(&self, test: &LoadTest, outcome: &LoadOutcome) -> Result<PathBuf, Error> {
+    pub fn save(&self, scenario_toml: &str, outcome: &LoadOutcome) -> Result<PathBuf, Error> {
         let LoadOutcome { result, boots, .. } = outcome;
         let new = self.home.aside()?;
         new.write(LoadResult::NAME, result.json().as_bytes())?;
-        new.write(SCENARIO, test.scenario_toml().as_bytes())?;
+        new.write(SCENARIO, scenario_toml.as_bytes())?;
         for (variant, boots) in result.variants.iter().zip(boots) {
             for (number, scenario) in (1..).zip(boots) {
                 let head =
                     format!("# The steps of boot {number} of a load test. `rumormill run` repeats them.\n");
-                new.write(&boot_name(&variant.name, number), (head + scenario).as_bytes())?;
+                new.write(&boot_name(&variant.label(), number), (head + scenario).as_bytes())?;
             }
         }
         new.write_all(result.exports())?;
@@ -114,13 +115,15 @@ fn file_names(result: &LoadResult) -> Vec<String> {
     for variant in &result.variants {
         // The last boot can have ended before its first step.
         let boots = variant.steps.last().map_or(0, |step| step.boot.min(BOOTS_MAX)) + 1;
-        names.extend((1..=boots).map(|number| boot_name(&variant.name, number)));
+        names.extend((1..=boots).map(|number| boot_name(&variant.label(), number)));
     }
     names
 }
 
 /// The name of a boot's scenario. The name of the variant can come from a file, so it must not lead out of the directory.
 fn boot_name(variant: &str, number: u32) -> String {
-    let variant = variant.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-', "_");
+    let variant = variant
+        .replace(", ", "-")
+        .replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-', "_");
     format!("{variant}-boot-{number}.toml")
 }

@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use rumormill_harness::{Error, Experiment, Progress, Registry, Variant, environment};
 use rumormill_metrics::Limit;
+use rumormill_report::Conditions;
 use rumormill_scenario::{Scenario, WRITES_PER_SECOND_MAX, changed};
 
 use crate::{
@@ -17,6 +18,10 @@ use crate::{
 /// Settings that do not change the answer of a test, so its result does not list them.
 const WITHOUT_EFFECT: [&str; 4] =
     ["phases.crash_rounds=", "workload.writes_per_second=", "phases.warm_up=", "phases.cool_down="];
+
+/// A typical answer in writes per second, and the time of all steps as a number of long steps at this rate.
+const TYPICAL_RATE: f64 = 400.0;
+const TYPICAL_LONG_STEPS: f64 = 4.0;
 
 /// A load test. The rate of its scenario is the first rate, and the measured phase is the long step.
 pub struct LoadTest {
@@ -42,7 +47,30 @@ pub struct LoadOutcome {
     pub failure: Option<Error>,
 }
 
+impl LoadOutcome {
+    /// Adds the outcome of another cell.
+    pub fn append(&mut self, other: Self) {
+        let result = &mut self.result;
+        result.finished &= other.result.finished;
+        result.conditions.narrow(&other.result.conditions);
+        result.changed_settings.retain(|setting| other.result.changed_settings.contains(setting));
+        result.notes.retain(|note| other.result.notes.contains(note));
+        result.variants.extend(other.result.variants);
+        self.boots.extend(other.boots);
+        self.failure = self.failure.take().or(other.failure);
+    }
+}
+
 impl LoadTest {
+    /// The estimated time of the test on the wall clock, in seconds. It assumes a typical answer.
+    pub fn wall_seconds(&self) -> f64 {
+        let mut typical = self.experiment.clone();
+        for variant in &mut typical.variants {
+            variant.scenario.workload.writes_per_second = self.search().max_rate.min(TYPICAL_RATE);
+        }
+        TYPICAL_LONG_STEPS * typical.wall_seconds().iter().sum::<f64>()
+    }
+
     /// Checks the test before anything starts.
     ///
     /// # Errors
@@ -122,7 +150,16 @@ impl LoadTest {
         let Scenario { name, run, cluster, workload, .. } = &self.experiment.scenario;
         let mut changed_settings = changed(&self.experiment.scenario_toml(), registry.protocols());
         changed_settings.retain(|setting| !WITHOUT_EFFECT.iter().any(|key| setting.starts_with(key)));
+        let backends: Vec<_> =
+            self.experiment.variants.iter().map(|variant| (variant.backend.name(), None)).collect();
+        let environment = environment();
         LoadResult {
+            conditions: Conditions::new(
+                &self.experiment.scenario_toml(),
+                &changed_settings,
+                &backends,
+                &environment,
+            ),
             tool: concat!("rumormill ", env!("CARGO_PKG_VERSION")).to_owned(),
             scenario: name.clone(),
             seed: run.seed,
@@ -133,7 +170,7 @@ impl LoadTest {
             notes: self.notes.clone(),
             finished: true,
             variants: Vec::new(),
-            environment: environment(),
+            environment,
         }
     }
 }

@@ -2,13 +2,14 @@
 
 mod chart;
 mod page;
+mod summary;
 mod table;
 
 use std::fmt;
 
-use rumormill_metrics::Environment;
+use rumormill_metrics::{Environment, LimitResult};
 use rumormill_protocol::units;
-use rumormill_report::{Export, PAGE};
+use rumormill_report::{Conditions, Export, Header, PAGE, chart::slide};
 use rumormill_scenario::BackendKind;
 use serde::{Deserialize, Serialize};
 
@@ -21,9 +22,12 @@ pub struct LoadResult {
     pub scenario: String,
     /// Seed of the cluster.
     pub seed: u64,
-    /// Number of nodes.
+    /// The facts that all cells have in common.
+    #[serde(default)]
+    pub conditions: Conditions,
+    /// Number of nodes, in the first cell.
     pub nodes: u64,
-    /// Size of each written value in bytes.
+    /// Size of each written value in bytes, in the first cell.
     pub write_bytes: u64,
     /// The limits that each step has to keep, as the user wrote them.
     pub limits: Vec<String>,
@@ -33,7 +37,7 @@ pub struct LoadResult {
     pub notes: Vec<String>,
     /// Whether each variant has its answer. An interrupted test has only its finished steps.
     pub finished: bool,
-    /// The variants in the requested order.
+    /// The variants of each cell, in the requested order.
     pub variants: Vec<VariantLoad>,
     /// The machine and the program that made it.
     pub environment: Environment,
@@ -44,6 +48,12 @@ pub struct LoadResult {
 pub struct VariantLoad {
     /// Name of the variant.
     pub name: String,
+    /// The values of the lists, such as `cluster.nodes=100`. Missing without lists.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub cell: String,
+    /// The limits of the sustained rate.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub limits: Vec<LimitResult>,
     /// Backend in which the nodes ran.
     pub backend: BackendKind,
     /// The highest rate that kept the limits. 0 if no rate did.
@@ -158,17 +168,20 @@ impl LoadResult {
     pub fn exports(&self) -> Vec<Export> {
         let export = |name: &str, text: String| Export { name: name.to_owned(), content: text.into_bytes() };
         let mut exports = vec![export(PAGE, self.page()), export(Self::STEPS, self.csv())];
-        exports.extend(self.chart().map(|chart| export(Self::CHART, chart)));
+        exports.push(export(rumormill_report::summary::NAME, self.summary_csv()));
+        exports.extend(self.chart(None).map(|chart| export(Self::CHART, chart)));
         exports
     }
 
-    /// The charts of latency and bandwidth as one SVG file. `None` if no step has finished.
-    pub fn chart(&self) -> Option<String> {
-        chart::load_chart(self)
+    /// The main chart as an SVG file. `title` replaces the finding. `None` without two steps.
+    pub fn chart(&self, title: Option<&str>) -> Option<String> {
+        let header = self.header();
+        let header = Header { finding: title.map_or(header.finding, str::to_owned), ..header };
+        slide(&header, "", &self.curve_chart()).or_else(|| slide(&header, "", &self.step_charts()))
     }
 
-    /// The conditions of the test, as one sentence.
-    pub fn conditions(&self) -> String {
+    /// The cluster, the writes and the limits, as one sentence.
+    pub fn question(&self) -> String {
         let is_real = self.variants.iter().any(|variant| !variant.backend.has_virtual_time());
         let clock = if is_real { " in real time" } else { "" };
         format!(
@@ -177,11 +190,6 @@ impl LoadResult {
             size(self.write_bytes),
             self.limits.join(" and ")
         )
-    }
-
-    /// The answer of each variant, with its name if there are several.
-    fn answers(&self) -> Vec<String> {
-        self.variants.iter().map(|variant| self.sentence_about(variant, &variant.answer)).collect()
     }
 
     /// The notes of all variants.
@@ -194,11 +202,26 @@ impl LoadResult {
     }
 
     fn sentence_about(&self, variant: &VariantLoad, sentence: &str) -> String {
-        if self.variants.len() > 1 { format!("{}: {sentence}", variant.name) } else { sentence.to_owned() }
+        let name = self.name(variant);
+        if self.variants.len() > 1 && !sentence.starts_with(&name) {
+            format!("{name}: {sentence}")
+        } else {
+            sentence.to_owned()
+        }
     }
 }
 
 impl VariantLoad {
+    /// Whether some rate keeps the limits of the steps, and the sustained rate keeps its own.
+    pub fn keeps_limits(&self) -> bool {
+        self.sustained_writes_per_second > 0.0 && self.limits.iter().all(|limit| limit.kept)
+    }
+
+    /// The name with the cell. It is unique in a result.
+    pub fn label(&self) -> String {
+        if self.cell.is_empty() { self.name.clone() } else { format!("{}, {}", self.name, self.cell) }
+    }
+
     /// One step for each rate, the lowest rate first. A long step replaces the short one with its rate.
     pub fn steps_by_rate(&self) -> Vec<&LoadStep> {
         let mut steps: Vec<_> = self.steps.iter().rev().collect();

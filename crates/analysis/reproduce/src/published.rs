@@ -12,8 +12,8 @@ use rumormill_protocol::{
 use rumormill_report::{
     Index, Table,
     estimates::{Estimate, VariantRuns, cells},
+    last,
     markup::{escape, line},
-    matrix::last,
 };
 use serde::Deserialize;
 use serde_json::Value;

@@ -41,6 +41,7 @@ pub fn standard_registry() -> Registry {
     if cfg!(not(feature = "iroh")) {
         registry.explain("iroh", "use a program that was built with --features iroh".to_owned());
     }
+    registry.explain("swim", format!("our own node \"{RUMORMILL}\" uses SWIM, and so do \"memberlist\" and \"foca\": choose one of them"));
     registry.explain(LIBRARY, "start your library with --library COMMAND".to_owned());
     for program in backends::programs::built_in() {
         registry.explain(program, format!("use --program {program}"));

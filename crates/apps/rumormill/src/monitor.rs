@@ -55,6 +55,10 @@ impl SweepProgress for Monitor {
     fn warn(&mut self, sentence: &str) {
         output::print_error(sentence);
     }
+
+    fn plan_shares(&mut self, ends: &[f64]) {
+        self.display.plan_shares(ends);
+    }
 }
 
 impl Progress for Monitor {

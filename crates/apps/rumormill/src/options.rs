@@ -3,6 +3,7 @@
 //! A command flattens the groups that it can use. [`RunOptions`] joins all of them for the commands that keep results of runs.
 
 mod config;
+mod lists;
 mod scenario;
 pub(crate) mod value_file;
 pub(crate) mod values;
@@ -152,7 +153,7 @@ impl RunOptions {
         registry: &Registry,
     ) -> Result<ScenarioBuilder, Error> {
         let mut builder = self.base(protocols, registry)?;
-        self.scenario.apply(&mut builder)?;
+        self.scenario.apply_with_lists(&mut builder)?;
         Ok(builder)
     }
 

@@ -1,16 +1,24 @@
 //! Finds and reads the results that the arguments of a command name.
 
-use std::path::Path;
+use std::{
+    fs::{self, File},
+    io::{ErrorKind, Read},
+    path::Path,
+};
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use rumormill_diff::ComparedCell;
 use rumormill_harness::Error;
-use rumormill_metrics::RunResult;
-use rumormill_report::Index;
+use rumormill_metrics::{Record, RunResult};
+use rumormill_report::{Index, Kept, kept};
 use rumormill_sweep::files::{
     index,
     result::{self, RESULT},
 };
+use serde_json::Value;
+
+/// Limit for the size of a file.
+const FILE_BYTES_MAX: u64 = 256 << 20;
 
 /// The directory of a result. `path` can also name its `result.json` or `index.json`.
 ///
@@ -83,4 +91,56 @@ pub(crate) fn read_cells(path: &Path) -> anyhow::Result<Vec<ComparedCell>> {
         bail!("holds no finished run");
     }
     Ok(cells)
+}
+
+/// The histograms of all runs of a result, as far as they are readable.
+pub(crate) fn read_records(path: &Path) -> Vec<Record> {
+    let home = if path.is_dir() { path } else { path.parent().unwrap_or(path) };
+    let runs = index::read(home).ok().flatten().into_iter().flat_map(|index| index.runs);
+    let directories = runs.map(|run| home.join(run.directory)).chain([home.to_owned()]);
+    directories
+        .filter_map(|directory| StoredRun::read(&directory).ok())
+        .flat_map(|run| run.kept.records)
+        .collect()
+}
+
+/// The data of a run in its directory.
+pub(crate) struct StoredRun {
+    pub(crate) result: RunResult,
+    /// The text of `result.json`.
+    pub(crate) json: String,
+    pub(crate) kept: Kept,
+}
+
+impl StoredRun {
+    pub(crate) fn read(path: &Path) -> Result<Self, Error> {
+        let (result, json) = Self::result(path).map_err(|why| {
+            Error::BadInput(format!("{} is not a readable result: {why}", path.join(RESULT).display()))
+        })?;
+        let kept = kept(&result, |name| read(path, name).map_err(std::io::Error::other))
+            .map_err(|why| Error::BadInput(format!("in {}: {why}", path.display())))?;
+        Ok(Self { result, json, kept })
+    }
+
+    fn result(path: &Path) -> anyhow::Result<(RunResult, String)> {
+        let text =
+            String::from_utf8(read(path, RESULT)?.context("it is not there; give the directory of a run")?)?;
+        let json: Value = serde_json::from_str(&text)?;
+        Ok((RunResult::read(&json)?, text))
+    }
+}
+
+/// Reads a file of the run, if it exists.
+pub(crate) fn read(directory: &Path, name: &str) -> anyhow::Result<Option<Vec<u8>>> {
+    let path = directory.join(name);
+    match fs::metadata(&path) {
+        Ok(found) if !found.is_file() => bail!("it is not a file"),
+        Ok(found) if found.len() > FILE_BYTES_MAX => bail!("it is too large"),
+        Ok(_) => {}
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        Err(error) => return Err(error.into()),
+    }
+    let mut content = Vec::new();
+    File::open(&path)?.take(FILE_BYTES_MAX).read_to_end(&mut content)?;
+    Ok(Some(content))
 }

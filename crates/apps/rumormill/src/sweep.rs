@@ -83,11 +83,9 @@ fn show_one(run: OneRun, home: &Path, options: &RunOptions, monitor: &mut Monito
             }
             _ => String::new(),
         };
-        output::print(&format!("{}\n\n{place}\n{why}", text.trim_end()))?;
+        output::print_answer(&format!("{}\n{place}\n{why}", text.trim_end()))?;
     }
-    for sentence in &broken_limits {
-        output::print_error(sentence);
-    }
+    output::print_broken_limits(&broken_limits, options.output.json);
     options.junit.write(&Suite::from_result(&result, ""))?;
     saved?.files?;
     Ok(exit_code(result.verdict.status, broken_limits.is_empty()))
@@ -103,10 +101,14 @@ fn show_several(
     let place = place("Report of all runs", summary.directory.path(), Index::PAGE, home);
     if options.output.json {
         monitor.say(&place);
-        output::print(&summary.index.json())?;
+        output::print(&summary.index.answered_json())?;
     } else {
-        output::print(&format!("{}{}\n{place}\n", matrix(&summary.index), summary.merged.text()))?;
+        output::print_answer(&format!(
+            "{}{place}\n",
+            matrix(&summary.index, &summary.merged, options.detail())
+        ))?;
     }
+    output::print_broken_limits(&summary.broken_limits, options.output.json);
     let mut suites = summary.suites;
     // The tests of runs that did not finish are missing, so the file must not look complete.
     if summary.status == VerdictStatus::Invalid && suites.iter().all(|suite| suite.error.is_none()) {
@@ -116,7 +118,7 @@ fn show_several(
     options.junit.write(&suites)?;
     match summary.failure {
         Some(failure) => Err(failure),
-        None => Ok(exit_code(summary.status, summary.keeps_limits)),
+        None => Ok(exit_code(summary.status, summary.broken_limits.is_empty())),
     }
 }
 

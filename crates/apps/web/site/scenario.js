@@ -2,7 +2,7 @@
 
 export const EXAMPLE = `name = "playground"
 on = "sim"
-protocol = "memberlist"
+protocol = "rumormill"
 seed = 1
 
 [cluster]

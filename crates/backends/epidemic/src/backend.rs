@@ -1,6 +1,6 @@
 //! The backend for epidemic scenarios. They have no cluster, only a calculation that the harness repeats on all cores.
 
-use std::{fmt, sync::Arc};
+use std::{fmt, sync::Arc, time::Duration};
 
 use rumormill_harness::{
     Backend, Capabilities, Error, Experiment, MeasuredVariant, Progress, Variant, repeat,
@@ -34,6 +34,13 @@ impl fmt::Display for EpidemicBackend {
 impl Backend for EpidemicBackend {
     fn name(&self) -> BackendKind {
         BackendKind::Sim
+    }
+
+    fn wall_time(&self, variant: &Variant) -> Duration {
+        const NODE_SECONDS: f64 = 2e-7;
+        Duration::from_secs_f64(
+            variant.scenario.cluster.nodes as f64 * self.0.repetitions as f64 * NODE_SECONDS,
+        )
     }
 
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {

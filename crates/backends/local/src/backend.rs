@@ -6,7 +6,7 @@ use rumormill_harness::{
     Backend, Error, MeasuredVariant, Progress, Variant, raise_descriptor_limit, usable_cores,
 };
 use rumormill_metrics::Reduction;
-use rumormill_scenario::{BackendKind, Clock};
+use rumormill_scenario::BackendKind;
 
 use crate::{Capacity, LocalCluster, LocalSpec};
 
@@ -42,9 +42,10 @@ impl Backend for Local {
         self.capacity().reduction(variant)
     }
 
-    fn stepped_duration(&self, variant: &Variant) -> Option<Duration> {
-        let needs = self.capacity().needs(variant).ok()?;
-        (variant.scenario.run.clock == Clock::Stepped).then(|| needs.duration(usable_cores()))
+    fn wall_time(&self, variant: &Variant) -> Duration {
+        self.capacity()
+            .needs(variant)
+            .map_or_else(|_| variant.duration_max(), |needs| needs.duration(usable_cores()))
     }
 
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {

@@ -70,6 +70,12 @@ impl Backend for Sim {
         variant.factory.as_ref().map_or(0.0, |factory| self.memory_bytes(&variant.scenario, factory))
     }
 
+    fn wall_time(&self, variant: &Variant) -> Duration {
+        let seconds =
+            variant.factory.as_ref().map_or(0.0, |factory| self.cpu_seconds(&variant.scenario, factory));
+        Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX)
+    }
+
     fn threads_alone(&self, scenario: &Scenario) -> usize {
         threads(scenario.nodes_ever())
     }

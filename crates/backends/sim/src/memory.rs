@@ -19,6 +19,15 @@ const DELIVERY_SECONDS: f64 = 16e-6;
 /// A delivery needs its memory for about this time. That of a writer's last write stays.
 const DELIVERY_KEPT_SECONDS: f64 = 10.0;
 
+/// The CPU time of a node for each simulated second, of a delivery in a small cluster, and of a byte of full state.
+const IDLE_NODE_SHARE: f64 = 20e-6;
+const TYPICAL_DELIVERY_SECONDS: f64 = 6e-6;
+const STATE_BYTE_SECONDS: f64 = 3e-11;
+/// The usual length of boot, settling and cool-down.
+const OTHER_PHASES_SECONDS: f64 = 15.0;
+/// Single packets of QUIC need this many times the CPU time of messages.
+const QUIC_FACTOR: f64 = 4.0;
+
 /// A shorter time is not worth a sentence.
 const ANNOUNCED_SECONDS_MIN: f64 = 120.0;
 
@@ -37,6 +46,22 @@ pub(crate) fn long_simulation(scenario: &Scenario) -> Option<String> {
 }
 
 impl Sim {
+    /// The CPU time of a run. Machines and protocols differ from it by a factor of about 2.
+    pub(crate) fn cpu_seconds(&self, scenario: &Scenario, factory: &NodeFactory) -> f64 {
+        let nodes = scenario.cluster.nodes as f64;
+        let seconds =
+            (scenario.phases.warm_up + scenario.phases.measure).as_secs_f64() + OTHER_PHASES_SECONDS;
+        let exchange = factory.footprint(scenario).state_exchange;
+        let state_bytes = exchange
+            .map_or(0.0, |exchange| exchange.bytes_per_interval * seconds / exchange.interval.as_secs_f64());
+        let deliveries = scenario.random_writes() * nodes * scenario.workload.subscribers;
+        let factor = if self.fidelity == Fidelity::Quic { QUIC_FACTOR } else { 1.0 };
+        factor
+            * (nodes * seconds * IDLE_NODE_SHARE
+                + deliveries * TYPICAL_DELIVERY_SECONDS
+                + state_bytes * STATE_BYTE_SECONDS)
+    }
+
     /// The memory that a cluster of `nodes` nodes needs, in bytes.
     fn memory_bytes_with(&self, scenario: &Scenario, factory: &NodeFactory, nodes: usize) -> f64 {
         let footprint = factory.footprint_among(scenario, nodes);

@@ -54,9 +54,9 @@ pub trait Backend: fmt::Display + Send + Sync {
         1
     }
 
-    /// The estimated time on the wall clock, if real nodes wait for this machine. `None` in real time and in a simulation.
-    fn stepped_duration(&self, _variant: &Variant) -> Option<Duration> {
-        None
+    /// The estimated time of a variant on the wall clock. A simulation has one thread for it.
+    fn wall_time(&self, variant: &Variant) -> Duration {
+        variant.duration_max()
     }
 
     /// The longer interval for full state or digests that this backend can keep up with. `None` if the requested interval

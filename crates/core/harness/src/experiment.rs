@@ -89,10 +89,12 @@ impl Experiment {
         self.variants.iter().map(Variant::duration_max).sum()
     }
 
-    /// How long a variant takes to simulate, compared with those of other experiments. Assumes that the time is
-    /// proportional to the nodes and the phases.
-    pub fn weight(&self) -> f64 {
-        self.scenario.cluster.nodes as f64 * self.duration_max().as_secs_f64() / self.variants.len() as f64
+    /// The estimated time of each variant on the wall clock, in seconds. It is never 0.
+    pub fn wall_seconds(&self) -> Vec<f64> {
+        self.variants
+            .iter()
+            .map(|variant| variant.backend.wall_time(variant).as_secs_f64().max(0.01))
+            .collect()
     }
 
     /// Keys that the user set but that affect no variant.

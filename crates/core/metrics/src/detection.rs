@@ -193,6 +193,9 @@ pub const PAIRS: Percentiles = FAILURE_ROW.times(field!(detection.pairs_us), "de
 /// The row of `detection.undetected`.
 #[rustfmt::skip]
 pub const UNDETECTED: MetricSpec = FAILURE_ROW.one(field!(detection.undetected), "unnoticed", "Dead nodes that some node missed", Count, Lower, Matrix);
+/// The row of `detection.wire_bytes_per_node_per_crash`.
+#[rustfmt::skip]
+pub const CRASH_BYTES: MetricSpec = FAILURE_ROW.one(field!(detection.wire_bytes_per_node_per_crash), "crash-bytes", "Bytes of a crash (sent per node)", Bytes, Lower, Main).basis(Basis::Bytes);
 /// The row of `detection.partition_50_us`.
 #[rustfmt::skip]
 pub const PARTITION_50: MetricSpec = CLUSTER_ROW.one(field!(detection.partition_50_us), "partition-50", "Half of the views show a partition", Micros, Lower, Subject);
@@ -230,7 +233,7 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(ALL_DEAD)
         .with(PAIRS)
         .with(each_failure(variants))
-        .with(FAILURE_ROW.one(field!(detection.wire_bytes_per_node_per_crash), "crash-bytes", "Bytes of a crash (sent per node)", Bytes, Lower, Main).basis(Basis::Bytes))
+        .with(CRASH_BYTES)
         .with(UNDETECTED)
         .with(PARTITION_50)
         .with(PARTITION_99)

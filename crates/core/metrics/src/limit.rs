@@ -57,6 +57,9 @@ pub enum LimitError {
          result.json, as in 'convergence-p99 <= 500ms'. rumormill keys metrics lists them"
     )]
     UnknownMetric(String),
+    /// This metric exists, but not with the requested percentile.
+    #[error("has a percentile that results lack: use {0}-p90, {0}-p99, {0}-p999 or {0}-max")]
+    UnknownPercentile(String),
     /// The limit is relative, but there is only one result.
     #[error("limits a change, so it needs a second result. Use diff")]
     NoSecondResult,
@@ -77,7 +80,14 @@ impl Limit {
         let is_strict = !rest.starts_with('=');
         let name = name.trim();
         let value = rest.strip_prefix('=').unwrap_or(rest).trim();
-        let metric = Metric::find(name).ok_or_else(|| LimitError::UnknownMetric(name.to_owned()))?;
+        let metric = Metric::find(name).ok_or_else(|| match name.rsplit_once("-p") {
+            Some((stem, digits))
+                if digits.parse::<f64>().is_ok() && Metric::find(&format!("{stem}-p999")).is_some() =>
+            {
+                LimitError::UnknownPercentile(stem.to_owned())
+            }
+            _ => LimitError::UnknownMetric(name.to_owned()),
+        })?;
         let bound = if value.starts_with(['+', '-']) && value.ends_with('%') {
             if !compares {
                 return Err(LimitError::NoSecondResult);
@@ -146,6 +156,11 @@ impl Limit {
     /// Whether the limit is relative to an old value.
     pub const fn is_change(&self) -> bool {
         matches!(self.bound, Bound::Change(_))
+    }
+
+    /// The bound in the unit of the metric. `None` for the limit of a change.
+    pub const fn value(&self) -> Option<f64> {
+        if let Bound::Value(value) = self.bound { Some(value) } else { None }
     }
 
     /// The limited metric.

@@ -15,6 +15,8 @@ use rumormill_metrics::{
 };
 
 use crate::{
+    Conditions, Header, Index,
+    chart::variant_colours,
     chart_bar::{Bar, bar},
     metrics::{
         LOWER_BOUND_MARK, SLOW_WRITES, busiest_node_rate, has_slow_writes, is_mostly_handshakes, plus_minus,
@@ -22,7 +24,7 @@ use crate::{
     },
     purposes::purposes,
     story::duration,
-    strategies,
+    study::{Study, ratio},
 };
 pub use content::damage;
 use false_deaths::false_deaths;
@@ -32,7 +34,7 @@ use questions::{
 };
 use rumormill_protocol::{Unit, text::list, units};
 use rumormill_scenario::FaultKind;
-pub(crate) use runs::summarise_index;
+pub(crate) use runs::index_header;
 
 const BANDWIDTH: &str = "Bandwidth";
 const NOTICED_US: f64 = 100_000.0;
@@ -64,7 +66,7 @@ impl Answer {
     /// The value in large letters. `None` if bars compare variants, because a range over competitors answers nothing.
     pub(crate) fn headline(&self) -> Option<&str> {
         match &self.shown {
-            Shown::Bars(bars) if bars.iter().any(|bar| bar.variant.is_some()) => None,
+            Shown::Bars(bars) if bars.iter().any(|bar| bar.colour.is_some()) => None,
             _ => Some(&self.value),
         }
     }
@@ -107,33 +109,30 @@ fn leading_sentence(result: &RunResult) -> Option<String> {
 
 /// Damaged data, the answer of a comparison, the worst thing that happened, and then all answers as sentences. Metrics that are not valid give no answers.
 pub(crate) fn in_words(result: &RunResult) -> String {
-    let sentences = [
-        damage(result),
-        overload(result),
-        strategies::answer(result),
-        worst(result),
-        Some(all_answers(result)),
-    ];
+    let ratio =
+        ratio::answer(&Study::new(&Index::of_result(result))).filter(|_| result.verdict.trusts(Basis::Bytes));
+    let others = all_answers(result, ratio.is_some());
+    let sentences = [damage(result), overload(result), ratio, worst(result), Some(others)];
     sentences.into_iter().flatten().filter(|sentence| !sentence.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
-/// The same as [`in_words`] without damaged data and the worst thing that happened.
-pub(crate) fn without_worst(result: &RunResult) -> String {
-    [overload(result), strategies::answer(result), Some(all_answers(result))]
-        .into_iter()
-        .flatten()
-        .collect::<Vec<_>>()
-        .join(" ")
+/// The answer of one run with its conditions.
+pub(crate) fn result_header(result: &RunResult) -> Header {
+    Header::new(&in_words(result), Conditions::of_result(result).to_string())
 }
 
-fn all_answers(result: &RunResult) -> String {
+/// With `has_ratio`, the table tells bandwidth, convergence and detection, unless something is missing.
+fn all_answers(result: &RunResult, has_ratio: bool) -> String {
     let mut answers = answers(result, &[]);
-    if strategies::answer(result).is_some() {
-        let is_complete = result.variants.iter().all(|variant| WRITES.unfinished(variant).is_none());
-        answers.retain(|answer| {
-            answer.question != BANDWIDTH && !(is_complete && answer.question == WRITES.question)
-        });
-    }
+    let is_in_table = |answer: &Answer| {
+        let is_complete =
+            |times: &Times| result.variants.iter().all(|variant| times.unfinished(variant).is_none());
+        answer.question == BANDWIDTH
+            || [&WRITES, &DETECTION]
+                .iter()
+                .any(|times| times.question == answer.question && is_complete(times))
+    };
+    answers.retain(|answer| !(has_ratio && is_in_table(answer)));
     let doubt = match result.verdict.status {
         VerdictStatus::Valid => None,
         VerdictStatus::Saturated if result.verdict.trusts(Basis::Bytes) => {
@@ -186,7 +185,10 @@ pub(crate) fn answers(result: &RunResult, records: &[Record]) -> Vec<Answer> {
 fn colour_by_variant(answer: &mut Answer, variants: &[VariantResult]) {
     if let Shown::Bars(bars) = &mut answer.shown {
         for bar in bars {
-            bar.variant = variants.iter().position(|variant| variant.name == bar.name);
+            bar.colour = variants
+                .iter()
+                .position(|variant| variant.name == bar.name)
+                .map(|at| variant_colours(variants)[at]);
         }
     }
 }

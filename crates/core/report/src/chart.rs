@@ -1,54 +1,70 @@
 //! Charts as SVG. The style sheet of the page sets their colours, and files get plain attributes.
 //!
-//! Each chart is drawn once, for pages, phones and files. Three fit beside each other on a wide page, and one fits on a phone. Charts show only
-//! the first [`VARIANTS_MAX`] variants.
+//! `study` chooses the charts of a study. Each is a [`Drawing`], so that a page, a phone and a [`slide`] get their own size.
 
 mod answer;
 mod bytes;
+mod colours;
 mod convergence;
 mod distribution;
-pub mod frame;
-mod intervals;
-mod matrix;
+pub(crate) mod frame;
+mod lines;
+mod map;
 mod pauses;
 mod percentiles;
 mod plain;
 mod rounds;
 mod rows;
 mod scale;
-mod standalone;
+mod slide;
+mod study;
 mod svg;
 mod timeline;
-mod titles;
 
 use rumormill_metrics::{Record, VariantResult};
 
 pub(crate) use answer::answer;
-pub(crate) use bytes::{by_cause, by_layer, totals};
+pub(crate) use bytes::{by_cause, by_layer};
+pub use colours::own_colour;
+pub(crate) use colours::{colour, colours, variant_colours};
 pub(crate) use convergence::convergence;
 pub(crate) use distribution::distribution;
 pub(crate) use frame::time;
-pub(crate) use intervals::interval_bars;
-pub(crate) use matrix::{BOUND, Lines};
+pub use lines::LineChart;
 pub use pauses::{PauseGroup, PauseRow, pause_chart};
 pub(crate) use percentiles::percentiles;
 pub(crate) use rounds::rounds;
 pub use scale::Scale;
-pub use standalone::{answers_chart, arrange, distribution_chart, matrix_chart};
+pub use slide::slide;
+pub(crate) use study::{histogram_charts, is_informative, main_charts, metric_charts};
 pub use svg::Svg;
 pub(crate) use svg::escape;
 pub(crate) use timeline::{causes_over_time, timelines};
 
 /// The maximum number of variants in a chart, which is the number of colours.
-pub const VARIANTS_MAX: usize = 8;
+pub const VARIANTS_MAX: usize = 16;
 
-/// The size of a chart with axes, in CSS pixels. Charts with rows can be higher.
-pub(crate) const WIDTH: f64 = 340.0;
-const HEIGHT: f64 = 220.0;
+/// The width of a small chart, in CSS pixels.
+const WIDTH: f64 = 340.0;
 /// Approximate number of labels that fit along the horizontal axis.
 const TICKS: usize = 4;
 /// Maximum number of points of a line.
 const POINTS_MAX: usize = 140;
+
+/// The room of a chart, in CSS pixels.
+#[derive(Clone, Copy, Debug)]
+pub struct Size {
+    pub(crate) width: f64,
+    pub(crate) height: f64,
+}
+
+impl Size {
+    /// Three small charts fit beside each other on a wide page, and one fits on a phone.
+    pub(crate) const SMALL: Self = Self { width: WIDTH, height: 230.0 };
+}
+
+/// Draws a chart in a size. Returns `None` if it has no data.
+pub type Drawing<'a> = Box<dyn Fn(Size) -> Option<Chart> + 'a>;
 
 /// A chart with its texts.
 #[derive(Clone, Debug)]
@@ -79,11 +95,7 @@ fn drawn_variants<'a, T>(
 }
 
 /// The colours of the variants.
-fn legend<T>(drawn: &[Drawn<'_, T>]) -> Vec<(String, String)> {
-    drawn.iter().map(|(index, variant, _)| (colour(*index), variant.name.clone())).collect()
-}
-
-/// CSS class for the colour of a variant, by its position.
-pub fn colour(index: usize) -> String {
-    format!("s{}", index % VARIANTS_MAX)
+fn legend<T>(variants: &[VariantResult], drawn: &[Drawn<'_, T>]) -> Vec<(String, String)> {
+    let colours = variant_colours(variants);
+    drawn.iter().map(|(index, variant, _)| (colour(colours[*index]), variant.name.clone())).collect()
 }

@@ -8,10 +8,10 @@ pub(crate) struct Bar {
     pub(crate) text: String,
     /// Whether it has the strong colour.
     pub(crate) is_main: bool,
-    /// The position of the variant whose colour it has. `None` if the bars are parts of one variant.
-    pub(crate) variant: Option<usize>,
+    /// The number of the colour of its variant. `None` if the bars are parts of one variant.
+    pub(crate) colour: Option<usize>,
 }
 
 pub(crate) fn bar(name: &str, value: f64, text: String) -> Bar {
-    Bar { name: name.to_owned(), value, text, is_main: false, variant: None }
+    Bar { name: name.to_owned(), value, text, is_main: false, colour: None }
 }

@@ -8,52 +8,52 @@ use rumormill_protocol::{
 };
 
 use crate::{
-    answers::in_words,
-    bars::bars,
+    Index,
+    answers::result_header,
     clock,
     differences::differences,
     epidemic,
+    header::{blocks, lines},
     histograms::histograms,
     metrics::{
-        INTERVAL, MARK, PLUS_MINUS, format_margin, format_metric, is_comparison, key_metrics, plus_minus,
-        sections,
+        MARK, PLUS_MINUS, format_margin, format_metric, is_comparison, key_metrics, plus_minus, sections,
     },
     notes::{Detail, notes},
     strategies::{explanations, warm_ups},
+    study::{self, Study, limits::checklist},
     table::Table,
     workload, zones,
 };
 
-/// A result as text for the terminal: a summary in words, a table with one column per variant, and the
-/// verdict. A single variant also has its three histograms, from `records`. Lines have at most 100 characters unless names are long.
+/// A result as text for the terminal: the answer with a table, the limits, and the verdict. A single variant also has its three
+/// histograms, from `records`. Lines have at most 100 characters unless names are long.
 pub fn comparison(result: &RunResult, records: &[Record], detail: Detail) -> String {
-    let parts = if result.variants.iter().any(|variant| variant.epidemic.is_some()) {
-        let notes = notes(result, detail) + &epidemic::formulas(result);
-        vec![
-            title(result, detail),
-            epidemic::epidemics(result),
-            notes,
-            "Terms\n".to_owned() + &epidemic::terms(),
-        ]
-    } else {
-        let mut table = table(result, detail);
-        if table.contains('±') {
-            table += &paragraph("", if is_comparison(&result.variants) { INTERVAL } else { PLUS_MINUS });
+    let index = Index::of_result(result);
+    let study = Study::new(&index);
+    let header = result_header(result);
+    let mut notes = notes(result, detail);
+    let mut parts = Vec::new();
+    if result.variants.iter().any(|variant| variant.epidemic.is_some()) {
+        parts.push(header.around(&epidemic::epidemics(result)));
+        notes += &format!("{}\nTerms\n{}", epidemic::formulas(result), epidemic::terms());
+    } else if is_comparison(&result.variants) {
+        parts.push(
+            header.around(&(study::table::table(&study).render() + &lines(&study::table::legend(&study)))),
+        );
+        if detail == Detail::Full {
+            parts.extend([table(result, detail), zones::text(result)]);
         }
-        let distributions = match &result.variants[..] {
-            [only] => histograms(only, records.first()),
-            several => bars(several),
-        };
-        vec![
-            title(result, detail) + &strategies(result),
-            table,
-            zones::text(result),
-            distributions + &differences(result),
-            notes(result, detail),
-        ]
-    };
-    let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
-    paragraph("", &in_words(result)) + "\n" + &parts.join("\n")
+        parts.push(differences(result, detail));
+    } else {
+        let table = table(result, detail);
+        let legend = lines(if table.contains('±') { PLUS_MINUS } else { "" });
+        parts.extend([header.around(&(table + &legend)), zones::text(result)]);
+        parts.extend(result.variants.first().map(|only| histograms(only, records.first())));
+    }
+    if detail == Detail::Full {
+        parts.push(setup(result) + &strategies(result));
+    }
+    blocks(parts.into_iter().chain([checklist(&study).text() + &notes]))
 }
 
 /// One line for each way to share state that the result compares.
@@ -127,7 +127,8 @@ fn rows(table: &mut Table, indent: &str, metrics: &[Metric], variants: &[Variant
     }
 }
 
-fn title(result: &RunResult, detail: Detail) -> String {
+/// The scenario, the measured workload and the machine.
+fn setup(result: &RunResult) -> String {
     let mut facts = facts(result);
     facts.insert(0, result.scenario.clone());
     let environment = &result.environment;
@@ -141,10 +142,7 @@ fn title(result: &RunResult, detail: Detail) -> String {
     if let Some(workload) = workload::sentence(result) {
         title += &paragraph("", &workload);
     }
-    if detail == Detail::Full {
-        title += &paragraph("", &machine(environment));
-    }
-    title
+    title + &paragraph("", &machine(environment))
 }
 
 /// The backend, the size and the length of the run, and the versions of the programs that it runs or simulates.

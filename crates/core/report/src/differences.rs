@@ -1,10 +1,10 @@
 use rumormill_metrics::{Difference, FEW_FAILURES, Metric, RunResult, sections};
 use rumormill_protocol::{text::paragraph, units};
 
-use crate::{metrics::MARK, table::Table};
+use crate::{metrics::MARK, notes::Detail, table::Table};
 
 /// The differences between each variant and the reference, which is the final variant, and whether they are within the allowed limits.
-pub(crate) fn differences(result: &RunResult) -> String {
+pub(crate) fn differences(result: &RunResult, detail: Detail) -> String {
     let Some(first) = result.differences.first() else { return String::new() };
     let names = result.variants.iter().map(|variant| &variant.name);
     let names: Vec<_> = names.filter(|name| **name != first.reference).cloned().collect();
@@ -20,6 +20,9 @@ pub(crate) fn differences(result: &RunResult) -> String {
             continue;
         }
         let allowed = all.iter().find_map(|difference| difference.as_ref()?.allowed_share());
+        if allowed.is_none() && detail == Detail::Main {
+            continue;
+        }
         let mut cells =
             vec![allowed.map_or_else(String::new, |share| format!("± {}", units::percent(share)))];
         cells.extend(all.iter().map(|difference| {

@@ -1,9 +1,9 @@
 //! The finished runs of an index by cell and variant, and the means of their metrics.
 
-use std::collections::BTreeMap;
+use std::{cmp::Ordering, collections::BTreeMap};
 
 use rumormill_metrics::{
-    Metric, VerdictStatus, convergence, detection,
+    LimitResult, Metric, MetricSpec, VerdictStatus, convergence, detection,
     statistics::{Interval, median},
 };
 use rumormill_protocol::Unit;
@@ -11,8 +11,13 @@ use rumormill_protocol::Unit;
 use crate::{
     Index, IndexEntry, VariantOutline,
     chart::escape,
-    metrics::{LOWER_BOUND_MARK, MARK},
+    metrics::{LOWER_BOUND_MARK, MARK, margin},
 };
+
+/// The bandwidths of two single runs can differ by this share, even if each shows less noise.
+pub const BANDWIDTH_NOISE_SHARE: f64 = 0.05;
+/// The same for times. Their noise is larger than a run shows, because the writes of one run share their exchanges.
+pub(crate) const TIME_NOISE_SHARE: f64 = 0.2;
 
 /// The finished runs of one variant in one cell.
 #[derive(Debug)]
@@ -41,6 +46,33 @@ pub struct Estimate {
 }
 
 impl Estimate {
+    /// The value of one run. The true value lies between it and `high`.
+    pub const fn single(value: f64, high: f64, is_bound: bool) -> Self {
+        let interval = Interval { mean: value, low: value, high };
+        Self { runs: 1, interval, is_repeated: false, min: value, max: value, median: value, is_bound }
+    }
+
+    /// The order of two means. It is `Equal` if their intervals explain the difference. Single runs can differ by `noise_share` too.
+    pub(crate) fn order(&self, other: &Self, noise_share: f64) -> Ordering {
+        let [one, two] = [self.interval, other.interval];
+        let is_within_intervals =
+            (one.mean - two.mean).abs() <= (one.high - one.mean).hypot(two.high - two.mean);
+        let is_within_noise = self.runs.min(other.runs) == 1 && self.distance(other) <= noise_share;
+        if is_within_intervals || is_within_noise { Ordering::Equal } else { one.mean.total_cmp(&two.mean) }
+    }
+
+    /// The difference of two means, as a share of the smaller one.
+    pub(crate) fn distance(&self, other: &Self) -> f64 {
+        let [one, two] = [self.interval.mean, other.interval.mean];
+        if one == two { 0.0 } else { (one - two).abs() / one.min(two) }
+    }
+
+    /// A multiple of the mean and its interval.
+    pub(crate) fn times(&self, factor: f64) -> Self {
+        let Interval { mean, low, high } = self.interval;
+        Self { interval: Interval { mean: mean * factor, low: low * factor, high: high * factor }, ..*self }
+    }
+
     /// Formats the mean.
     pub fn shown(&self, unit: Unit) -> String {
         format!("{}{}", if self.is_bound { LOWER_BOUND_MARK } else { "" }, unit.show(self.interval.mean))
@@ -118,23 +150,29 @@ impl VariantRuns<'_> {
         self.runs[0].0.cell_settings()
     }
 
-    /// The cell, and the variant if the cell has several.
-    pub(crate) fn name(&self) -> String {
-        let (entry, _) = self.runs[0];
-        match (entry.cell.as_str(), entry.variants.len()) {
-            ("", _) => self.variant.to_owned(),
-            (cell, 1) => cell.to_owned(),
-            (cell, _) => format!("{cell}, {}", self.variant),
-        }
+    /// The name of the cell.
+    pub(crate) fn cell(&self) -> &str {
+        &self.runs[0].0.cell
     }
 
-    /// A short name for charts: the values of the cell without their keys, and the variant if the cell has several.
-    pub(crate) fn short_name(&self) -> String {
-        let mut name: Vec<_> = self.cell_settings().map(|(_, value)| value).collect();
-        if name.is_empty() || self.runs[0].0.variants.len() > 1 {
-            name.push(self.variant);
-        }
-        name.join(", ")
+    /// The result of each limit in each run.
+    pub(crate) fn limits(&self) -> impl Iterator<Item = &LimitResult> {
+        self.runs.iter().flat_map(|(_, outline)| &outline.limits)
+    }
+
+    /// Whether the row is valid, and all its runs keep all limits.
+    pub(crate) fn keeps_limits(&self) -> bool {
+        self.is_valid() && self.limits().all(|limit| limit.kept)
+    }
+
+    /// The estimate of a metric, if it describes the protocol.
+    pub(crate) fn valid_estimate(&self, metric: &Metric) -> Option<Estimate> {
+        self.estimate(&metric.path).filter(|_| self.trusts(metric))
+    }
+
+    /// The mean of a metric.
+    pub(crate) fn mean(&self, metric: MetricSpec) -> Option<f64> {
+        Some(self.estimate(&metric.path())?.interval.mean)
     }
 
     /// The number of valid runs.
@@ -158,7 +196,7 @@ impl VariantRuns<'_> {
         let runs = self.runs.iter().map(|(_, outline)| outline);
         let runs = runs.filter(|outline| outline.verdict.is_valid() || !any_valid);
         let is_bound = runs.clone().any(|outline| outline.bounds.contains(path));
-        // The run of an epidemic contains many repetitions.
+        // A single run estimates its own error.
         let error = runs.clone().find_map(|outline| outline.errors.get(path)?.as_f64());
         let values: Vec<f64> = runs.filter_map(|outline| outline.metric_value(path)).collect();
         let interval = match (&values[..], error) {
@@ -189,13 +227,22 @@ impl VariantRuns<'_> {
         has_value && self.estimate(&cases.path()).is_some_and(|cases| cases.max > 0.0)
     }
 
+    /// The mean of a metric, with a mark if it is not valid.
+    pub(crate) fn format_mean(&self, metric: &Metric) -> String {
+        let mark = if self.trusts(metric) { "" } else { MARK };
+        self.estimate(&metric.path)
+            .map_or_else(|| "–".to_owned(), |estimate| estimate.shown(metric.unit) + mark)
+    }
+
     /// The mean of a metric with its confidence interval.
     pub(crate) fn format_metric(&self, metric: &Metric) -> String {
-        let Some(estimate) = self.estimate(&metric.path) else { return "–".to_owned() };
-        let mark = if self.trusts(metric) { "" } else { MARK };
-        let margin = estimate.margin().filter(|_| metric.is_compared());
-        let margin = margin.map_or_else(String::new, |share| format!(" ±{:.0} %", (share * 100.0).ceil()));
-        estimate.shown(metric.unit) + mark + &margin + &self.worst_shown(metric)
+        let varies =
+            |estimate: &Estimate| estimate.margin().is_some() && metric.is_compared() && !estimate.is_bound;
+        let margin = self
+            .valid_estimate(metric)
+            .filter(varies)
+            .map(|estimate| format!(" {}", margin(&estimate.interval)));
+        self.format_mean(metric) + &margin.unwrap_or_default() + &self.worst_shown(metric)
     }
 
     /// The longest time of several runs as text. Empty for other metrics than times without service.
@@ -208,7 +255,7 @@ impl VariantRuns<'_> {
 
     /// The longest times of several runs, beside their median. Only times without service have them in the index.
     pub(crate) fn worst(&self, median: &Metric) -> Option<Estimate> {
-        self.estimate(&median.maximum()?.path).filter(|worst| worst.is_repeated)
+        self.estimate(&median.maximum()?.path).filter(|worst| worst.runs > 1)
     }
 
     /// HTML attributes that name the source of a metric.

@@ -1,20 +1,26 @@
+use maud::Markup;
 use rumormill_metrics::{
     Histogram, Histograms, Percentiles, Record, RunResult, Summary, VariantResult, bandwidth, convergence,
     detection, load,
 };
+use serde::Serialize;
 
 use crate::{
-    Index, MergedHistograms, curve, epidemic,
+    Choice, Detail, Header, Index, MergedHistograms,
+    answers::index_header,
+    choices, curve, epidemic,
     error::{FileProblem, KeptFileError},
     events,
     files::stems,
     hgrm, hlog, html, intervals, markdown, matrix, nodes, over_time, prometheus, runs, series,
+    study::Study,
+    summary,
 };
 
 /// A file beside `result.json`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Export {
-    /// File name.
+    /// The path of the file, relative to the directory of the result.
     pub name: String,
     /// Content of the file.
     pub content: Vec<u8>,
@@ -34,6 +40,8 @@ const EVENTS: &str = "events.csv";
 const NODES: &str = "nodes.csv";
 const TABLES: &str = "result.md";
 const GAUGES: &str = "metrics.prom";
+/// The directory with the logs and percentiles of histograms.
+pub const HISTOGRAMS: &str = "histograms";
 /// The report for a browser.
 pub const PAGE: &str = "report.html";
 
@@ -61,6 +69,7 @@ pub fn exports(result: &RunResult, json: &str, records: &[Record]) -> Vec<Export
         (EVENTS, events::write(result, records)),
         (NODES, nodes::write(result, records)),
         (ROUNDS, epidemic::curves(result)),
+        (summary::NAME, Some(summary::write(&Index::of_result(result)))),
         (TABLES, Some(markdown::write(result))),
         (GAUGES, Some(prometheus::write(result))),
     ] {
@@ -83,12 +92,12 @@ fn histogram_files(variants: &[VariantResult], records: &[Record]) -> Vec<Export
         variants.iter().zip(records).zip(stems(variants.iter().map(|variant| variant.name.as_str())))
     {
         if let Some(content) = hlog::write(variant, &record.histograms) {
-            exports.push(Export { name: format!("{stem}.hlog"), content });
+            exports.push(Export { name: format!("{HISTOGRAMS}/{stem}.hlog"), content });
         }
         for (metric, name) in PLOTTED_METRICS {
             if let Some(histogram) = record.histograms.get(metric) {
                 let content = hgrm::write(histogram, metric).into_bytes();
-                exports.push(Export { name: format!("{stem}.{name}.hgrm"), content });
+                exports.push(Export { name: format!("{HISTOGRAMS}/{stem}.{name}.hgrm"), content });
             }
         }
     }
@@ -108,11 +117,11 @@ pub fn export_names(result: &RunResult) -> Vec<String> {
     for (variant, stem) in result.variants.iter().zip(variant_stems(result)) {
         let mut timed = Histograms::rows().filter(|metric| metric.summary(variant).count > 0).peekable();
         if timed.peek().is_some() {
-            names.push(format!("{stem}.hlog"));
+            names.push(format!("{HISTOGRAMS}/{stem}.hlog"));
         }
         for metric in timed {
             let plot = PLOTTED_METRICS.into_iter().find(|(plotted, _)| *plotted == metric);
-            names.extend(plot.map(|(_, plot)| format!("{stem}.{plot}.hgrm")));
+            names.extend(plot.map(|(_, plot)| format!("{HISTOGRAMS}/{stem}.{plot}.hgrm")));
         }
     }
     names
@@ -131,8 +140,8 @@ pub fn possible_names<'a>(variants: impl IntoIterator<Item = &'a str>, is_epidem
 pub fn histogram_names<'a>(variants: impl IntoIterator<Item = &'a str>) -> Vec<String> {
     let mut names = Vec::new();
     for stem in stems(variants) {
-        names.push(format!("{stem}.hlog"));
-        names.extend(PLOTTED_METRICS.map(|(_, plot)| format!("{stem}.{plot}.hgrm")));
+        names.push(format!("{HISTOGRAMS}/{stem}.hlog"));
+        names.extend(PLOTTED_METRICS.map(|(_, plot)| format!("{HISTOGRAMS}/{stem}.{plot}.hgrm")));
     }
     names
 }
@@ -155,7 +164,7 @@ pub fn is_export(name: &str, content: &[u8]) -> bool {
 /// The files with data of all variants.
 fn shared_file_names(is_epidemic: bool) -> Vec<String> {
     let data: &[&str] = if is_epidemic { &[ROUNDS] } else { &[SERIES, CURVES, WRITES, EVENTS, NODES] };
-    [data, &[TABLES, GAUGES, PAGE]].concat().into_iter().map(str::to_owned).collect()
+    [data, &[summary::NAME, TABLES, GAUGES, PAGE]].concat().into_iter().map(str::to_owned).collect()
 }
 
 fn variant_stems(result: &RunResult) -> Vec<String> {
@@ -187,20 +196,14 @@ pub fn kept(
         if variant.epidemic.is_some() {
             continue;
         }
-        let name = format!("{stem}.hlog");
+        let name = format!("{HISTOGRAMS}/{stem}.hlog");
         let Some(log) = file(&name)? else {
             kept.missing
                 .push(format!("{name} is missing, so there are no percentile plots of {}", variant.name));
             continue;
         };
         let read = hlog::read(&log).map_err(|problem| problem.in_file(&name))?;
-        let differs = Histograms::rows().find(|&metric| {
-            // Histograms do not contain events that had not happened when the run ended.
-            let observed = Summary { at_least: None, ..metric.summary(variant) };
-            Summary { at_least: None, ..read.get(metric).map(Histogram::summary).unwrap_or_default() }
-                != observed
-        });
-        match differs {
+        match first_difference(&read, variant) {
             None => record.histograms = read,
             Some(metric) => kept.missing.push(format!(
                 "{name} belongs to another run, because its {} differs from result.json. There are no percentile plots of {}",
@@ -221,23 +224,85 @@ pub fn kept(
     Ok(kept)
 }
 
+/// The first metric whose histogram does not fit its summary in a variant.
+fn first_difference(histograms: &Histograms, variant: &VariantResult) -> Option<Percentiles> {
+    Histograms::rows().find(|&metric| {
+        // Histograms do not contain events that had not happened when the run ended.
+        let observed = Summary { at_least: None, ..metric.summary(variant) };
+        Summary { at_least: None, ..histograms.get(metric).map(Histogram::summary).unwrap_or_default() }
+            != observed
+    })
+}
+
+/// Whether a record has the histograms of this variant.
+pub fn is_record_of(record: &Record, variant: &VariantResult) -> bool {
+    first_difference(&record.histograms, variant).is_none()
+}
+
+/// Reads the merged histograms beside an index. `file` returns the content of a file by its name. Unreadable ones are left out.
+pub fn kept_histograms(index: &Index, file: impl Fn(&str) -> Option<Vec<u8>>) -> MergedHistograms {
+    let mut merged = MergedHistograms::default();
+    let names = Study::new(index).variants();
+    for (name, stem) in names.iter().zip(stems(names.iter().copied())) {
+        if let Some(histograms) =
+            file(&format!("{HISTOGRAMS}/{stem}.hlog")).and_then(|log| hlog::read(&log).ok())
+        {
+            merged.add_variant(
+                &VariantResult { name: (*name).to_owned(), ..VariantResult::default() },
+                &histograms,
+            );
+        }
+    }
+    merged
+}
+
+/// The content of `index.json`: an index, and the findings that follow from it.
+#[derive(Serialize)]
+struct AnsweredIndex<'a> {
+    answer: String,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    choices: Vec<Choice>,
+    #[serde(flatten)]
+    index: &'a Index,
+}
+
 impl Index {
+    /// The files that are made from the index, besides the histograms.
+    pub const MADE: [&str; 5] = [Self::SUMMARY, summary::NAME, Self::RUNS, Self::INTERVALS, Self::PAGE];
+
     /// The names of the files that can be made from this index.
     pub fn made_names(&self) -> Vec<String> {
-        let merged =
-            self.runs.iter().filter(|_| self.has_one_scenario()).max_by_key(|run| run.variants.len());
-        let variants = merged.into_iter().flat_map(|run| &run.variants).map(|outline| outline.name.as_str());
-        [Self::MADE.map(str::to_owned).into(), histogram_names(variants)].concat()
+        let merged = Study::new(self).variants().into_iter().filter(|_| self.has_one_scenario());
+        [Self::MADE.map(str::to_owned).into(), histogram_names(merged)].concat()
+    }
+
+    /// The answer with its conditions.
+    pub fn header(&self) -> Header {
+        index_header(self)
+    }
+
+    /// The index as JSON, with its answer and the cheapest settings.
+    pub fn answered_json(&self) -> String {
+        let Header { finding, remarks, .. } = self.header();
+        let answered =
+            AnsweredIndex { answer: format!("{finding} {remarks}"), choices: choices(self), index: self };
+        serde_json::to_string_pretty(&answered).expect("an index is plain data") + "\n"
     }
 
     /// The index and all files that are created from it, and from the histograms of its runs.
     pub fn exports(&self, merged: &MergedHistograms) -> Vec<Export> {
+        self.exports_with(merged, None)
+    }
+
+    /// Like [`exports`](Self::exports). `table` replaces the table of the page.
+    pub fn exports_with(&self, merged: &MergedHistograms, table: Option<Markup>) -> Vec<Export> {
         [
-            (Self::NAME, self.json()),
-            (Self::SUMMARY, matrix(self) + &merged.text()),
+            (Self::NAME, self.answered_json()),
+            (Self::SUMMARY, matrix(self, merged, Detail::Full)),
+            (summary::NAME, summary::write(self)),
             (Self::RUNS, runs::write(self)),
             (Self::INTERVALS, intervals::write(self)),
-            (Self::PAGE, html::matrix(self, merged)),
+            (Self::PAGE, html::matrix(self, merged, table)),
         ]
         .map(|(name, text)| Export { name: name.to_owned(), content: text.into_bytes() })
         .into_iter()

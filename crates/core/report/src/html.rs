@@ -16,9 +16,9 @@ use rumormill_protocol::is_hidden;
 pub(crate) use matrix::write as matrix;
 
 use crate::{
-    Distribution,
-    answers::{answers, damage, strong_colour_meaning, without_worst, worst},
-    chart::{self, Chart, Svg},
+    Checklist, Detail, Distribution, Header, Index,
+    answers::{answers, result_header, strong_colour_meaning, worst},
+    chart::{self, Chart, Drawing, Size, Svg},
     comparison::{facts, settings},
     differences::differences,
     epidemic,
@@ -26,6 +26,7 @@ use crate::{
     notes::omissions,
     story::story,
     strategies::explanations,
+    study::{Study, limits},
     zones,
 };
 
@@ -35,8 +36,11 @@ pub(crate) const COLOURS: &str = include_str!("html/colours.css");
 pub(crate) const CHARTS: &str = include_str!("html/charts.css");
 const STYLE: &str = include_str!("html/style.css");
 
-/// Width of the three large charts on a wide page, in CSS pixels.
+/// Width of the large charts on a wide page, and the distance of two, in CSS pixels.
 const LARGE_WIDTH: f64 = 1_080.0;
+const CHART_GAP: f64 = 30.0;
+/// Least height of a histogram.
+const HISTOGRAM_HEIGHT: f64 = 200.0;
 
 /// The beginning of each page. It tells the pages of this program from other files.
 pub(crate) const BEGINNING: &str = concat!(
@@ -47,10 +51,18 @@ pub(crate) const BEGINNING: &str = concat!(
 
 pub(crate) fn write(result: &RunResult, json: &str, records: &[Record]) -> String {
     let variants = &result.variants;
+    let index = Index::of_result(result);
+    let study = Study::new(&index);
     let body = html! {
-        (header(result))
+        @if worst(result).is_some() {
+            p class="worst" { "This command tells what went wrong: " code { "rumormill explain" } " with the directory of this page." }
+        }
+        (strategies(result))
         (verdict::verdict(result))
         (verdict::omissions(omissions(result)))
+        (checklist(&limits::checklist(&study)))
+        (large_charts(&chart::main_charts(&study)))
+        @if study.has_variants() { (matrix::table(&study)) }
         (histograms(variants, records))
         (answer_section(result, records))
         (verdict::warnings(result))
@@ -65,11 +77,20 @@ pub(crate) fn write(result: &RunResult, json: &str, records: &[Record]) -> Strin
         }
         (footer(result))
     };
-    page(&format!("{}: {}", result.scenario, result.tool), body, Some(json))
+    page(&result_header(result), body, Some(json))
 }
 
-/// A complete page. `json` is the result that scripts can read from it.
-pub fn page(title: &str, body: Markup, json: Option<&str>) -> String {
+/// A complete page, whose title is the finding. `json` is the result that scripts can read from it.
+pub fn page(header: &Header, body: Markup, json: Option<&str>) -> String {
+    let title = header.title();
+    let body = html! {
+        header {
+            h1 { (title) }
+            p id="conditions" { (header.conditions) }
+            p id="answer" { (header.remarks) }
+        }
+        (body)
+    };
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -98,30 +119,17 @@ fn without_hidden(text: &str) -> String {
     text.replace(|c: char| c != '\n' && is_hidden(c), " ")
 }
 
-fn header(result: &RunResult) -> Markup {
+/// The block of limits. Empty without any.
+pub fn checklist(list: &Checklist) -> Markup {
     html! {
-        header {
-            (headline(&result.scenario, &story(result)))
-            @if let Some(damage) = damage(result) {
-                p class="worst" { strong { (damage) } }
-            }
-            @if let Some(worst) = worst(result) {
-                p class="worst" {
-                    strong { (worst) }
-                    " This command tells why: " code { "rumormill explain" } " with the directory of this page."
+        @if !list.items.is_empty() {
+            section id="limits" {
+                h3 { (list.heading) }
+                @for (is_kept, words) in &list.items {
+                    p { span.kept[*is_kept].mark[!is_kept] { (limits::sign(*is_kept)) } " " (words) }
                 }
             }
-            p id="answer" { (without_worst(result).trim_end()) }
-            (strategies(result))
         }
-    }
-}
-
-/// The title of a page, and the sentence below it.
-pub(crate) fn headline(title: &str, sentence: &str) -> Markup {
-    html! {
-        h1 { (title) }
-        p class="headline" { (sentence) }
     }
 }
 
@@ -131,7 +139,7 @@ fn strategies(result: &RunResult) -> Markup {
     html! {
         @if !explanations.is_empty() {
             ul class="legend variants" {
-                @for (index, (name, explanation)) in explanations.iter().enumerate() {
+                @for ((name, explanation), index) in explanations.iter().zip(chart::variant_colours(&result.variants)) {
                     li {
                         (swatch(&chart::colour(index)))
                         span { strong { (name) } " " (explanation) "." }
@@ -142,35 +150,46 @@ fn strategies(result: &RunResult) -> Markup {
     }
 }
 
-/// The section with the three large charts. Empty without samples.
+/// The three histograms.
 fn histograms(variants: &[VariantResult], records: &[Record]) -> Markup {
-    let figures: Vec<_> = Distribution::ALL
-        .into_iter()
-        .filter_map(|distribution| histogram(distribution, variants, records))
-        .collect();
+    let wide = Size { width: LARGE_WIDTH, height: HISTOGRAM_HEIGHT };
     html! {
-        @if !figures.is_empty() {
-            section id="histograms" {
-                @for figure in &figures { (figure) }
+        div id="histograms" {
+            @for drawing in chart::histogram_charts(variants, records) {
+                (large_figure(&drawing, wide))
             }
         }
     }
 }
 
-/// A large chart. It is drawn twice, and the style sheet shows the one that fits the page.
-fn histogram(distribution: Distribution, variants: &[VariantResult], records: &[Record]) -> Option<Markup> {
-    let wide = chart::distribution(distribution, variants, records, LARGE_WIDTH)?;
-    let narrow = chart::distribution(distribution, variants, records, chart::WIDTH)?;
-    Some(html! {
-        figure data-chart=(wide.kind) {
-            figcaption {
-                h2 { (wide.title) }
-                p { (wide.caption) }
+/// Charts that fill the width of the page together.
+pub fn large_charts(drawings: &[Drawing<'_>]) -> Markup {
+    let drawings: Vec<_> = drawings.iter().filter(|draw| draw(Size::SMALL).is_some()).collect();
+    let columns = if drawings.len() == 4 { 2 } else { drawings.len().clamp(1, 3) };
+    let width = (LARGE_WIDTH + CHART_GAP) / columns as f64 - CHART_GAP;
+    let wide = Size { width, height: 170.0 + width / 5.0 };
+    html! {
+        @if !drawings.is_empty() {
+            div.large style={ "--columns: " (columns) } {
+                @for drawing in drawings { (large_figure(drawing, wide)) }
             }
-            div class="wide" { (inline_svg(&wide.svg, &wide.title)) }
-            div class="narrow" { (inline_svg(&narrow.svg, &wide.title)) }
         }
-    })
+    }
+}
+
+/// A chart that is drawn twice. The style sheet shows the one that fits the page.
+fn large_figure(draw: &Drawing<'_>, size: Size) -> Markup {
+    let narrow_size = Size { height: size.height.min(Size::SMALL.height), ..Size::SMALL };
+    let Some((wide, narrow)) = draw(size).zip(draw(narrow_size)) else { return Markup::default() };
+    html! {
+        figure data-chart=(wide.kind) {
+            h3 { (wide.title) }
+            @for (class, chart) in [("wide", &wide), ("narrow", &narrow)] {
+                div class=(class) { (inline_svg(&chart.svg, &chart.title)) (legend(&chart.legend)) }
+            }
+            figcaption { p { (wide.caption) } }
+        }
+    }
 }
 
 /// The answer to each question of the scenario, with a chart. A comparison leaves out those that the histograms answer.
@@ -218,8 +237,9 @@ fn fact_list(facts: &[String]) -> Markup {
 /// The facts about the run, the settings that differ from the defaults, and the complete scenario in a collapsed section.
 fn scenario(result: &RunResult) -> Markup {
     let mut facts = facts(result);
-    facts.push(result.tool.clone());
+    facts.extend([result.scenario.clone(), result.tool.clone()]);
     let content = html! {
+        p { (story(result)) }
         (fact_list(&facts))
         @for line in settings(result).into_iter().chain(crate::workload::sentence(result)) {
             p class="note" { (line) }
@@ -244,10 +264,9 @@ fn comparison(result: &RunResult) -> Markup {
         @if variants.len() > chart::VARIANTS_MAX {
             p class="note" { "Charts show the first " (chart::VARIANTS_MAX) " variants; tables show all." }
         }
-        (preformatted(&differences(result)))
+        (preformatted(&differences(result, Detail::Full)))
     };
-    let title = if variants.len() > 1 { "Comparison" } else { "Key metrics" };
-    section(title, "comparison", content)
+    section("Key metrics", "comparison", content)
 }
 
 /// The section with heat maps of zones. Empty without zones.
@@ -258,9 +277,8 @@ fn between_zones(result: &RunResult) -> Markup {
 
 /// All charts, grouped by subject.
 fn charts(variants: &[VariantResult], records: &[Record]) -> Markup {
-    let bandwidth = [chart::totals(variants), chart::by_cause(variants), chart::by_layer(variants)];
+    let bandwidth = [chart::by_cause(variants), chart::by_layer(variants)];
     let times = [
-        chart::rounds(variants, records),
         chart::convergence(variants, records),
         chart::percentiles(convergence::DELIVERY, variants, records),
         chart::percentiles(convergence::T100, variants, records),
@@ -302,7 +320,7 @@ pub fn section(title: &str, id: &str, content: Markup) -> Markup {
 }
 
 /// A chart with its caption and legend.
-pub fn figure(chart: &Chart) -> Markup {
+fn figure(chart: &Chart) -> Markup {
     html! {
         figure data-chart=(chart.kind) {
             figcaption {
@@ -381,7 +399,7 @@ mod tests {
 
     #[test]
     fn a_page_has_the_known_beginning_and_no_hidden_characters() {
-        let page = page("a\u{1b}b", preformatted("c\u{202e}d\n<e>"), None);
+        let page = page(&Header::new("a\u{1b}b", String::new()), preformatted("c\u{202e}d\n<e>"), None);
         assert!(page.starts_with(BEGINNING), "{page}");
         assert!(page.contains("<title>a b</title>"), "{page}");
         assert!(page.contains("<pre class=\"scroll\">c d\n&lt;e&gt;\n</pre>"), "{page}");

@@ -1,10 +1,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_metrics::{Family, Level, Metric, RunResult, VariantResult, VerdictStatus, metrics};
+use rumormill_metrics::{
+    Family, Level, Limit, LimitResult, Metric, RunResult, VariantResult, VerdictStatus, metrics,
+};
 use rumormill_protocol::Unit;
 use rumormill_scenario::Clock;
 use serde::{Deserialize, Serialize};
 use serde_json::{Number, Value};
+
+use crate::{Conditions, parameter::settings};
 
 /// The content of `index.json`, which describes the runs in a directory. The other files beside it are
 /// created from it.
@@ -19,6 +23,12 @@ pub struct Index {
     /// The paths of metrics with a limit. The table shows them too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub limited: Vec<String>,
+    /// The facts that all finished runs have in common.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub conditions: Option<Conditions>,
+    /// The answer of `diff`, whose runs lie in other directories. Other studies have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub diff_answer: Option<String>,
 }
 
 /// One run.
@@ -66,9 +76,12 @@ pub struct VariantOutline {
     /// The metrics that are lower bounds, because the run ended first.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub bounds: BTreeSet<String>,
-    /// The standard errors of metrics that are means over repetitions within the run. Only epidemics have them.
+    /// The standard errors that the run estimates itself. Its 95 % confidence interval reaches 1.96 times as far.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub errors: BTreeMap<String, Number>,
+    /// The limits of `--require`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub limits: Vec<LimitResult>,
 }
 
 impl Index {
@@ -82,8 +95,46 @@ impl Index {
     pub(crate) const RUNS: &str = "metrics.csv";
     /// File name of the table with confidence intervals.
     pub(crate) const INTERVALS: &str = "intervals.csv";
-    /// The files that are made from the index.
-    pub const MADE: [&str; 4] = [Self::SUMMARY, Self::RUNS, Self::INTERVALS, Self::PAGE];
+
+    /// The study that consists of one run.
+    pub(crate) fn of_result(result: &RunResult) -> Self {
+        let limits = result.variants.iter().flat_map(|variant| &variant.limits);
+        let mut index = Self {
+            scenario: result.scenario.clone(),
+            repetitions: 1,
+            runs: vec![IndexEntry::new(String::new(), String::new(), 1, result.seed)],
+            limited: limits
+                .filter_map(|result| Some(Limit::parse(&result.limit, false).ok()?.metric().path.clone()))
+                .collect(),
+            ..Self::default()
+        };
+        index.add(0, result);
+        index
+    }
+
+    /// Adds the result of the run at this position, with its intervals and conditions.
+    pub fn add(&mut self, position: usize, result: &RunResult) {
+        let limited: Vec<_> = self.limited.iter().filter_map(|path| Metric::find(path)).collect();
+        let run = &mut self.runs[position];
+        run.finish_with(result, &limited);
+        for (outline, variant) in run.variants.iter_mut().zip(&result.variants) {
+            let errors = variant
+                .intervals
+                .iter()
+                .filter_map(|(path, interval)| Some((path.clone(), Number::from_f64(interval.error())?)));
+            outline.errors.extend(errors);
+        }
+        let conditions = Conditions::of_result(result);
+        match &mut self.conditions {
+            Some(common) => common.narrow(&conditions),
+            None => self.conditions = Some(conditions),
+        }
+    }
+
+    /// The keys of the matrix.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &str> {
+        self.runs.iter().take(1).flat_map(IndexEntry::cell_settings).map(|(key, _)| key)
+    }
 
     /// The index as JSON.
     ///
@@ -123,12 +174,6 @@ impl Index {
             .collect()
     }
 
-    /// Whether one of these metrics is a lower bound in a finished run.
-    pub(crate) fn has_bounds(&self, metrics: &[Metric]) -> bool {
-        let mut outlines = self.runs.iter().flat_map(|run| &run.variants);
-        outlines.any(|outline| metrics.iter().any(|metric| outline.bounds.contains(&metric.path)))
-    }
-
     /// The metrics of at least this level. Epidemics and clusters have different metrics.
     pub(crate) fn metrics(&self, least: Level) -> impl Iterator<Item = &'static Metric> {
         let is_epidemic = self.is_epidemic();
@@ -141,16 +186,11 @@ impl IndexEntry {
     /// A run that has not started.
     pub fn new(directory: String, cell: String, repetition: u64, seed: u64) -> Self {
         let mut values = BTreeMap::new();
-        for (key, text) in pairs(&cell) {
+        for (key, text) in settings(&cell) {
             let value = serde_json::from_str(text).map_or_else(|_| text.into(), Value::Number);
             values.insert(key.to_owned(), value);
         }
         Self { directory, cell, values, repetition, seed, verdict: None, variants: Vec::new() }
-    }
-
-    /// Adds the metrics of a finished run.
-    pub fn finish(&mut self, result: &RunResult) {
-        self.finish_with(result, &[]);
     }
 
     /// Adds the metrics of a finished run, and others.
@@ -163,7 +203,7 @@ impl IndexEntry {
 
     /// The settings that identify the cell, as keys and values.
     pub fn cell_settings(&self) -> impl Iterator<Item = (&str, &str)> {
-        pairs(&self.cell)
+        settings(&self.cell)
     }
 }
 
@@ -195,12 +235,8 @@ fn outline(variant: &VariantResult, metrics: &[&Metric]) -> VariantOutline {
         metrics: shown,
         bounds,
         errors,
+        limits: variant.limits.clone(),
     }
-}
-
-/// Splits the settings of a cell. Values in a matrix contain no comma.
-fn pairs(cell: &str) -> impl Iterator<Item = (&str, &str)> {
-    cell.split(", ").filter_map(|pair| pair.split_once('='))
 }
 
 impl VariantOutline {

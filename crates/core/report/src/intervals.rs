@@ -2,7 +2,7 @@
 //!
 //! First come the keys of the matrix, then `variant`, `runs`, `metric` (a path of `result.json`), `mean`, `low`, `high` and
 //! `is_bound`. `runs` is the number of repetitions that have the metric. `is_bound` is `true` if the mean is a lower bound,
-//! because a run ended before the events. `low` and `high` are empty for a single run. An epidemic repeats its run itself.
+//! because a run ended before the events. `low` and `high` are empty if a single run cannot estimate them.
 
 use rumormill_metrics::{Level, statistics::Interval};
 
@@ -10,12 +10,11 @@ use crate::{
     Index,
     csv::field,
     estimates::{Estimate, cells},
-    matrix::keys_in_full,
 };
 
 pub(crate) fn write(index: &Index) -> String {
     let columns = ["variant", "runs", "metric", "mean", "low", "high", "is_bound"].map(str::to_owned);
-    let head: Vec<_> = keys_in_full(index).map(field).chain(columns).collect();
+    let head: Vec<_> = index.keys().map(field).chain(columns).collect();
     let mut table = head.join(",") + "\n";
     for row in cells(index).iter().flatten().filter(|row| row.is_valid()) {
         for metric in index.metrics(Level::Listed) {

@@ -1,7 +1,8 @@
 //! Creates all texts and files for people: the comparison in the terminal, and the files beside a result.
 //! Each file format has its own module. The crate does no I/O.
 //!
-//! Read [`comparison`] first for the terminal, and [`exports`] for the files. [`kept`] reads the files back.
+//! Read `study` first: it turns one run or many into an answer, a table and limits. [`comparison`] and [`matrix`] show them in the
+//! terminal, [`html`] on a page, and [`Picture`] on a slide. [`exports`] lists the files. [`kept`] reads the files back.
 
 mod answers;
 mod bars;
@@ -9,6 +10,7 @@ pub mod chart;
 mod chart_bar;
 mod clock;
 mod comparison;
+mod conditions;
 pub mod csv;
 mod curve;
 mod differences;
@@ -19,6 +21,7 @@ pub mod estimates;
 mod events;
 mod exports;
 mod files;
+mod header;
 mod hgrm;
 mod histograms;
 mod hlog;
@@ -28,34 +31,48 @@ mod intervals;
 pub mod junit;
 mod markdown;
 pub mod markup;
-pub mod matrix;
+mod matrix;
 mod merged;
 mod metrics;
 mod nodes;
 mod notes;
 mod over_time;
+mod parameter;
+mod picture;
 mod prometheus;
 mod purposes;
 mod runs;
 mod series;
 mod story;
 mod strategies;
+mod study;
+pub mod summary;
 mod table;
 mod workload;
 mod zones;
 
 pub use answers::{damage, worst};
-pub use chart::{PauseGroup, PauseRow, answers_chart, distribution_chart, matrix_chart, pause_chart};
+pub use chart::{PauseGroup, PauseRow, pause_chart};
 pub use comparison::comparison;
+pub use conditions::Conditions;
 pub use distribution::Distribution;
 pub use error::KeptFileError;
 pub use exports::{
-    Export, Kept, PAGE, export_names, exports, histogram_names, is_export, kept, possible_names,
+    Export, HISTOGRAMS, Kept, PAGE, export_names, exports, histogram_names, is_export, is_record_of, kept,
+    kept_histograms, possible_names,
 };
+pub use header::Header;
 pub use index::{Index, IndexEntry, VariantOutline};
 pub use matrix::matrix;
 pub use merged::MergedHistograms;
 pub use metrics::{LOWER_BOUND_MARK, MARK, P99_SAMPLES_MIN};
 pub use notes::Detail;
+pub use parameter::{Parameter, last};
+pub use picture::Picture;
 pub use prometheus::Exposition;
+pub use study::{
+    choice::{Choice, ChosenSettings, choices},
+    curve::{Curve, Line, Point},
+    limits::Checklist,
+};
 pub use table::Table;

@@ -31,7 +31,7 @@ impl MergedHistograms {
         }
     }
 
-    fn add_variant(&mut self, variant: &VariantResult, histograms: &Histograms) {
+    pub(crate) fn add_variant(&mut self, variant: &VariantResult, histograms: &Histograms) {
         let place = self.variants.iter().position(|known| known.name == variant.name).unwrap_or_else(|| {
             self.variants.push(VariantResult {
                 name: variant.name.clone(),
@@ -90,6 +90,6 @@ impl MergedHistograms {
                 }
             }
         }
-        format!("\n{heading}\n{}", table.render())
+        format!("{heading}\n{}", table.render())
     }
 }

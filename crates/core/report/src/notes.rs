@@ -8,7 +8,7 @@ use rumormill_protocol::{
     units,
 };
 
-use crate::clock;
+use crate::{clock, metrics::is_comparison};
 
 /// The meaning of a status for the metrics, as a sentence.
 pub(crate) const fn consequence(status: VerdictStatus) -> &'static str {
@@ -38,9 +38,7 @@ pub(crate) fn notes(result: &RunResult, detail: Detail) -> String {
         status => format!("Verdict: {status}. {}\n", consequence(status)),
     };
     let variants = &result.variants;
-    // The intervals of a comparison of full state with deltas already explain its times.
-    let explains_writes =
-        detail == Detail::Full || variants.iter().all(|variant| variant.replication.is_none());
+    let explains_writes = detail == Detail::Full || !is_comparison(variants);
     for (label, sentences) in [
         ("  reason   ", merged_sentences(&verdict.reasons, variants)),
         ("  warning  ", merged_sentences(&verdict.warnings, variants)),

@@ -7,10 +7,10 @@
 
 use rumormill_metrics::Level;
 
-use crate::{Index, csv::field, matrix::keys_in_full};
+use crate::{Index, csv::field};
 
 pub(crate) fn write(index: &Index) -> String {
-    let keys = keys_in_full(index).map(field);
+    let keys = index.keys().map(field);
     let metrics: Vec<_> = index.metrics(Level::Listed).map(|metric| &metric.path).collect();
     let run_columns = ["variant", "repetition", "seed", "verdict"].map(str::to_owned);
     let last = ["bounds", "directory"].map(str::to_owned);

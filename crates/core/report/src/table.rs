@@ -1,4 +1,5 @@
 use comfy_table::{CellAlignment, ContentArrangement, presets};
+use maud::{Markup, html};
 use rumormill_protocol::{
     printable,
     text::{WIDTH, width},
@@ -73,6 +74,20 @@ impl Table {
             text += &markup::line(&escape(label), escaped(cells));
         }
         text
+    }
+
+    /// The table for a page.
+    pub fn html(&self) -> Markup {
+        html! {
+            div.scroll {
+                table.cells {
+                    thead { tr { td {} @for column in &self.columns { th scope="col" { (column) } } } }
+                    @for (label, cells) in &self.rows {
+                        tr { th scope="row" { (label) } @for cell in cells { td { (cell) } } }
+                    }
+                }
+            }
+        }
     }
 
     fn column_width(&self, column: usize) -> usize {

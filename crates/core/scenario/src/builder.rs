@@ -220,8 +220,17 @@ impl ScenarioBuilder {
             let nearest = keys::nearest(path, &self.protocols);
             return Err(keys::unknown_key_error(path.to_owned(), nearest));
         }
-        let value = text.parse().unwrap_or_else(|_| Value::String(text.to_owned()));
-        self.set_value(path, value)
+        self.set_value(path, parse_value(text))
+    }
+
+    /// Gives a key several values, as `[matrix]` does. Each text is read as in [`set`](Self::set).
+    ///
+    /// # Errors
+    /// If the key is unknown or cannot vary, or if a value is not allowed.
+    pub fn set_list(&mut self, path: &str, texts: &[&str]) -> Result<(), ScenarioError> {
+        let path = path.strip_prefix("matrix.").unwrap_or(path).to_owned();
+        let values = Value::Array(texts.iter().map(|text| parse_value(text)).collect());
+        self.set_value("matrix", Table::from_iter([(path, values)]).into())
     }
 
     /// Sets the value at a dotted path.
@@ -345,7 +354,7 @@ impl ScenarioBuilder {
     }
 
     /// Gives a key such as `cluster.value_bytes` its default again.
-    pub(crate) fn remove(&mut self, path: &str) {
+    pub fn remove(&mut self, path: &str) {
         take_value(&mut self.explicit, path);
     }
 
@@ -419,6 +428,11 @@ impl ScenarioBuilder {
         let repetitions = self.explicit.remove("repetitions").and_then(|value| value.as_integer());
         repetitions.map_or(1, i64::unsigned_abs)
     }
+}
+
+/// Reads a text as TOML. If that fails, it is a string.
+fn parse_value(text: &str) -> Value {
+    text.parse().unwrap_or_else(|_| Value::String(text.to_owned()))
 }
 
 /// A table with one value at a dotted path.

@@ -19,12 +19,18 @@ type Pairs = Vec<(String, String)>;
 /// A key with different values in two scenario files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyDifference {
-    path: String,
+    /// The key, such as `node.fanout` or `fault 1.at`.
+    pub path: String,
     /// The difference as a text, such as `node.fanout is 3 there and 4 here`.
     pub text: String,
 }
 
 impl KeyDifference {
+    /// Whether the key is the protocol or one of its settings.
+    pub fn is_of_nodes(&self) -> bool {
+        self.path == "protocol" || self.path.starts_with("node.") || self.path.contains(".node.")
+    }
+
     /// Whether the values are different defaults of two versions of the program. `changed` has the
     /// [`changed`] settings of both scenarios. Faults, zones and other lists have no defaults.
     pub fn is_changed_default(&self, changed: [&[String]; 2]) -> bool {

@@ -132,6 +132,11 @@ impl Scenario {
 }
 
 impl Matrix {
+    /// The table `[matrix]` of a scenario file. Empty without one.
+    pub fn lists_toml(&self) -> String {
+        if self.matrix.is_empty() { String::new() } else { format!("\n[matrix]\n{}", self.matrix) }
+    }
+
     /// The scenario file that repeats all runs.
     pub fn to_toml(&self) -> String {
         let first = &self.cells[0].scenario;

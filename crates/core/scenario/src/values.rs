@@ -17,6 +17,7 @@ pub(crate) fn read(range: &Range, value: &Value) -> Option<SettingValue> {
             let duration = parse_duration(text).ok().filter(|duration| (least..=most).contains(&duration))?;
             Some(SettingValue::Duration(duration))
         }
+        (Range::Duration { .. }, Value::Integer(0)) => read(range, &Value::from("0s")),
         (Range::Whole { least, most }, Value::Integer(number)) => {
             let number = u64::try_from(*number).ok().filter(|number| (least..=most).contains(&number))?;
             Some(SettingValue::Whole(number))

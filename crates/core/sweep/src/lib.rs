@@ -16,7 +16,7 @@ mod values;
 
 pub use destination::Destination;
 pub use plan::Plan;
-pub use progress::SweepProgress;
+pub use progress::{SweepProgress, announcement};
 pub use run::{OneRun, Outcome, measure_and_save};
 pub use summary::SweepSummary;
 pub use values::{metrics, results};

@@ -19,8 +19,6 @@ pub(crate) struct FinishedRun {
     pub(crate) experiment: usize,
     pub(crate) result: RunResult,
     pub(crate) records: Vec<Record>,
-    /// The estimated remaining time of all experiments.
-    pub(crate) time_left: Option<Duration>,
 }
 
 /// Messages from a thread to the main one.
@@ -49,8 +47,10 @@ pub(crate) fn measure(
     progress: &mut dyn SweepProgress,
     finish: impl FnMut(FinishedRun, &mut dyn SweepProgress) -> Result<(), Error>,
 ) -> Result<(), Error> {
-    if let Some(first) = experiments.first() {
-        first.announce(registry, progress);
+    match experiments {
+        [] => {}
+        [only] => only.announce(registry, progress),
+        [first, ..] => first.warn(registry, progress),
     }
     let jobs = jobs(experiments);
     let interrupted = progress.interruption();
@@ -94,8 +94,6 @@ struct Work<'a, F> {
     registry: &'a Registry,
     began_at: Instant,
     states: Vec<State<'a>>,
-    /// The last estimate of the remaining time.
-    time_left: Option<Duration>,
     /// Receives the results.
     on_finished: F,
     /// The first failure that ends the work.
@@ -105,8 +103,8 @@ struct Work<'a, F> {
 /// The state of one experiment.
 struct State<'a> {
     experiment: &'a Experiment,
-    /// An estimate of the time of one variant, relative to those of other experiments.
-    weight: f64,
+    /// The estimated time of each variant.
+    seconds: Vec<f64>,
     /// The share of each variant that is done.
     shares: Vec<f64>,
     /// The measured variants with their indexes.
@@ -124,20 +122,13 @@ where
         for experiment in experiments {
             states.push(State {
                 experiment,
-                weight: experiment.weight(),
+                seconds: experiment.wall_seconds(),
                 shares: vec![0.0; experiment.variants.len()],
                 measured: Vec::new(),
                 failure: None,
             });
         }
-        Self {
-            registry,
-            began_at: Instant::now(),
-            states,
-            time_left: None,
-            on_finished: pass_on,
-            failure: None,
-        }
+        Self { registry, began_at: Instant::now(), states, on_finished: pass_on, failure: None }
     }
 
     /// Handles a message of a thread.
@@ -169,23 +160,22 @@ where
         measured.sort_by_key(|(variant, _)| *variant);
         let measured = measured.into_iter().map(|(_, measured)| measured).collect();
         let (result, records) = state.experiment.result(self.registry, measured);
-        let finished = FinishedRun { experiment: index, result, records, time_left: self.time_left };
+        let finished = FinishedRun { experiment: index, result, records };
         if let Err(failure) = (self.on_finished)(finished, progress) {
             self.failure.get_or_insert(failure);
         }
     }
 
     /// Reports the share of all work that is done, and the estimated remaining time.
-    fn report(&mut self, progress: &mut dyn SweepProgress) {
+    fn report(&self, progress: &mut dyn SweepProgress) {
         let mut done = 0.0;
         let mut all = 0.0;
-        for State { weight, shares, .. } in &self.states {
-            done += weight * shares.iter().sum::<f64>();
-            all += weight * shares.len() as f64;
+        for (seconds, share) in self.states.iter().flat_map(|state| state.seconds.iter().zip(&state.shares)) {
+            done += seconds * share;
+            all += seconds;
         }
         let left = self.began_at.elapsed().as_secs_f64() * (all - done) / done;
-        self.time_left = Duration::try_from_secs_f64(left).ok();
-        progress.share(done / all, self.time_left, self.began_at.elapsed());
+        progress.share(done / all, Duration::try_from_secs_f64(left).ok(), self.began_at.elapsed());
     }
 }
 

@@ -15,7 +15,7 @@ pub struct Plan<'a> {
     pub commit: &'a str,
     /// Never empty.
     pub(crate) cells: Vec<Cell>,
-    repetitions: u64,
+    pub(crate) repetitions: u64,
     /// The scenario file that repeats the sweep.
     pub(crate) file: String,
     pub(crate) registry: &'a Registry,
@@ -24,7 +24,7 @@ pub struct Plan<'a> {
 /// One combination of the values of a matrix.
 pub(crate) struct Cell {
     /// The keys and values that distinguish the cell. Empty without a matrix.
-    name: String,
+    pub(crate) name: String,
     directory: String,
     pub(crate) experiment: Experiment,
 }
@@ -97,8 +97,8 @@ impl<'a> Plan<'a> {
         let mut index = Index {
             scenario: self.first().scenario.name.clone(),
             repetitions: self.repetitions,
-            runs: Vec::new(),
             limited: self.limits.iter().map(|limit| limit.metric().path.clone()).collect(),
+            ..Index::default()
         };
         for Run { cell, repetition, directory } in self.runs() {
             let seed = cell.experiment.scenario.seed_of_repetition(repetition);

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use rumormill_harness::Error;
 use rumormill_metrics::{Record, RunResult, VerdictStatus};
-use rumormill_report::{Index, MergedHistograms, junit::Suite, kept};
+use rumormill_report::{Choice, Index, MergedHistograms, choices, junit::Suite, kept};
 
 use crate::{
     Destination, SweepProgress,
@@ -28,9 +28,9 @@ pub struct SweepSummary {
     pub directory: RunDirectory,
     /// The worst status of a run. It is invalid if a run has not finished.
     pub status: VerdictStatus,
-    /// Whether all results keep the limits of the plan. Each exceeded one was passed to [`SweepProgress::warn`].
-    pub keeps_limits: bool,
-    /// The limits of each variant of each finished run, as tests.
+    /// A sentence for each limit that a run exceeds. A search for settings has one for each case without any instead.
+    pub broken_limits: Vec<String>,
+    /// The limits of each variant of each finished run, or the cases of a search, as tests.
     pub suites: Vec<Suite>,
     /// The failure that ended the sweep early.
     pub failure: Option<Error>,
@@ -42,7 +42,7 @@ struct Collected<'a> {
     index: Index,
     merged: MergedHistograms,
     worst: VerdictStatus,
-    keeps_limits: bool,
+    broken_limits: Vec<String>,
     suites: Vec<Suite>,
     /// The time of the last update of the summary files.
     written_at: Option<Instant>,
@@ -62,7 +62,7 @@ pub(crate) fn collect(
         index: plan.index(),
         merged: MergedHistograms::default(),
         worst: VerdictStatus::Valid,
-        keeps_limits: true,
+        broken_limits: Vec::new(),
         suites: Vec::new(),
         written_at: None,
     };
@@ -75,7 +75,7 @@ pub(crate) fn collect(
     let mut waiting = Vec::new();
     for (number, run) in runs.iter().enumerate() {
         if destination.existing == Existing::Resume
-            && let Some(result) = resume::finished_result(plan, &directory, &run.directory)?
+            && let Some(mut result) = resume::finished_result(plan, &directory, &run.directory)?
         {
             progress.say(&format!(
                 "run {} of {}, {}: finished before",
@@ -86,24 +86,31 @@ pub(crate) fn collect(
             let file = |name: &str| {
                 Ok(read_text(&directory.path().join(&run.directory).join(name)).ok().map(String::into_bytes))
             };
-            collected.add(number, &result, &kept(&result, file).unwrap_or_default().records, progress);
+            let records = kept(&result, file)
+                .map_or_else(|_| vec![Record::default(); result.variants.len()], |kept| kept.records);
+            let earlier = result.clone();
+            plan.judge_limits(&mut result);
+            if result != earlier {
+                save::update(&directory.within(&run.directory)?, &result, &records)?;
+            }
+            collected.add(number, &result, &records);
         } else {
             waiting.push(Task::new(number, run)?);
         }
     }
+    task::announce(plan, &waiting, progress);
     let mut finished = 0;
-    let ended =
-        task::schedule(plan, &waiting, &directory, progress, |task, mut result, records, progress| {
-            plan.commit.clone_into(&mut result.environment.commit);
-            plan.judge_limits(&mut result);
-            let run_directory = directory.within(task.directory)?;
-            save::save(&run_directory, &task.experiment.scenario_toml(), &result, &records)?.files?;
-            if result.is_finished() {
-                finished += 1;
-            }
-            collected.add(task.run_index, &result, &records, progress);
-            collected.update_files(&directory)
-        });
+    let ended = task::schedule(plan, &waiting, &directory, progress, |task, mut result, records, _| {
+        plan.commit.clone_into(&mut result.environment.commit);
+        plan.judge_limits(&mut result);
+        let run_directory = directory.within(task.directory)?;
+        save::save(&run_directory, &task.experiment.scenario_toml(), &result, &records)?.files?;
+        if result.is_finished() {
+            finished += 1;
+        }
+        collected.add(task.run_index, &result, &records);
+        collected.update_files(&directory)
+    });
     directory.write_all(collected.index.exports(&collected.merged))?;
 
     let are_finished = finished == waiting.len();
@@ -111,12 +118,13 @@ pub(crate) fn collect(
         save::replace(home, &directory)?;
         directory = RunDirectory::existing(home.path());
     }
+    collected.judge_search();
     Ok(SweepSummary {
         index: collected.index,
         merged: collected.merged,
         directory,
         status: if are_finished { collected.worst } else { VerdictStatus::Invalid },
-        keeps_limits: collected.keeps_limits,
+        broken_limits: collected.broken_limits,
         suites: collected.suites,
         failure: ended.err(),
     })
@@ -134,24 +142,27 @@ fn directory_of_runs(plan: &Plan<'_>, destination: &Destination) -> Result<RunDi
 }
 
 impl Collected<'_> {
-    /// Adds the result of a run, and warns of the limits that it exceeds.
-    fn add(
-        &mut self,
-        number: usize,
-        result: &RunResult,
-        records: &[Record],
-        progress: &mut dyn SweepProgress,
-    ) {
+    /// Adds the result of a run.
+    fn add(&mut self, number: usize, result: &RunResult, records: &[Record]) {
         self.merged.add(&self.index, result, records);
-        let run = &mut self.index.runs[number];
-        let limited: Vec<_> = self.plan.limits.iter().map(|limit| limit.metric().clone()).collect();
-        run.finish_with(result, &limited);
-        self.suites.extend(Suite::from_result(result, &run.directory));
+        self.index.add(number, result);
+        let directory = &self.index.runs[number].directory;
+        self.suites.extend(Suite::from_result(result, directory));
         self.worst = self.worst.max(result.verdict.status);
-        for sentence in self.plan.broken_limits(result) {
-            progress.warn(&format!("{}, {sentence}", run.directory));
-            self.keeps_limits = false;
+        self.broken_limits.extend(
+            self.plan.broken_limits(result).iter().map(|sentence| format!("{directory}, {sentence}")),
+        );
+    }
+
+    /// In a search for settings, single runs may exceed the limits. Each case needs some settings that keep them.
+    fn judge_search(&mut self) {
+        let choices = choices(&self.index);
+        if choices.is_empty() {
+            return;
         }
+        self.broken_limits = choices.iter().filter_map(Choice::problem).collect();
+        self.suites.retain(|suite| suite.error.is_some());
+        self.suites.extend(choices.iter().map(|choice| choice.suite(&self.index.scenario)));
     }
 
     /// Writes the summary files, unless they are new.

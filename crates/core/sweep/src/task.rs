@@ -8,7 +8,7 @@ use rumormill_metrics::{Record, RunResult};
 use tracing::{debug, info};
 
 use crate::{
-    SweepProgress,
+    SweepProgress, announcement,
     files::{RunDirectory, logs},
     parallel,
     plan::{Plan, Run},
@@ -31,6 +31,17 @@ impl<'a> Task<'a> {
     }
 }
 
+/// Tells the values of the lists, the number of these runs, and their estimated time.
+pub(crate) fn announce(plan: &Plan<'_>, tasks: &[Task<'_>], progress: &mut dyn SweepProgress) {
+    let seconds: Vec<_> = tasks.iter().flat_map(|task| task.experiment.wall_seconds()).collect();
+    let threads = if plan.first().on_one_thread().is_some() { jobs(plan, tasks).max(1) } else { 1 };
+    let all = seconds.iter().copied().fold(seconds.iter().sum::<f64>() / threads as f64, f64::max);
+    if tasks.len() > 1 {
+        let cells = plan.cells.iter().map(|cell| cell.name.as_str());
+        progress.say(&announcement(cells, plan.repetitions, plan.first().variants.len(), tasks.len(), all));
+    }
+}
+
 /// Measures these runs, several variants at the same time if possible. Their directories are below `home`. Calls `finish` for each
 /// result.
 pub(crate) fn schedule(
@@ -48,18 +59,12 @@ pub(crate) fn schedule(
     if let Some(single) = single.filter(|_| jobs > 1) {
         info!(runs = tasks.len(), jobs, "simulating variants at the same time");
         return parallel::measure(&single, jobs, plan.registry, progress, |finished, progress| {
-            let task = &tasks[finished.experiment];
-            let is_finished = finished.result.is_finished();
-            finish(task, finished.result, finished.records, progress)?;
-            if is_finished && tasks.len() > 1 {
-                progress.say(&format!("finished {}{}", task.directory, in_words(finished.time_left)));
-            }
-            Ok(())
+            finish(&tasks[finished.experiment], finished.result, finished.records, progress)
         });
     }
     info!(runs = tasks.len(), "measuring one variant after the other");
     let begun = Instant::now();
-    let all: f64 = tasks.iter().map(|task| task.experiment.weight()).sum();
+    let all: f64 = tasks.iter().flat_map(|task| task.experiment.wall_seconds()).sum();
     let mut done = 0.0;
     for (index, task) in tasks.iter().enumerate() {
         if progress.interrupted() {
@@ -70,7 +75,13 @@ pub(crate) fn schedule(
             let run = format!("run {} of {}, {}", index + 1, tasks.len(), task.directory);
             progress.say(&(run + &in_words(left.ok())));
         }
-        done += task.experiment.weight();
+        let mut ends = Vec::new();
+        // The last variant runs first.
+        for seconds in task.experiment.wall_seconds().iter().rev() {
+            done += seconds;
+            ends.push(done / all);
+        }
+        progress.plan_shares(&ends);
         let mut experiment = task.experiment.clone();
         progress.begin_run(&mut experiment, &home.path().join(task.directory));
         debug!(run = task.run_index + 1, seed = experiment.scenario.run.seed, "the run begins");

@@ -48,7 +48,7 @@ pub fn results(
             let run_directory = home.within(task.directory)?;
             save::save(&run_directory, &task.experiment.scenario_toml(), &result, &records)?.files?;
         }
-        index.runs[task.run_index].finish(&result);
+        index.add(task.run_index, &result);
         results.insert(task.run_index, result);
         Ok(())
     })?;

@@ -8,7 +8,7 @@ use rumormill_metrics::{
 use rumormill_scenario::{BackendKind, Protocols};
 
 use super::*;
-use crate::{Comparison, Criteria, Refusal};
+use crate::{Comparison, Conclusion, Criteria, NotValid};
 
 /// A run of 10 nodes with these rates of bytes for the causes `delta` and `probe`. `error` is the standard
 /// error of all rates, and `applied` the number of applied writes.
@@ -50,7 +50,11 @@ fn cell(runs: Vec<RunResult>) -> Vec<ComparedCell> {
     vec![ComparedCell { name: String::new(), runs }]
 }
 
-fn compare(old: Vec<ComparedCell>, new: Vec<ComparedCell>, min_effect: Option<f64>) -> Result<Diff, Refusal> {
+fn compare(
+    old: Vec<ComparedCell>,
+    new: Vec<ComparedCell>,
+    min_effect: Option<f64>,
+) -> Result<Diff, NotValid> {
     let criteria = Criteria { min_effect, ..Criteria::default() };
     Comparison::of_results(&Sides { old, new }, &criteria, &Protocols::default())
         .map(|comparison| comparison.diff)
@@ -226,28 +230,31 @@ fn a_count_that_is_significant_only_by_itself_is_unclear() {
 }
 
 #[test]
-fn different_experiments_and_invalid_results_are_not_compared() {
+fn different_experiments_and_invalid_results_are_not_judged() {
     let old = run(1, 500.0, 100.0, 2.0, 900);
     let mut new = run(2, 500.0, 100.0, 2.0, 900);
     new.method_version += 1;
     new.variants[0].nodes = 20;
-    let compared = compare(cell(vec![old.clone()]), cell(vec![new.clone()]), None);
-    let Err(Refusal::NotComparable(lines)) = compared else { panic!("{compared:?}") };
+    let reasons = |old, new| {
+        let compared =
+            Comparison::of_results(&Sides { old, new }, &Criteria::default(), &Protocols::default())
+                .expect("both are valid");
+        assert_eq!(compared.conclusion, Conclusion::NotComparable);
+        compared.settings.of_experiment
+    };
+    let lines = reasons(cell(vec![old.clone()]), cell(vec![new.clone()]));
     assert_eq!(lines.len(), 2, "{lines:?}");
     assert!(
         lines[0].starts_with("method_version is ")
             && lines[1].contains("nodes of \"delta\" is 10 in OLD and 20")
     );
     let named = |name: &str| vec![ComparedCell { name: name.into(), runs: vec![old.clone()] }];
-    let Err(Refusal::NotComparable(lines)) =
-        compare(named("cluster.nodes=10"), named("cluster.nodes=20"), None)
-    else {
-        panic!("other cells")
-    };
-    assert_eq!(lines.len(), 2, "{lines:?}");
+    let lines =
+        reasons([named("cluster.nodes=10"), named("cluster.nodes=20")].concat(), named("cluster.nodes=20"));
+    assert_eq!(lines, ["only OLD has the cell cluster.nodes=10"]);
     new.verdict.status = VerdictStatus::Saturated;
     let compared = compare(cell(vec![old]), cell(vec![new]), None);
-    assert!(matches!(compared, Err(Refusal::NotValid(lines)) if lines[0].starts_with("NEW is saturated")));
+    assert!(matches!(compared, Err(NotValid(lines)) if lines[0].starts_with("NEW is saturated")));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Tests of the comparison of two results as text.
 
-use rumormill_diff::{ComparedMetric, Comparison, Conclusion, Diff, Finding, Method};
+use rumormill_diff::{ComparedMetric, Comparison, Conclusion, Diff, Finding, Method, Sides};
 use rumormill_metrics::Metric;
 
 fn row(metric: &str, old: f64, new: f64, finding: Finding) -> ComparedMetric {
@@ -32,7 +32,13 @@ fn compared(rows: Vec<ComparedMetric>) -> Comparison {
         Diff { method: Method::Statistical, repetitions: [1, 1], min_effect: 0.05, family_level: 0.05, rows };
     let is_worse = diff.regressions().next().is_some();
     let conclusion = if is_worse { Conclusion::Regression } else { Conclusion::NoRegression };
-    Comparison { conclusion, diff, broken_limits: None, different_defaults: Vec::new() }
+    Comparison {
+        conclusion,
+        diff,
+        broken_limits: None,
+        settings: Default::default(),
+        sides: Sides { old: Vec::new(), new: Vec::new() },
+    }
 }
 
 fn shown(rows: Vec<ComparedMetric>) -> String {
@@ -57,10 +63,7 @@ fn a_regression_is_reported_with_its_block_and_metric() {
     );
     let wire = text.lines().find(|line| line.contains("Bandwidth (sent per node), mean")).expect("a line");
     let cells: Vec<_> = wire.split("  ").map(str::trim).filter(|cell| !cell.is_empty()).collect();
-    assert_eq!(
-        cells,
-        ["Bandwidth (sent per node), mean", "1.00 kB/s", "1.10 kB/s", "+10.0 %", "2.00 %", "WORSE"]
-    );
+    assert_eq!(cells, ["Bandwidth (sent per node), mean", "1.00 kB/s", "1.10 kB/s", "1.100 ±0.020", "WORSE"]);
     assert!(text.contains("Convergence (all nodes have a write), p99"), "{text}");
     assert!(
         !text.contains("Dead nodes that some node missed"),

@@ -1,16 +1,14 @@
 //! The report of a load test.
 
 use maud::html;
-use rumormill_report::html::{figure, page, section};
+use rumormill_report::html::{checklist, large_charts, page, section};
 
-use super::{LoadResult, chart::load_charts};
+use super::LoadResult;
 
 impl LoadResult {
     /// The page with the answers, the charts and the steps.
     pub(super) fn page(&self) -> String {
-        let title = format!("Load test: {}", self.scenario);
         let rows = self.rows();
-        let charts = html! { div.charts { @for chart in load_charts(self) { (figure(&chart)) } } };
         let steps = html! {
             div.scroll {
                 table.cells {
@@ -21,15 +19,15 @@ impl LoadResult {
             p.note { (self.legend()) }
         };
         let body = html! {
-            header {
-                h1 { (title) }
-                @for answer in self.answers() { p.headline { (answer) } }
-                @for note in self.notes.iter().chain(&self.variant_notes()) { p { (note) } }
-            }
-            (section("Latency and bandwidth", "charts", charts))
+            @for answer in self.answers() { p { (answer) } }
+            @for note in self.notes.iter().chain(&self.variant_notes()) { p.note { (note) } }
+            (checklist(&self.checklist()))
+            (large_charts(&self.curve_chart()))
+            @if self.variants.len() > 1 { (self.table().html()) }
+            (large_charts(&self.step_charts()))
             (section("Steps", "steps", steps))
             p.note { (self.tool) ", seed " (self.seed) ". Settings: " (self.changed_settings.join(", ")) }
         };
-        page(&title, body, None)
+        page(&self.header(), body, None)
     }
 }

@@ -50,18 +50,21 @@ const CSV_COLUMNS: [&str; 15] = [
 ];
 
 impl LoadResult {
-    /// The answers, the table of steps and the notes, for the terminal.
+    /// The finding, a table and the notes, for the terminal. With lists, only the page has the steps.
     pub fn text(&self) -> String {
-        let mut text: String = self.answers().iter().map(|answer| sentences(answer)).collect();
-        // The defaults of the test decide its answer, so they come first.
-        text.extend(self.notes.iter().map(|note| sentences(note)));
+        let mut tables = Vec::from_iter((self.variants.len() > 1).then(|| self.table().render()));
         let rows = self.rows();
-        if rows.len() > 1 {
-            text +=
-                &format!("\n{}\n\n{}", render(&rows, self.variants.len() > 1), paragraph("", &self.legend()));
+        if rows.len() > 1 && self.parameters().is_empty() {
+            tables.push(format!(
+                "{}\n{}",
+                render(&rows, self.variants.len() > 1),
+                paragraph("", &self.legend())
+            ));
         }
+        let mut text = self.header().around(&tables.join("\n")) + "\n";
+        text.extend(self.answers().iter().chain(&self.notes).map(|words| sentences(words)));
         text.extend(self.variant_notes().iter().map(|note| paragraph("Note: ", &printable(note))));
-        text
+        text + &self.checklist().text()
     }
 
     /// The titles of the columns, and then a row for each variant and rate.
@@ -74,7 +77,7 @@ impl LoadResult {
         let mut rows = vec![titles];
         for variant in &self.variants {
             for step in variant.steps_by_rate() {
-                let mut row = Vec::from_iter(has_names.then(|| printable(&variant.name)));
+                let mut row = Vec::from_iter(has_names.then(|| printable(&self.name(variant))));
                 row.extend(
                     columns.iter().map(|column| (column.cell)(step).unwrap_or_else(|| "-".to_owned())),
                 );
@@ -115,7 +118,7 @@ impl LoadResult {
         for variant in &self.variants {
             for step in &variant.steps {
                 let json = serde_json::to_value(step).expect("all keys are texts");
-                text += &rumormill_report::csv::field(&variant.name);
+                text += &rumormill_report::csv::field(&variant.label());
                 for column in CSV_COLUMNS {
                     let value = json.pointer(&format!("/{column}")).filter(|value| !value.is_null());
                     text += &format!(",{}", value.map(ToString::to_string).unwrap_or_default());

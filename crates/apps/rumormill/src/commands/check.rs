@@ -18,7 +18,7 @@ use crate::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  rumormill check --nodes 10,000                  whether so many real nodes fit on this machine
+  rumormill check --nodes 10k                     whether so many real nodes fit on this machine
   rumormill check crash.toml --json               the same for a scenario
   rumormill check --program serf                  how many nodes of a program fit
   rumormill check my-recipe.toml                  starts three nodes, and shows which patterns match their logs

@@ -12,7 +12,7 @@ use crate::{
     backends::{Backends, fleet::FleetOptions},
     clock::ClockRule,
     exit_code::DONE,
-    options::{RunOptions, refuse_epidemic},
+    options::{RunOptions, limits, refuse_epidemic},
     sweep,
     terminal::output,
     variants::VariantOptions,
@@ -22,7 +22,8 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill compare
   rumormill compare --variants full,delta
-  rumormill compare --nodes 10000 --on sim
+  rumormill compare --on sim --nodes 100,1k,10k             a list gives a curve
+  rumormill compare --on sim --nodes 10,100 --rate 1,100,1k two lists give a map
   rumormill compare --nodes 50 --values mine.jsonl --state-size 10kB --rate 2/min/node
   rumormill compare --workload heartbeats
   rumormill compare --nodes 100 --on sim --protocols rumormill,foca
@@ -34,7 +35,8 @@ Examples:
   rumormill compare
   rumormill compare --variants full,delta
   rumormill compare --nodes 300 --duration 1m --out compare-300
-  rumormill compare --nodes 10000 --on sim
+  rumormill compare --on sim --nodes 100,1k,10k             a list gives a curve
+  rumormill compare --on sim --nodes 10,100 --rate 1,100,1k two lists give a map
   rumormill compare --nodes 200 --hosts a,b,c
   rumormill compare --nodes 50 --values mine.jsonl --state-size 10kB --rate 2/min/node
   rumormill compare --workload heartbeats
@@ -97,7 +99,7 @@ impl CompareArgs {
         }
         let mut builder = self.variants.builder(&mut self.options, ClockRule::Stepped, registry)?;
         if is_built_in {
-            built_in::fit_phases(&mut builder)?;
+            built_in::fit_phases(&mut builder, &limits(&self.options.require, false)?)?;
         }
         Ok(builder.into_matrix()?)
     }

@@ -3,24 +3,24 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use rumormill_diff::{ComparedCell, Comparison, Conclusion, Criteria, LoadComparison, Refusal, Sides, split};
+use rumormill_diff::{
+    ComparedCell, Comparison, Conclusion, Criteria, LoadComparison, NotValid, SettingDifferences, Sides,
+    split,
+};
 use rumormill_harness::{Error, Registry};
 use rumormill_load::{LoadResult, SustainedLimit, files};
 use rumormill_protocol::parse_share;
+use rumormill_report::Index;
+use rumormill_sweep::files::{Existing, RunDirectory, index, save::save_files};
 use serde::Serialize;
 use serde_json::json;
 
 use crate::{
     exit_code::{DONE, LIMIT_BROKEN, NOT_COMPARABLE, NOT_VALID},
     options::{limits, metrics},
-    results::read_cells,
+    results::{read_cells, read_records},
     terminal::output,
 };
-
-/// Advice for results of different experiments.
-const ADVICE: &str = "\
-To compare two settings, run both as one [matrix], such as \"node.partners\" = [8, 12], and give diff --across partners=8,12.
-";
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -30,6 +30,9 @@ Examples:
   rumormill diff before after --markdown > comment.md
   rumormill diff runs/matrix --across node.dissemination=push,tree
   rumormill diff runs/compare --across variant=full,delta
+
+diff shows any two results: the settings that differ, both values, and their ratio. Its page has both histograms in one
+chart. It judges other settings of the nodes, another protocol, and another version.
 
 Two simulated runs with the same scenario and seed are compared exactly. Any metric that became worse is a regression.
 Other runs are compared statistically. More --repetitions make smaller changes visible.
@@ -42,7 +45,7 @@ Two results of load are compared by their sustained rates. A drop of more than 1
 --across compares two settings within one result. The first value is the old one. It says what changed, and only --require
 and --only judge the changes.
 
-Exit codes: 0 no regression, 1 a regression, 2 bad input, 3 a result is not valid, 4 the results are not comparable.";
+Exit codes: 0 no regression, 1 a regression, 2 bad input, 3 a result is not valid, 4 another cluster, network or workload.";
 
 #[derive(Debug, Args)]
 pub(crate) struct DiffArgs {
@@ -65,6 +68,9 @@ pub(crate) struct DiffArgs {
     /// Counts only these metrics and those of --require, such as bandwidth,detection
     #[arg(long, value_name = "METRIC,...", value_delimiter = ',')]
     pub(crate) only: Vec<String>,
+    /// Directory for the page [default: a new one in runs/, or none with --json and --markdown]
+    #[arg(short, long, value_name = "DIR")]
+    pub(crate) out: Option<PathBuf>,
     /// Prints only the result, as JSON
     #[arg(long)]
     pub(crate) json: bool,
@@ -92,30 +98,49 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
     let compared = if let Some(settings) = &args.across {
         let sides = split(&old, settings)
             .map_err(|problem| Error::BadInput(format!("--across {settings}: {problem}")))?;
-        Comparison::of_settings(&sides, &criteria)
+        Comparison::of_settings(&sides, &criteria, registry.protocols())
     } else {
         let new = read_runs("NEW", args.new.as_deref().expect("the parser requires NEW or --across"))?;
         Comparison::of_results(&Sides { old, new }, &criteria, registry.protocols())
     };
     let comparison = match compared {
         Ok(comparison) => comparison,
-        Err(refusal) => return refuse(args, &refusal, ADVICE),
+        Err(refusal) => return refuse(args, &refusal),
+    };
+    let page = match &args.out {
+        Some(_) => save_page(args, &comparison)?,
+        None if args.json || args.markdown => String::new(),
+        // The comparison also works in a directory that cannot be written.
+        None => save_page(args, &comparison).unwrap_or_else(|error| format!("There is no page: {error}\n")),
     };
     if args.json {
         let broken_limits = comparison.broken_limits.as_deref().unwrap_or_default();
-        print_json(comparison.conclusion, &comparison.diff, broken_limits, &comparison.different_defaults)?;
+        print_json(comparison.conclusion, &comparison.diff, broken_limits, &comparison.settings)?;
     } else if args.markdown {
         output::print(&comparison.markdown())?;
     } else {
-        output::print(&comparison.text())?;
+        output::print_answer(&(comparison.text() + &page))?;
     }
     Ok(exit_code(comparison.conclusion))
 }
 
+/// Writes the page and its files, and returns the line that names it. Only an earlier comparison is replaced.
+fn save_page(args: &DiffArgs, comparison: &Comparison) -> Result<String, Error> {
+    let home = RunDirectory::claim(args.out.as_deref(), Existing::Overwrite, "diff")?;
+    let is_diff = index::read(home.path()).ok().flatten().is_some_and(|index| index.diff_answer.is_some());
+    if !is_diff && home.path().read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
+        return Err(Error::BadInput(format!("--out {} is not empty: choose another", home.path().display())));
+    }
+    let records: Vec<_> =
+        [&args.old].into_iter().chain(&args.new).flat_map(|path| read_records(path)).collect();
+    save_files(&home, comparison.exports(&records))?;
+    Ok(format!("Report with charts: {}\n", home.path().join(Index::PAGE).display()))
+}
+
 /// Compares the sustained rates of two load tests.
 fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>) -> Result<u8, Error> {
-    let Some(new_path) = args.new.as_ref().filter(|_| args.only.is_empty()) else {
-        let problem = "diff compares the sustained rates of two load tests: give both directories, without --across and --only";
+    let Some(new_path) = args.new.as_ref().filter(|_| args.only.is_empty() && args.out.is_none()) else {
+        let problem = "diff compares the sustained rates of two load tests: give both directories, without --across, --only and --out";
         return Err(Error::BadInput(problem.to_owned()));
     };
     let limits =
@@ -124,12 +149,16 @@ fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>) -> Result<u8, Er
     let new = read_load_test(new_path)?;
     let comparison = match LoadComparison::new(&old, &new, min_effect, &limits) {
         Ok(comparison) => comparison,
-        Err(refusal) => return refuse(args, &refusal, ""),
+        Err(refusal) => return refuse(args, &refusal),
     };
     if args.json {
-        print_json(comparison.conclusion, &comparison.diff, &comparison.broken_limits, &[])?;
+        let settings = SettingDifferences {
+            of_experiment: comparison.diff.reasons.clone(),
+            ..SettingDifferences::default()
+        };
+        print_json(comparison.conclusion, &comparison.diff, &comparison.broken_limits, &settings)?;
     } else {
-        output::print(&comparison.text())?;
+        output::print_answer(&comparison.text())?;
     }
     Ok(exit_code(comparison.conclusion))
 }
@@ -137,6 +166,7 @@ fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>) -> Result<u8, Er
 const fn exit_code(conclusion: Conclusion) -> u8 {
     match conclusion {
         Conclusion::Regression => LIMIT_BROKEN,
+        Conclusion::NotComparable => NOT_COMPARABLE,
         Conclusion::NoRegression | Conclusion::NotJudged => DONE,
     }
 }
@@ -145,30 +175,28 @@ fn print_json(
     conclusion: Conclusion,
     diff: &impl Serialize,
     broken_limits: &[String],
-    different_defaults: &[String],
+    settings: &SettingDifferences,
 ) -> Result<(), Error> {
     output::print_json(&json!({
         "verdict": conclusion,
         "diff": diff,
         "broken_limits": broken_limits,
-        "different_defaults": different_defaults,
+        "reasons": settings.of_experiment,
+        "different_settings": settings.of_nodes,
+        "different_defaults": settings.of_defaults,
     }))
 }
 
-/// Prints why there is no comparison, and returns the exit code. `advice` follows if the experiments differ.
-fn refuse(args: &DiffArgs, refusal: &Refusal, advice: &str) -> Result<u8, Error> {
-    let (verdict, reasons, advice, code) = match refusal {
-        Refusal::NotValid(reasons) => ("not_valid", reasons, "", NOT_VALID),
-        Refusal::NotComparable(reasons) => ("not_comparable", reasons, advice, NOT_COMPARABLE),
-    };
+/// Prints why there is no comparison, and returns the exit code.
+fn refuse(args: &DiffArgs, refusal: &NotValid) -> Result<u8, Error> {
     if args.json {
         output::print_json(
-            &json!({"verdict": verdict, "reasons": reasons, "broken_limits": [], "different_defaults": []}),
+            &json!({"verdict": "not_valid", "reasons": refusal.0, "broken_limits": [], "different_defaults": []}),
         )?;
     } else {
-        output::print(&format!("{refusal}{advice}"))?;
+        output::print(&refusal.to_string())?;
     }
-    Ok(code)
+    Ok(NOT_VALID)
 }
 
 fn parse_min_effect(text: &str) -> Result<f64, Error> {

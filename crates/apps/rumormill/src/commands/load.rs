@@ -5,13 +5,14 @@ use std::ffi::OsString;
 use clap::{Arg, Args};
 use rumormill_harness::{Error, Experiment, Progress, Registry, Variant};
 use rumormill_load::{
-    LoadLimits, LoadOutcome, LoadResult, LoadTest, SustainedLimit, add_defaults, check_product,
+    LoadLimits, LoadOutcome, LoadResult, LoadTest, SustainedLimit, VariantLoad, add_defaults, check_product,
     files::LoadDirectory,
 };
 use rumormill_metrics::{LimitResult, Strategy};
 use rumormill_protocol::{ParseNumberError, parse_number};
-use rumormill_report::{PAGE, junit::Suite};
-use rumormill_sweep::SweepProgress;
+use rumormill_report::{Choice, PAGE, junit::Suite};
+use rumormill_scenario::{MatrixCell, ScenarioBuilder};
+use rumormill_sweep::{SweepProgress, announcement};
 
 use crate::{
     backends::{Backends, fleet::FleetOptions, programs},
@@ -37,6 +38,7 @@ pub(crate) const MORE_EXAMPLES: &str = "\
 Examples:
   rumormill load
   rumormill load --nodes 200 --on sim --set network.rate=20mbit
+  rumormill load --on sim --nodes 10,30,100       a list gives a curve
   rumormill load --on sim --set cluster.cpu_per_packet=100us --value-size 256B
   rumormill load --on sim --values mine.jsonl --writers 1
   rumormill load --require 'convergence-p99 <= 200ms' --require 'sustained >= 200'
@@ -97,44 +99,84 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
         builder.set("name=load")?;
     }
     let matrix = builder.clone().into_matrix()?;
-    if matrix.cells.len() > 1 || matrix.repetitions > 1 {
-        let problem = "load tests one scenario once: remove [matrix] and repetitions, and repeat the command with --set or --seed";
+    if matrix.repetitions > 1 {
+        let problem = "load tests each scenario once: remove repetitions, and repeat the command with --seed";
         return Err(Error::BadInput(problem.to_owned()));
     }
-    refuse_epidemic(&matrix.cells[0].scenario, "load")?;
-    let compared =
-        args.variants.protocols.iter().filter_map(|name| registry.protocols().find(name).ok()?.product);
-    for product in compared.chain(matrix.cells[0].scenario.node.product) {
-        check_product(product)?;
+    // The defaults depend on the cell, so the file of a test with lists has none.
+    let lists = matrix.lists_toml();
+    let with_lists = (!lists.is_empty()).then(|| builder.to_toml() + &lists);
+    let mut tests = Vec::new();
+    for cell in &matrix.cells {
+        let (builder, notes) = args.with_defaults(builder.clone(), cell, registry)?;
+        if args.options.preview.print {
+            return output::print(&with_lists.unwrap_or(builder.into_matrix()?.to_toml())).map(|()| DONE);
+        }
+        let scenario = builder.finish()?;
+        if let Some(commands) = args.fleet.check_and_preview(&scenario)? {
+            return output::print(&commands).map(|()| DONE);
+        }
+        let backends = Backends { options: &args.options.backend, fleet: &args.fleet };
+        let variants = args.variants.create(&scenario, backends, registry)?;
+        let test = LoadTest {
+            experiment: Experiment::new(scenario, variants)?,
+            limits: limits.step.clone(),
+            max_rate: args.max_rate,
+            notes,
+            command: repeated_command(std::env::args_os().skip(1)),
+        };
+        test.check()?;
+        tests.push((cell.name(), test));
     }
-    let notes = add_defaults(&mut builder, args.variants.variants.contains(&Strategy::Full))?;
-    if args.options.preview.print {
-        return output::print(&builder.into_matrix()?.to_toml()).map(|()| DONE);
-    }
-    let scenario = builder.finish()?;
-    if let Some(commands) = args.fleet.check_and_preview(&scenario)? {
-        return output::print(&commands).map(|()| DONE);
-    }
-    let backends = Backends { options: &args.options.backend, fleet: &args.fleet };
-    let variants = args.variants.create(&scenario, backends, registry)?;
-    let test = LoadTest {
-        experiment: Experiment::new(scenario, variants)?,
-        limits: limits.step,
-        max_rate: args.max_rate,
-        notes,
-        command: repeated_command(std::env::args_os().skip(1)),
-    };
-    test.check()?;
-    if test.experiment.variants.iter().any(Variant::has_programs)
+    if tests.iter().flat_map(|(_, test)| &test.experiment.variants).any(Variant::has_programs)
         && let Some(code) = programs::enter_sandbox()?
     {
         return Ok(code);
     }
-    measure_and_print(&test, &limits.sustained, &args.options, registry)
+    let scenario_toml = with_lists.unwrap_or_else(|| tests[0].1.scenario_toml());
+    measure_and_print(&tests, &scenario_toml, &limits.sustained, &args.options, registry)
+}
+
+/// Runs the test of each cell, which has the name beside it. There is at least one.
+fn measure(
+    tests: &[(String, LoadTest)],
+    limits: &[SustainedLimit],
+    registry: &Registry,
+    monitor: &mut Monitor,
+) -> LoadOutcome {
+    let all_seconds = tests.iter().map(|(_, test)| test.wall_seconds()).sum();
+    if let [(_, first), _, ..] = tests {
+        let cells = tests.iter().map(|(cell, _)| cell.as_str());
+        monitor.say(&announcement(cells, 1, first.experiment.variants.len(), tests.len(), all_seconds));
+    }
+    let mut done_seconds = 0.0;
+    let outcomes = tests.iter().map(|(cell, test)| {
+        done_seconds += test.wall_seconds();
+        monitor.plan_shares(&[done_seconds / all_seconds]);
+        if !cell.is_empty() && !monitor.interrupted() {
+            monitor.say(cell);
+        }
+        let mut outcome = test.run(registry, monitor);
+        for variant in &mut outcome.result.variants {
+            let rate = variant.sustained_writes_per_second;
+            let problem = |limit: &SustainedLimit| {
+                (!limit.is_kept(rate, rate)).then(|| format!("It sustains {}.", variant.sustained()))
+            };
+            variant.limits = limits.iter().map(|limit| LimitResult::new(limit, problem(limit))).collect();
+            variant.cell.clone_from(cell);
+        }
+        outcome
+    });
+    let join = |mut all: LoadOutcome, next| {
+        all.append(next);
+        all
+    };
+    outcomes.reduce(join).expect("a matrix has a cell")
 }
 
 fn measure_and_print(
-    test: &LoadTest,
+    tests: &[(String, LoadTest)],
+    scenario_toml: &str,
     limits: &[SustainedLimit],
     options: &RunOptions,
     registry: &Registry,
@@ -142,12 +184,12 @@ fn measure_and_print(
     let mut monitor = Monitor::open(options.output.quiet)?;
     let directory = LoadDirectory::claim(options.output.out.as_deref(), options.existing_policy())?;
     monitor.log_into(directory.path());
-    let outcome = test.run(registry, &mut monitor);
+    let outcome = measure(tests, limits, registry, &mut monitor);
     monitor.clear();
     if outcome.result.variants.iter().all(|variant| variant.steps.is_empty()) {
         return Err(outcome.failure.unwrap_or(Error::Interrupted));
     }
-    let saved = directory.save(test, &outcome);
+    let saved = directory.save(scenario_toml, &outcome);
     let LoadOutcome { result, failure, .. } = outcome;
     let place = match &saved {
         Ok(path) => format!("Report with charts: {}", path.join(PAGE).display()),
@@ -157,31 +199,28 @@ fn measure_and_print(
         monitor.say(&place);
         output::print(&result.json())?;
     } else {
-        output::print(&format!("{}\n{place}\n", result.text()))?;
+        output::print_answer(&format!("{}{place}\n", result.text()))?;
     }
-    options.junit.write(&suites(&result, limits))?;
+    options.junit.write(&suites(&result))?;
     saved?;
-    failure.map_or_else(|| Ok(exit_code(&result, limits)), Err)
+    failure.map_or_else(|| Ok(exit_code(&result, options.output.json)), Err)
 }
 
 /// The tests of --junit. A limit of the steps is broken if no rate keeps the limits.
-fn suites(result: &LoadResult, limits: &[SustainedLimit]) -> Vec<Suite> {
-    let mut suites = Vec::new();
+fn suites(result: &LoadResult) -> Vec<Suite> {
+    let mut suites: Vec<_> = result.choices().iter().map(|choice| choice.suite(&result.scenario)).collect();
+    if !suites.is_empty() {
+        return suites;
+    }
     for variant in &result.variants {
         let rate = variant.sustained_writes_per_second;
         let of_steps = result
             .limits
             .iter()
             .map(|limit| LimitResult::new(limit, (rate == 0.0).then(|| variant.answer.clone())));
-        let of_answer = limits.iter().map(|limit| {
-            LimitResult::new(
-                limit,
-                (!limit.is_kept(rate, rate)).then(|| format!("It sustains {}.", variant.sustained())),
-            )
-        });
         suites.push(Suite {
-            name: format!("{}/{}", result.scenario, variant.name),
-            limits: of_steps.chain(of_answer).collect(),
+            name: format!("{}/{}", result.scenario, variant.label()),
+            limits: of_steps.chain(variant.limits.clone()).collect(),
             error: (!result.finished).then(|| "The load test did not finish.".to_owned()),
         });
     }
@@ -189,29 +228,48 @@ fn suites(result: &LoadResult, limits: &[SustainedLimit]) -> Vec<Suite> {
 }
 
 /// Names each broken limit of the sustained rate, and returns the exit code.
-fn exit_code(result: &LoadResult, limits: &[SustainedLimit]) -> u8 {
+fn exit_code(result: &LoadResult, is_json: bool) -> u8 {
     if !result.finished {
         return NOT_VALID;
     }
-    let mut code = DONE;
-    for variant in &result.variants {
-        let rate = variant.sustained_writes_per_second;
-        if rate == 0.0 {
-            code = LIMIT_BROKEN;
-        }
-        for limit in limits.iter().filter(|limit| !limit.is_kept(rate, rate)) {
-            output::print_error(&format!(
-                "{}: {limit} is not kept: it sustains {}.",
-                variant.name,
-                variant.sustained()
-            ));
-            code = LIMIT_BROKEN;
-        }
+    let choices = result.choices();
+    let mut broken: Vec<_> = choices.iter().filter_map(Choice::problem).collect();
+    for variant in result.variants.iter().filter(|_| choices.is_empty()) {
+        let limits = variant.limits.iter().filter(|limit| !limit.kept);
+        broken.extend(limits.map(|limit| {
+            format!("{}: {} is not kept: it sustains {}.", variant.label(), limit.limit, variant.sustained())
+        }));
     }
-    code
+    output::print_broken_limits(&broken, is_json);
+    let is_kept = if choices.is_empty() {
+        result.variants.iter().all(VariantLoad::keeps_limits)
+    } else {
+        broken.is_empty()
+    };
+    if is_kept { DONE } else { LIMIT_BROKEN }
 }
 
 impl LoadArgs {
+    /// The scenario of a cell with the defaults of a load test, and a sentence for each default that decides the answer.
+    fn with_defaults(
+        &self,
+        mut builder: ScenarioBuilder,
+        cell: &MatrixCell,
+        registry: &Registry,
+    ) -> Result<(ScenarioBuilder, Vec<String>), Error> {
+        refuse_epidemic(&cell.scenario, "load")?;
+        let compared =
+            self.variants.protocols.iter().filter_map(|name| registry.protocols().find(name).ok()?.product);
+        for product in compared.chain(cell.scenario.node.product) {
+            check_product(product)?;
+        }
+        for (key, value) in &cell.values {
+            builder.set(&format!("{key}={value}"))?;
+        }
+        let notes = add_defaults(&mut builder, self.variants.variants.contains(&Strategy::Full))?;
+        Ok((builder, notes))
+    }
+
     /// Refuses the shared options that a load test cannot use.
     fn refuse_unsupported(&self) -> Result<(), Error> {
         let options = &self.options;

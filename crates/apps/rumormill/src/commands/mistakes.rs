@@ -7,6 +7,7 @@ use clap::{
     error::{ContextKind, ErrorKind},
 };
 use rumormill_harness::Registry;
+use rumormill_metrics::Strategy;
 use rumormill_protocol::text::list;
 use rumormill_scenario::{keys, presets};
 
@@ -71,7 +72,9 @@ pub(super) fn explain(
         }
         (ErrorKind::UnknownArgument, Some(command)) => {
             let word = context(ContextKind::InvalidArg);
-            if let Some(advice) = meant_option(&word, command, parser, registry) {
+            if let Some(advice) = meant_variants(&word, line, registry)
+                .or_else(|| meant_option(&word, command, parser, registry))
+            {
                 // The parser also suggests options that only share a few letters, such as --hosts for --loss.
                 let similar = context(ContextKind::SuggestedArg);
                 if !similar.starts_with(&word) && !word.starts_with(&similar) {
@@ -109,6 +112,22 @@ fn meant_command(word: &str) -> Option<String> {
     } else {
         presets().find(|preset| *preset == word).map(|preset| format!("run --preset {preset}"))
     }
+}
+
+/// Advice for names of variants or protocols with spaces between them, as in `compare full delta`.
+fn meant_variants(word: &str, line: &[OsString], registry: &Registry) -> Option<String> {
+    let option = |name: &str| match name.parse::<Strategy>() {
+        Ok(_) => Some("--variants"),
+        Err(_) => (!name.contains('.') && registry.protocols().find(name).is_ok()).then_some("--protocols"),
+    };
+    let meant = option(word)?;
+    let names: Vec<_> = line
+        .iter()
+        .skip(1)
+        .filter_map(|name| name.to_str())
+        .filter(|name| option(name) == Some(meant))
+        .collect();
+    Some(format!("use compare {meant} {}", names.join(",")))
 }
 
 /// Advice for an argument that a command does not have.

@@ -2,24 +2,23 @@
 
 use std::{
     collections::BTreeMap,
-    fs::{self, File},
-    io::{ErrorKind, Read},
     path::{Path, PathBuf},
 };
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 use clap::Args;
 use rumormill_harness::Error;
-use rumormill_metrics::RunResult;
 use rumormill_protocol::printable;
-use rumormill_report::{
-    Distribution, Index, IndexEntry, Kept, MergedHistograms, answers_chart, distribution_chart, kept,
-    matrix_chart,
-};
+use rumormill_report::{Distribution, Index, IndexEntry, MergedHistograms, Picture, kept_histograms};
 use rumormill_sweep::files::{RunDirectory, index, inventory, result::RESULT};
-use serde_json::Value;
 
-use crate::{exit_code::DONE, options::metrics, picture::save_chart, results, terminal::output};
+use crate::{
+    exit_code::DONE,
+    options::metrics,
+    picture::save_chart,
+    results::{self, StoredRun},
+    terminal::output,
+};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -27,28 +26,32 @@ Examples:
   rumormill report compare-300
   rumormill report runs/20260101T120000Z-matrix
   rumormill report compare-300 --picture compare.svg
+  rumormill report sizes --picture slide.png --title 'Deltas scale, and full state does not'
   rumormill report compare-300 --picture slide.pdf --chart bandwidth
   rumormill report runs/20260101T120000Z-matrix --picture matrix.svg --metric duplicates,convergence-99
 
-The command reads result.json, *.hlog, series.csv and convergence.csv. It writes report.html, result.md, metrics.prom and
-*.hgrm. For a matrix it also writes index.html, metrics.csv, intervals.csv, summary.txt and index.json.
-Exit codes: 0 done, 2 the directory has no readable result.";
+A picture has 16:9, the finding as its title, and the conditions. One list gives lines, and two lists give a map. With
+--metric, a map becomes two charts with lines, each at the middle value of the other list.
 
-/// Limit for the size of a file.
-const FILE_BYTES_MAX: u64 = 256 << 20;
+Without --picture, the command writes the page, summary.csv and the other files again, from result.json, histograms/
+and series.csv.
+Exit codes: 0 done, 2 the directory has no readable result.";
 
 #[derive(Debug, Args)]
 pub(crate) struct ReportArgs {
-    /// Directory of a run, or of a matrix of runs
+    /// Directory of a result of run, compare, load or diff
     #[arg(value_name = "DIR")]
     pub(crate) directory: PathBuf,
-    /// Instead of the report, writes the main results as a chart to this file (.svg, .pdf or .png)
+    /// Instead of the report, draws the main chart for a slide into this file (.svg, .pdf or .png)
     #[arg(long, value_name = "FILE")]
     pub(crate) picture: Option<PathBuf>,
+    /// With --picture: the title [default: the finding]
+    #[arg(long, value_name = "TEXT", requires = "picture")]
+    pub(crate) title: Option<String>,
     /// With --picture: draws one histogram for a slide
     #[arg(long, value_name = "NAME", requires = "picture", conflicts_with = "metric", value_parser = distribution)]
     pub(crate) chart: Option<Distribution>,
-    /// With --picture and a matrix: the metrics, such as duplicates,convergence-99 [default: the main ones]
+    /// With --picture and several variants or lists: draws these metrics, such as bandwidth,convergence
     #[arg(long, value_name = "NAMES", value_delimiter = ',', requires = "picture")]
     pub(crate) metric: Vec<String>,
 }
@@ -69,43 +72,56 @@ pub(crate) fn run(args: &ReportArgs) -> Result<u8, Error> {
     } else {
         index::read(path).map_err(|error| Error::BadInput(error.to_string()))?
     };
+    let picture = Picture {
+        title: args.title.clone(),
+        histogram: args.chart,
+        metrics: metrics("--metric", &args.metric)?,
+    };
     match (index, &args.picture) {
         (None, None) => {
             let (names, missing) = StoredRun::read(path)?.remake(path)?;
             let left_out = missing.iter().map(|missing| format!("Left out: {}\n", printable(missing)));
             output::print(&left_out.fold(made_message(path, &names), |text, line| text + &line))
         }
-        (None, Some(_)) if !args.metric.is_empty() => {
-            let problem =
-                format!("--metric: {} is the result of a single run, not of a matrix", path.display());
-            return Err(Error::BadInput(problem));
-        }
         (None, Some(file)) => {
             let StoredRun { result, kept, .. } = StoredRun::read(path)?;
-            match args.chart {
-                None => save(file, answers_chart(&result, &kept.records), "the run has no metrics"),
-                Some(chart) => {
-                    let why = kept.missing.first().map_or(chart.without_samples(), String::as_str);
-                    save(file, distribution_chart(chart, &result, &kept.records), why)
+            let why = match (args.chart, kept.missing.first()) {
+                _ if !args.metric.is_empty() => {
+                    "--metric needs two variants or cells that have the metric: leave it out, or use --chart"
                 }
-            }
+                (_, Some(missing)) => missing,
+                (Some(chart), None) => chart.without_samples(),
+                (None, None) => "the run has no metrics",
+            };
+            save(file, picture.of_result(&result, &kept.records), why)
         }
-        (Some(_), Some(_)) if args.chart.is_some() => {
+        (Some(index), Some(_)) if args.chart.is_some() && !index.has_one_scenario() => {
             let problem = format!(
-                "--chart: {} has several runs: name the directory of one, or use --metric",
+                "--chart: {} has several cells: name the directory of one run, or use --metric",
                 path.display()
             );
             return Err(Error::BadInput(problem));
         }
+        (Some(index), None) if index.diff_answer.is_some() => {
+            return Err(Error::BadInput(format!(
+                "{} has only the report of a diff: repeat diff, or add --picture",
+                path.display()
+            )));
+        }
         (Some(index), None) => remake_all(path, index),
         (Some(index), Some(file)) => {
-            let metrics = metrics("--metric", &args.metric)?;
-            if let Some(missing) = metrics.iter().find(|metric| !index.has(metric)) {
+            if let Some(missing) = picture.metrics.iter().find(|metric| !index.has(metric)) {
                 let problem =
-                    format!("--metric {}: no run has it. metrics.csv lists those that exist", missing.name);
+                    format!("--metric {}: no run has it. summary.csv lists those that exist", missing.name);
                 return Err(Error::BadInput(problem));
             }
-            save(file, matrix_chart(&index, &metrics), "no valid run has a value above 0")
+            let merged = kept_histograms(&index, |name| results::read(path, name).ok().flatten());
+            let why = args
+                .chart
+                .map_or("a chart needs two valid variants or cells with a value above 0", |chart| {
+                    chart.without_samples()
+                });
+            save(file, picture.of_index(&index, &merged), why)
         }
     }?;
     Ok(DONE)
@@ -120,7 +136,7 @@ fn remake_load_test(file: &Path, args: &ReportArgs) -> Result<(), Error> {
     }
     let result = rumormill_load::files::read(file)?;
     if let Some(picture) = &args.picture {
-        return save(picture, result.chart(), "no step has finished");
+        return save(picture, result.chart(args.title.as_deref()), "a chart needs two finished steps");
     }
     let directory = file.parent().unwrap_or(file);
     let names = RunDirectory::existing(directory).write_all(result.exports())?;
@@ -145,7 +161,7 @@ fn remake_all(path: &Path, mut index: Index) -> Result<(), Error> {
         }
         let run = StoredRun::read(&run_path)?;
         *entry = IndexEntry::new(entry.directory.clone(), entry.cell.clone(), entry.repetition, entry.seed);
-        entry.finish(&run.result);
+        index.add(number, &run.result);
         merged.add(&index, &run.result, &run.kept.records);
         finished += 1;
         for missing in run.remake(&run_path)?.1 {
@@ -164,31 +180,7 @@ fn made_message(path: &Path, names: &[String]) -> String {
     format!("Made in {}: {}\n", path.display(), names.join(", "))
 }
 
-/// The data of a run in its directory.
-struct StoredRun {
-    result: RunResult,
-    /// The text of `result.json`.
-    json: String,
-    kept: Kept,
-}
-
 impl StoredRun {
-    fn read(path: &Path) -> Result<Self, Error> {
-        let (result, json) = Self::result(path).map_err(|why| {
-            Error::BadInput(format!("{} is not a readable result: {why}", path.join(RESULT).display()))
-        })?;
-        let kept = kept(&result, |name| read(path, name).map_err(std::io::Error::other))
-            .map_err(|why| Error::BadInput(format!("in {}: {why}", path.display())))?;
-        Ok(Self { result, json, kept })
-    }
-
-    fn result(path: &Path) -> anyhow::Result<(RunResult, String)> {
-        let text =
-            String::from_utf8(read(path, RESULT)?.context("it is not there; give the directory of a run")?)?;
-        let json: Value = serde_json::from_str(&text)?;
-        Ok((RunResult::read(&json)?, text))
-    }
-
     /// Writes the files. Returns their names, and a list of missing data.
     fn remake(self, path: &Path) -> Result<(Vec<String>, Vec<String>), Error> {
         let Self { result, json, kept } = self;
@@ -206,19 +198,4 @@ fn save(file: &Path, drawn: Option<String>, why: &str) -> Result<(), Error> {
     let drawn = drawn.ok_or_else(|| Error::BadInput(format!("--picture: {why}")))?;
     save_chart(file, &drawn)?;
     output::print(&format!("Made {}\n", file.display()))
-}
-
-/// Reads a file of the run, if it exists.
-fn read(directory: &Path, name: &str) -> anyhow::Result<Option<Vec<u8>>> {
-    let path = directory.join(name);
-    match fs::metadata(&path) {
-        Ok(found) if !found.is_file() => bail!("it is not a file"),
-        Ok(found) if found.len() > FILE_BYTES_MAX => bail!("it is too large"),
-        Ok(_) => {}
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(error.into()),
-    }
-    let mut content = Vec::new();
-    File::open(&path)?.take(FILE_BYTES_MAX).read_to_end(&mut content)?;
-    Ok(Some(content))
 }

@@ -22,7 +22,8 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill run --nodes 100 --duration 30s --rate 100
   rumormill run --nodes 50 --values mine.jsonl --state-size 10kB --rate 2/min/node
-  rumormill run --preset idle --nodes 500
+  rumormill run --preset idle --on sim --nodes 100,1k,10k
+  rumormill run --preset crash --on sim --set node.protocol_period=1s,2s,4s --require 'detection <= 20s'
   rumormill run --preset crash --print > crash.toml
   rumormill run crash.toml --set network.loss=0.01
   rumormill run --preset crash --on sim --protocol consul --config /etc/consul.d/consul.hcl
@@ -33,7 +34,8 @@ pub(crate) const MORE_EXAMPLES: &str = "\
 Examples:
   rumormill run --nodes 100 --duration 30s --rate 100
   rumormill run --nodes 50 --values mine.jsonl --state-size 10kB --rate 2/min/node
-  rumormill run --preset idle --nodes 500
+  rumormill run --preset idle --on sim --nodes 100,1k,10k
+  rumormill run --preset crash --on sim --set node.protocol_period=1s,2s,4s --require 'detection <= 20s'
   rumormill run --preset crash --print > crash.toml
   rumormill run crash.toml --set node.protocol_period=500ms --set node.probe_timeout=200ms
   rumormill run --preset crash --on sim --protocol consul --config /etc/consul.d/consul.hcl
@@ -138,7 +140,7 @@ impl RunArgs {
         self.fleet.imply_backend(&mut self.options.backend);
         self.options.source.built_in = Some(DEFAULT_SCENARIO);
         let mut builder = self.options.base(self.protocol.as_slice(), registry)?;
-        let user_config = self.options.scenario.apply(&mut builder)?;
+        let user_config = self.options.scenario.apply_with_lists(&mut builder)?;
         let chosen_clock =
             clock::choose(ClockRule::ByMachine, false, &mut builder, &self.options.backend, registry)?;
         Ok(Prepared { matrix: warm_up::with_steady_default(builder)?, user_config, chosen_clock })

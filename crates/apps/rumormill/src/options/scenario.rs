@@ -9,11 +9,12 @@ use clap::Args;
 use humantime::format_duration;
 use rumormill_config::UserConfig;
 use rumormill_harness::{Error, Registry};
+use rumormill_metrics::Strategy;
 use rumormill_protocol::parse_bytes_per_second;
 use rumormill_scenario::{ScenarioBuilder, ValueFile, presets};
 use rumormill_sweep::files::{read_text, result::SCENARIO};
 
-use super::{config, value_file, values::time};
+use super::{config, lists, value_file, values::time};
 use crate::terminal::output;
 
 /// The source of a scenario. Options then change single keys.
@@ -50,13 +51,13 @@ impl Source {
 /// Changes of single keys of a scenario. Numbers stay text, because the scenario validates them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct ScenarioOptions {
-    /// Number of nodes (cluster.nodes)
+    /// Number of nodes, or a list such as 100,1k,10k (cluster.nodes)
     #[arg(short, long, value_name = "N", allow_negative_numbers = true)]
     pub(crate) nodes: Option<String>,
     /// Length of the measured phase, such as 30s (phases.measure)
     #[arg(short, long, alias = "seconds", value_name = "TIME", allow_negative_numbers = true, value_parser = time)]
     pub(crate) duration: Option<Duration>,
-    /// Writes per second in the whole cluster, such as 10. For each node that writes: 0.1/node or 1/min/node (workload.writes_per_second)
+    /// Writes per second in the whole cluster, such as 10 or the list 1,10,100. For each node that writes: 0.1/node or 1/min/node (workload.writes_per_second)
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     pub(crate) rate: Option<String>,
     /// Data and writes of a real application: services, heartbeats, config or blocks. Other options change it further (workload.name)
@@ -66,7 +67,7 @@ pub(crate) struct ScenarioOptions {
     #[arg(long, value_name = "json|random|FILE")]
     pub(crate) values: Option<PathBuf>,
     /// Size of each value, such as 1kB. The values of a file keep their own sizes (cluster.value_bytes, workload.write_bytes)
-    #[arg(long, value_name = "SIZE", allow_negative_numbers = true)]
+    #[arg(long, alias = "payload", value_name = "SIZE", allow_negative_numbers = true)]
     pub(crate) value_size: Option<String>,
     /// Size of all values that one node owns, such as 10kB. It sets the number of keys (cluster.state_bytes)
     #[arg(long, value_name = "SIZE", allow_negative_numbers = true)]
@@ -83,14 +84,32 @@ pub(crate) struct ScenarioOptions {
     /// Gossip settings of the product in --protocol: its own file or directory, Helm values, or a plain file of flags or variables; may be repeated
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Vec<PathBuf>,
-    /// Sets any key of the scenario, such as network.loss=1%; may be repeated. rumormill keys lists them
+    /// Sets any key of the scenario, such as network.loss=1%, or a list such as network.loss=0,1%,5%; may be repeated. rumormill keys lists them
     #[arg(long, value_name = "KEY=VALUE")]
     pub(crate) set: Vec<String>,
 }
 
 impl ScenarioOptions {
-    /// Applies first the workload and the named options, then the configuration files, then `--set` in the given order. Returns the keys that the files have.
+    /// Like [`apply_with_lists`](Self::apply_with_lists), for a command that has only one scenario.
     pub(crate) fn apply(&self, builder: &mut ScenarioBuilder) -> Result<UserConfig, Error> {
+        let user_config = self.apply_with_lists(builder)?;
+        let named = self
+            .named_options()
+            .into_iter()
+            .filter_map(|named| Some(format!("{} {}", named.option, named.value?)));
+        match named
+            .chain(self.set.iter().map(|setting| format!("--set {setting}")))
+            .find(|option| lists::items(option).len() > 1)
+        {
+            Some(option) => Err(Error::BadInput(format!(
+                "{option}: only run, compare and load take a list: give one value"
+            ))),
+            None => Ok(user_config),
+        }
+    }
+
+    /// Applies first the workload and the named options, then the configuration files, then `--set` in the given order. Returns the keys that the files have.
+    pub(crate) fn apply_with_lists(&self, builder: &mut ScenarioBuilder) -> Result<UserConfig, Error> {
         if let Some(rate) = self.rate.as_deref().filter(|rate| parse_bytes_per_second(rate).is_ok()) {
             return Err(Error::BadInput(format!(
                 "--rate {rate}: give writes per second, or limit the bandwidth with --set network.rate={rate}"
@@ -105,7 +124,16 @@ impl ScenarioOptions {
         }
         self.apply_values(builder)?;
         for NamedOption { option, key, value } in self.named_options() {
-            set_if_given(builder, option, key, value.as_deref())?;
+            match value {
+                // One list is enough, because writes then have the size of the other values.
+                Some(sizes) if key == "workload.write_bytes" && lists::items(&sizes).len() > 1 => {
+                    builder.remove(key);
+                }
+                Some(value) => {
+                    set_value_or_list(builder, &format!("{option} {value}"), &format!("{key}={value}"))?;
+                }
+                None => {}
+            }
         }
         let mut user_config = UserConfig::default();
         if !self.config.is_empty() {
@@ -118,7 +146,7 @@ impl ScenarioOptions {
             user_config = config::apply(builder, &self.config)?;
         }
         for setting in settings {
-            set(builder, &format!("--set {setting}"), setting)?;
+            set_value_or_list(builder, &format!("--set {setting}"), setting)?;
         }
         for warning in builder.warnings() {
             output::print_notes(&format!("Warning: {warning}\n"));
@@ -247,6 +275,8 @@ fn advice_for_unreadable_file(path: &Path, builder: &ScenarioBuilder) -> String 
         "--preset"
     } else if word.contains('=') {
         "--set"
+    } else if word.split(',').all(|name| name.parse::<Strategy>().is_ok()) {
+        "compare --variants"
     } else if word.parse::<u32>().is_ok() {
         "--nodes"
     } else if path.extension().is_none() && builder.protocols().find(&word).is_ok() {
@@ -257,6 +287,27 @@ fn advice_for_unreadable_file(path: &Path, builder: &ScenarioBuilder) -> String 
         return "give a scenario file, or one of rumormill run --list with --preset".to_owned();
     };
     format!("did you mean {option} {word}?")
+}
+
+/// Like [`set`], but commas make a list.
+fn set_value_or_list(builder: &mut ScenarioBuilder, option: &str, setting: &str) -> Result<(), Error> {
+    let (key, value) = setting.split_once('=').unwrap_or_default();
+    let items = lists::items(value);
+    let applied = if items.len() > 1 {
+        lists::set(builder, option, key.trim(), &items)
+    } else {
+        set(builder, option, setting)
+    };
+    applied.map_err(|error| {
+        let is_valid = |text: &str| builder.clone().set(&format!("{key}={text}")).is_ok();
+        let numbers = items.iter().filter(|item| item.parse::<f64>().is_ok() && !is_valid(item));
+        let mut with_units =
+            numbers.flat_map(|number| ["ms", "s", "mbit"].map(|unit| format!("{number}{unit}")));
+        match with_units.find(|text| is_valid(text)) {
+            Some(example) => Error::BadInput(format!("{error}; add a unit, as in {example}")),
+            None => error,
+        }
+    })
 }
 
 /// Applies a setting such as `seed=3`. An error begins with `option`, the words that the user typed.

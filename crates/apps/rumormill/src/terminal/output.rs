@@ -1,7 +1,7 @@
 //! Output to standard output and standard error. Control characters are escaped here, because texts can come from
 //! programs, files and other hosts.
 
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, ErrorKind, IsTerminal, Write};
 
 use rumormill_harness::Error;
 use rumormill_protocol::{printable, printable_lines};
@@ -9,8 +9,24 @@ use rumormill_sweep::files::failed;
 
 /// Prints to standard output. A closed pipe is not an error.
 pub(crate) fn print(text: &str) -> Result<(), Error> {
+    write(&printable_lines(text))
+}
+
+/// Prints the report of a study, with colours on a terminal.
+pub(crate) fn print_answer(text: &str) -> Result<(), Error> {
+    write(&super::colour::paint(&printable_lines(text)))
+}
+
+/// Prints broken limits to standard error, unless the terminal already shows their block.
+pub(crate) fn print_broken_limits(sentences: &[String], is_json: bool) {
+    if is_json || !io::stdout().is_terminal() {
+        sentences.iter().for_each(|sentence| print_error(sentence));
+    }
+}
+
+fn write(text: &str) -> Result<(), Error> {
     let mut out = io::stdout().lock();
-    match out.write_all(printable_lines(text).as_bytes()).and_then(|()| out.flush()) {
+    match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => {
             Err(failed("cannot write to standard output", &error))
         }

@@ -1,6 +1,8 @@
 use std::{
+    collections::VecDeque,
     fmt::Write as _,
     io::{self, IsTerminal, Write},
+    ops::Range,
     time::{Duration, Instant},
 };
 
@@ -40,6 +42,9 @@ pub(crate) struct Display<W: Write> {
     phase: Phase,
     status: Option<LiveStatus>,
     live: LiveView,
+    /// The part of the bar that belongs to the present variant, and the ends of the next parts.
+    part: Range<f64>,
+    part_ends: VecDeque<f64>,
 }
 
 /// How progress is shown.
@@ -81,6 +86,8 @@ impl<W: Write> Display<W> {
             phase: Phase::Boot,
             status: None,
             live: LiveView::default(),
+            part: 0.0..1.0,
+            part_ends: VecDeque::new(),
         }
     }
 
@@ -93,11 +100,28 @@ impl<W: Write> Display<W> {
         }
     }
 
+    /// Divides the bar among the next variants. Each ends at one of these shares.
+    pub(crate) fn plan_shares(&mut self, ends: &[f64]) {
+        self.part_ends = ends.iter().copied().collect();
+    }
+
+    /// Moves the bar to this share of the present variant.
+    fn advance(&self, done: f64) {
+        let share = self.part.start + done * (self.part.end - self.part.start);
+        self.bar.set_position((share * STEPS as f64) as u64);
+    }
+
     /// Begins the progress of a variant.
     pub(crate) fn begin(&mut self, variant: String) {
         self.variant = printable(&variant);
         self.course = None;
-        self.bar.reset();
+        if let Some(end) = self.part_ends.pop_front() {
+            self.part = if self.part.end < end { self.part.end } else { 0.0 }..end;
+        }
+        if self.bar.is_finished() {
+            self.bar.reset();
+        }
+        self.advance(0.0);
         if self.style == Style::Bar {
             // The clock runs while the nodes start, before the first status.
             self.bar.enable_steady_tick(CLOCK_EVERY);
@@ -113,7 +137,7 @@ impl<W: Write> Display<W> {
             units::count(total),
             elapsed.as_secs()
         );
-        self.bar.set_position(STEPS * done / total.max(1));
+        self.advance(done as f64 / total.max(1) as f64);
         self.show(line, elapsed);
     }
 
@@ -203,7 +227,7 @@ impl<W: Write> Display<W> {
             self.course = Some((Instant::now(), left));
         }
         if let Some(done) = self.done_share(status) {
-            self.bar.set_position((done * STEPS as f64) as u64);
+            self.advance(done);
         }
         self.status = Some(*status);
         self.live.record(status);

@@ -81,7 +81,7 @@ fn a_run_has_the_name_of_its_product_and_shows_three_histograms() {
             let lines: Vec<_> = block.lines().collect();
             assert!(["p50 ", "p90 ", "p99 ", "max "].iter().all(|key| lines[1].contains(key)), "{text}");
             assert!(lines[2].starts_with("  up to "), "{text}");
-            assert!(home.path().join(format!("out/{name}.{file}.hgrm")).exists());
+            assert!(home.path().join(format!("out/histograms/{name}.{file}.hgrm")).exists());
         }
     }
 }

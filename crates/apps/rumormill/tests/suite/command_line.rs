@@ -46,7 +46,7 @@ fn the_help_lists_each_protocol_product_and_preset() {
 fn shared_options_set_the_same_keys_in_each_command() {
     for command in ["run", "compare", "hunt"] {
         let line = format!(
-            "{command} -n 1,200 --rate 100 --topology three-zones --seed 7 --set network.loss=5% --print"
+            "{command} -n 1.2k --rate 100 --topology three-zones --seed 7 --set network.loss=5% --print"
         );
         let scenario: toml::Table = printed(&line, 0).parse().expect("a scenario");
         assert_eq!(scenario["cluster"]["nodes"].as_integer(), Some(1_200), "{command}");

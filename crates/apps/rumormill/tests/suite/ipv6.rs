@@ -57,7 +57,7 @@ fn a_simulated_packet_is_20_bytes_longer_and_nothing_else_changes() {
     let compared = support::output(home.path(), "diff message-4 message-6");
     let text = String::from_utf8_lossy(&compared.stdout).into_owned();
     assert_eq!(compared.status.code(), Some(4), "{text}");
-    assert!(text.contains("the version of IP of \"rumormill\" is 4 in OLD and 6 in NEW"), "{text}");
+    assert!(text.contains("network.ip is 4 in OLD and 6 in NEW"), "{text}");
     assert!(support::output(home.path(), "diff message-6 message-6").status.success());
 }
 

@@ -20,10 +20,7 @@ fn a_broken_limit_stands_in_the_result_and_fails_its_test() {
         (&limits[0]["kept"], &limits[1]),
         (&json!(false), &json!({ "limit": "bandwidth<1GB/s", "kept": true }))
     );
-    assert!(
-        read("one/result.md").contains("Limits: **broken**")
-            && read("one/report.html").contains("Broken limits")
-    );
+    assert!(read("one/result.md").contains("Limits: **broken**") && read("one/report.html").contains('✗'));
     let counts = || ["<testcase ", "<failure "].map(|tag| read("ci/limits.xml").matches(tag).count());
     assert_eq!(counts(), [2, 1]);
 

@@ -23,6 +23,7 @@ mod junit;
 mod layers;
 mod league;
 mod limits;
+mod lists;
 mod load;
 mod main_table;
 mod overwrite;

@@ -93,10 +93,10 @@ fn repetitions_have_a_narrow_table_without_empty_rows() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let (text, _) = run(home.path(), "--preset crash --nodes 20 --repetitions 2 --seconds 20");
     let table = text.split("\n\n").nth(1).expect("a table");
-    assert!(table.contains("bandwidth") && table.contains("Bandwidth (sent per node), mean"), "{text}");
+    assert!(table.contains("bandwidth: sent per node"), "{text}");
     assert!(!table.contains('–') && !table.contains("Cost") && !table.contains("missing"), "{text}");
     assert!(table.lines().all(|line| line.chars().count() <= 100), "{text}");
-    assert_eq!(table.matches("Bandwidth (sent per node), mean").count(), 1, "{text}");
+    assert_eq!(table.matches("rumormill").count(), 1, "{text}");
 }
 
 #[test]

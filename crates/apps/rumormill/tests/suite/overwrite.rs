@@ -188,7 +188,7 @@ fn a_matrix_replaces_an_earlier_one_only_when_it_is_complete() {
     assert_eq!(earlier.len(), 2);
     let are_kept =
         |now: &BTreeMap<String, Vec<u8>>| earlier.iter().all(|(path, result)| now.get(path) == Some(result));
-    for (how, text) in [("--overwrite --jobs 2", "finished 001"), ("--resume", "finished before")] {
+    for (how, text) in [("--overwrite --jobs 1", "run 2 of 2"), ("--resume", "finished before")] {
         assert_eq!(end(begin(home, &run("endless", how), text), "-KILL"), None);
         let now = results(&out);
         assert!(now.len() == 3 && are_kept(&now), "{how}: {:?}", now.keys());

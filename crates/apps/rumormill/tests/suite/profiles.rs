@@ -10,10 +10,11 @@ const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
 const UNMEASURED_CRATES: [&str; 4] = ["config", "report", "scenario", "sweep"];
 
 /// Direct dependencies of the measured crates that only read settings, create certificates or directories, or serve the user.
-const UNMEASURED_LIBRARIES: [&str; 9] = [
+const UNMEASURED_LIBRARIES: [&str; 10] = [
     "anyhow",
     "axum",
     "clap_complete",
+    "console",
     "csv",
     "indicatif",
     "rcgen",

@@ -12,36 +12,49 @@ fn rumormill(home: &Path, arguments: &[&str]) -> (Option<i32>, String) {
     (output.status.code(), String::from_utf8(printed).expect("text"))
 }
 
+/// The files of a result and its histograms, by their names.
 fn files(directory: &Path) -> BTreeMap<String, Vec<u8>> {
     let entries = fs::read_dir(directory).expect("the directory is there");
     entries
+        .chain(fs::read_dir(directory.join("histograms")).into_iter().flatten())
+        .map(|entry| entry.expect("an entry"))
+        .filter(|entry| entry.file_name() != "histograms")
         .map(|entry| {
-            let entry = entry.expect("an entry");
             let content = fs::read(entry.path()).expect("a file");
             (entry.file_name().into_string().expect("text"), content)
         })
         .collect()
 }
 
-/// If the chart differs, update it with `rumormill report bench-results/compare-10000
-/// --picture docs/images/compare-10000.svg --chart bandwidth`.
+/// If the chart differs, draw it again with the command of the README.
 #[test]
 fn the_chart_in_the_readme_matches_the_kept_result() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
-    let kept = root.join("bench-results/compare-10000");
+    let kept = root.join("bench-results/sizes-and-rates");
+    let title = "Full state grows with the nodes, and deltas with the writes";
     let (code, printed) = rumormill(
         home.path(),
-        &["report", &kept.display().to_string(), "--picture", "p.svg", "--chart", "bandwidth"],
+        &[
+            "report",
+            &kept.display().to_string(),
+            "--picture",
+            "p.svg",
+            "--metric",
+            "bandwidth",
+            "--title",
+            title,
+        ],
     );
     assert_eq!((code, printed.as_str()), (Some(0), "Made p.svg\n"));
     let drawn = fs::read_to_string(home.path().join("p.svg")).expect("it was made");
-    let committed = fs::read_to_string(root.join("docs/images/compare-10000.svg")).expect("it is committed");
-    assert!(drawn == committed, "docs/images/compare-10000.svg is not what the kept result gives");
+    let committed =
+        fs::read_to_string(root.join("docs/images/sizes-and-rates.svg")).expect("it is committed");
+    assert!(drawn == committed, "docs/images/sizes-and-rates.svg is not what the kept result gives");
     let (_, rest) = drawn.split_once("aria-label=\"").expect("an alternative text");
     let (words, _) = rest.split_once('"').expect("they end");
     let readme = fs::read_to_string(root.join("README.md")).expect("it is there");
-    let image = format!("![{words}](docs/images/compare-10000.svg)");
+    let image = format!("![{words}](docs/images/sizes-and-rates.svg)");
     assert!(readme.contains(&image), "README should show {image}");
 }
 
@@ -66,7 +79,7 @@ fn a_run_without_writes_has_a_chart() {
     let (code, printed) = rumormill(home.path(), &["report", "idle", "--picture", "p.svg"]);
     assert_eq!(code, Some(0), "{printed}");
     let picture = fs::read_to_string(home.path().join("p.svg")).expect("it was made");
-    assert!(picture.contains("sent per node"), "{picture}");
+    assert!(picture.contains("one node sends"), "{picture}");
     let (code, printed) = rumormill(home.path(), &["report", "idle", "--picture", "p.gif"]);
     assert_eq!(code, Some(2));
     assert!(printed.contains("must end in .svg, .pdf or .png") && printed.lines().count() == 1, "{printed}");
@@ -187,10 +200,11 @@ fn report_regenerates_the_files_of_a_run() {
             "rumormill.hlog",
             "scenario.toml",
             "series.csv",
+            "summary.csv",
             "writes.csv"
         ]
     );
-    for name in ["report.html", "result.md", "metrics.prom", "rumormill.convergence.hgrm"] {
+    for name in ["report.html", "result.md", "metrics.prom", "histograms/rumormill.convergence.hgrm"] {
         fs::remove_file(home.path().join("r").join(name)).expect("it is there");
     }
     let (code, printed) = rumormill(home.path(), &["report", "r"]);
@@ -206,13 +220,14 @@ fn report_writes_what_a_result_without_its_other_files_allows() {
     let (code, printed) = rumormill(home.path(), &["report", "."]);
     assert_eq!(code, Some(0), "{printed}");
     assert!(
-        printed.contains("Left out: full.hlog is missing") && printed.contains("series.csv is missing"),
+        printed.contains("Left out: histograms/full.hlog is missing")
+            && printed.contains("series.csv is missing"),
         "{printed}"
     );
     let made = files(home.path());
     assert_eq!(
         made.keys().collect::<Vec<_>>(),
-        ["metrics.prom", "report.html", "result.json", "result.md", "writes.csv"]
+        ["metrics.prom", "report.html", "result.json", "result.md", "summary.csv", "writes.csv"]
     );
 }
 

@@ -71,7 +71,13 @@ impl Experiment {
         progress.say(&format!(
             "{name}: {nodes} nodes {place}, at most {duration_max}{of_clock} besides booting and settling"
         ));
-        if let Some(problem) = self.idle_settings(registry) {
+        self.warn(registry, progress);
+    }
+
+    /// The warnings of [`announce`](Self::announce).
+    pub fn warn(&self, registry: &Registry, progress: &mut dyn Progress) {
+        let name = &self.scenario.name;
+        if let Some(problem) = self.idle_settings(registry).filter(|_| self.scenario.epidemic.is_none()) {
             progress.say(&format!("{name}: {problem}"));
         }
         if let Some(sentence) = self.long_variants() {
@@ -95,7 +101,11 @@ impl Experiment {
         let mut long = Vec::new();
         let mut others = Vec::new();
         for variant in self.variants.iter().filter(|variant| variant.replication.is_some()) {
-            match variant.backend.stepped_duration(variant).filter(|duration| *duration > LONG_VARIANT) {
+            let is_stepped = variant.scenario.clock() == Some(Clock::Stepped);
+            match is_stepped
+                .then(|| variant.backend.wall_time(variant))
+                .filter(|duration| *duration > LONG_VARIANT)
+            {
                 Some(duration) => {
                     let whole_minutes = Duration::from_secs(duration.as_secs() / 60 * 60);
                     long.push(format!("{} takes about {}", variant.name, format_duration(whole_minutes)));

@@ -23,6 +23,11 @@ impl Interval {
         Self::around(mean, NORMAL_95 * error)
     }
 
+    /// The standard error for which [`with_error`](Self::with_error) gives this interval.
+    pub fn error(&self) -> f64 {
+        (self.high - self.mean) / NORMAL_95
+    }
+
     /// The interval that reaches `half` to both sides.
     pub(crate) fn around(mean: f64, half: f64) -> Self {
         Self { mean, low: (mean - half).max(0.0), high: mean + half }

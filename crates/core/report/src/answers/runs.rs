@@ -16,48 +16,81 @@ use super::{
     questions::{DETECTION, OTHERS, PARTITION, RECOVERY, REFUSED, Times, WRITES},
 };
 use crate::{
-    Index,
-    estimates::{VariantRuns, cells},
-    strategies,
+    Header, Index,
+    estimates::VariantRuns,
+    study::{
+        Shape, Study,
+        choice::{Choice, choices},
+        curve, map, ratio,
+    },
 };
 
 const UNSERVED: MetricSpec = shards::UNSERVED.at(P50);
 
-/// Summarises many runs. Diverged nodes and lost keys come first.
-pub(crate) fn summarise_index(index: &Index) -> String {
-    let rows: Vec<_> = cells(index).into_iter().flatten().collect();
-    let mut findings = Vec::new();
-    for (metric, finding) in [(DIVERGED, "the data of nodes has diverged"), (LOST_KEYS, "keys are lost")] {
-        let runs = rows.iter().flat_map(|row| &row.runs);
-        let counts: Vec<f64> = runs.filter_map(|(_, run)| run.metric_value(&metric.path())).collect();
-        let damaged = counts.iter().filter(|count| **count > 0.0).count();
-        if damaged > 0 {
-            findings.push(format!("{finding} in {damaged} of {} checked runs", counts.len()));
-        }
-    }
-    let summary = summarise_runs(index);
-    if findings.is_empty() { summary } else { format!("At the end, {}. {summary}", findings.join(", and ")) }
+/// The answer of many runs with their conditions.
+pub(crate) fn index_header(index: &Index) -> Header {
+    let mut conditions = Vec::from_iter(index.conditions.as_ref().map(ToString::to_string));
+    conditions.extend((index.repetitions > 1).then(|| format!("{} seeds", index.repetitions)));
+    let answer = index.diff_answer.clone().unwrap_or_else(|| summarise(&Study::new(index)));
+    Header::new(&answer, conditions.join(", "))
 }
 
-/// Tells what happened or the range of costs, and then how many runs are valid. If some are not, this comes first.
-fn summarise_runs(index: &Index) -> String {
-    let finished = index.runs.iter().filter_map(|run| run.verdict);
-    let valid = finished.filter(|status| status.is_valid()).count();
-    let runs = format!("{valid} of {} runs are valid.", index.runs.len());
-    let mut rows: Vec<_> = cells(index).into_iter().flatten().filter(VariantRuns::is_valid).collect();
-    let answer = match &rows[..] {
-        [] => return runs,
-        [only] => repetition_sentences(only),
-        _ => {
-            rows.retain(|row| row.estimate(&WIRE.path()).is_some());
-            strategies::answer_of_repetitions(&rows).unwrap_or_else(|| costs(&rows))
+/// Damaged data comes first, and so does the number of valid runs if some are not.
+fn summarise(study: &Study<'_>) -> String {
+    let runs = &study.index.runs;
+    let valid = runs.iter().filter_map(|run| run.verdict).filter(|status| status.is_valid()).count();
+    let mut sentences = vec![Choice::answer(&choices(study.index)).or_else(|| answer(study))];
+    sentences
+        .insert(usize::from(valid == runs.len()), Some(format!("{valid} of {} runs are valid.", runs.len())));
+    let damage =
+        findings(study, &[(DIVERGED, "the data of nodes has diverged"), (LOST_KEYS, "keys are lost")]);
+    sentences.insert(0, damage.map(|damage| format!("At the end, {damage}.")));
+    let failures = [
+        (FALSE_DEATHS, "live nodes were declared dead"),
+        (UNCONVERGED, "some node lacked a write"),
+        (UNDETECTED, "some node missed a dead one"),
+    ];
+    sentences.push(
+        findings(study, &failures)
+            .filter(|_| study.rows().count() > 1)
+            .map(|failures| format!("But {failures}.")),
+    );
+    let missing = study.cells.iter().filter(|rows| rows.is_empty()).count();
+    sentences.push(
+        (missing > 0).then(|| format!("{missing} of {} cells have no finished run.", study.cells.len())),
+    );
+    sentences.into_iter().flatten().filter(|sentence| !sentence.is_empty()).collect::<Vec<_>>().join(" ")
+}
+
+/// Counts the runs in which each of these metrics is above 0, or names their variants. `None` if there are none.
+fn findings(study: &Study<'_>, metrics: &[(MetricSpec, &str)]) -> Option<String> {
+    let mut findings = Vec::new();
+    for (metric, finding) in metrics {
+        let runs = study.rows().flat_map(|row| &row.runs);
+        let counts: Vec<f64> = runs.filter_map(|(_, run)| run.metric_value(&metric.path())).collect();
+        let hits = counts.iter().filter(|count| **count > 0.0).count();
+        if hits > 0 && study.has_variants() {
+            let mut names = study.variants();
+            let has_hit = |row: &VariantRuns<'_>| runs_with(row, *metric).is_some();
+            names.retain(|name| study.rows().any(|row| row.variant == *name && has_hit(row)));
+            findings.push(format!("{finding} with {}", names.join(", ")));
+        } else if hits > 0 {
+            findings.push(format!("{finding} in {hits} of {} checked runs", counts.len()));
         }
-    };
-    match answer.as_str() {
-        "" => runs,
-        _ if valid < index.runs.len() => format!("{runs} {answer}"),
-        _ => format!("{answer} {runs}"),
     }
+    (!findings.is_empty()).then(|| findings.join(", and "))
+}
+
+fn answer(study: &Study<'_>) -> Option<String> {
+    if let [only] = &study.rows().collect::<Vec<_>>()[..] {
+        return only.is_valid().then(|| repetition_sentences(only));
+    }
+    let answer = match study.shape() {
+        Shape::Ratio => ratio::answer(study),
+        Shape::Curve(parameter) => curve::answer(study, parameter),
+        Shape::Map(_) | Shape::Table => map::answer(study).filter(|_| study.has_variants()),
+    };
+    answer.or_else(|| extremes(study))
 }
 
 /// Sentences about the repetitions of one scenario.
@@ -136,20 +169,15 @@ fn outage(row: &VariantRuns<'_>) -> Option<String> {
     ))
 }
 
-/// The cheapest and the most expensive of several settings or protocols.
-fn costs(rows: &[VariantRuns<'_>]) -> String {
-    let Some(cheapest) = rows.iter().min_by(|a, b| mean_bandwidth(a).total_cmp(&mean_bandwidth(b))) else {
-        return String::new();
-    };
-    let dearest =
-        rows.iter().max_by(|a, b| mean_bandwidth(a).total_cmp(&mean_bandwidth(b))).unwrap_or(cheapest);
-    let least = units::bytes_per_second(mean_bandwidth(cheapest));
-    let most = units::bytes_per_second(mean_bandwidth(dearest));
-    format!("Each node sends {least} ({}) to {most} ({}).", cheapest.name(), dearest.name())
-}
-
-fn mean_bandwidth(row: &VariantRuns<'_>) -> f64 {
-    row.estimate(&WIRE.path()).map_or(0.0, |wire| wire.interval.mean)
+/// The rows with the lowest and the highest value of the main metric.
+fn extremes(study: &Study<'_>) -> Option<String> {
+    let metric = &study.metric;
+    let mut rows: Vec<_> = study.rows().filter_map(|row| Some((row, row.valid_estimate(metric)?))).collect();
+    rows.sort_by(|(_, left), (_, right)| left.interval.mean.total_cmp(&right.interval.mean));
+    let [least, most] = [rows.first()?, rows.last()?]
+        .map(|(row, value)| format!("{} ({})", value.shown(metric.unit), study.name(row, &[])));
+    let start = if metric.is(WIRE) { "Each node sends".to_owned() } else { format!("{}:", metric.label) };
+    Some(format!("{start} {least} to {most}."))
 }
 
 /// A mean number of false deaths with few digits, because it depends on chance.

@@ -43,7 +43,7 @@ pub(super) fn bars(width: f64, bars: &[Bar]) -> Svg {
     for (index, bar) in bars.iter().enumerate() {
         let top = ROW * index as f64;
         let length = ((width - names - values) * bar.value / largest).max(1.0);
-        let class = match bar.variant {
+        let class = match bar.colour {
             Some(index) => format!("fill {}", colour(index)),
             None if bar.is_main => "bar main".to_owned(),
             None => "bar".to_owned(),

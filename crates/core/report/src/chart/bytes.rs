@@ -4,9 +4,9 @@ use rumormill_protocol::units;
 use super::{
     Chart, VARIANTS_MAX, WIDTH,
     answer::bars,
-    frame,
-    rows::{BAR, ROW, Row, draw_labels, rows},
+    rows::{BAR, ROW, draw_labels},
     svg::{Anchor, Svg},
+    variant_colours,
 };
 use crate::chart_bar::{Bar, bar};
 
@@ -16,32 +16,6 @@ const CAUSES: usize = 8;
 /// Height of the name above the layers of a variant.
 const NAME: f64 = 20.0;
 
-/// The wire bytes of each variant on a common axis.
-pub(crate) fn totals(variants: &[VariantResult]) -> Option<Chart> {
-    let mut drawn = Vec::new();
-    for (index, variant) in variants.iter().take(VARIANTS_MAX).enumerate() {
-        let value = variant.wire_rate();
-        let text = units::bytes_per_second(value);
-        drawn.push(Row {
-            index,
-            name: variant.name.clone(),
-            text,
-            value,
-            low: value,
-            high: value,
-            is_bound: false,
-        });
-    }
-    let (svg, by) = rows(&drawn, frame::bytes)?;
-    Some(Chart {
-        kind: "totals",
-        title: format!("Bandwidth: bytes per node and second{by}"),
-        caption: "Mean over nodes, each byte counted once, at its sender, in the measured phase.".into(),
-        legend: Vec::new(),
-        svg,
-    })
-}
-
 /// The sent bytes, measured at each layer from the message to the wire. Each variant has its own scale.
 pub(crate) fn by_layer(variants: &[VariantResult]) -> Option<Chart> {
     let drawn = &variants[..variants.len().min(VARIANTS_MAX)];
@@ -49,10 +23,10 @@ pub(crate) fn by_layer(variants: &[VariantResult]) -> Option<Chart> {
         return None;
     }
     let mut all = Vec::new();
-    for (index, variant) in drawn.iter().enumerate() {
+    for (variant, colour) in drawn.iter().zip(variant_colours(variants)) {
         let layers = &variant.bandwidth.layers_bytes_per_node_per_second;
         let layer_bar =
-            |(name, bytes)| Bar { variant: Some(index), ..bar(name, bytes, units::bytes_per_second(bytes)) };
+            |(name, bytes)| Bar { colour: Some(colour), ..bar(name, bytes, units::bytes_per_second(bytes)) };
         let layer_bars = [("messages", layers.compressed), ("transport", layers.quic), ("wire", layers.wire)]
             .map(layer_bar);
         all.push((variant, bars(WIDTH, &layer_bars)));

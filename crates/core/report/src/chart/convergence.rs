@@ -1,10 +1,11 @@
 use rumormill_metrics::{Record, VariantResult};
 
 use super::{
-    Chart, colour, drawn_variants,
+    Chart, Size, colour, drawn_variants,
     frame::{Axis, Frame, percent, time},
     legend,
     scale::Scale,
+    variant_colours,
 };
 use crate::curve::curve;
 
@@ -29,10 +30,10 @@ pub(crate) fn convergence(variants: &[VariantResult], records: &[Record]) -> Opt
     let scale = Scale::Log(first * 0.9, (last * 1.1).max(first * 2.0));
     let x = Axis { scale, label: time, name: "time since the write" };
     let y = Axis { scale: Scale::Linear(0.0, 1.0), label: percent, name: "nodes with the write" };
-    let mut frame = Frame::new(&x, &y);
+    let mut frame = Frame::new(&x, &y, Size::SMALL);
     for (index, _, curve) in &curves {
         let shown = curve.iter().copied().filter(|&(seconds, _)| seconds >= first * 0.9);
-        frame.path(&format!("line {}", colour(*index)), shown);
+        frame.path(&format!("line {}", colour(variant_colours(variants)[*index])), shown);
     }
     Some(Chart {
         kind: "delivery",
@@ -41,7 +42,7 @@ pub(crate) fn convergence(variants: &[VariantResult], records: &[Record]) -> Opt
             "Share of the other nodes that have a write, by the time since the write, over all writes of the \
              measured phase."
                 .into(),
-        legend: legend(&curves),
+        legend: legend(variants, &curves),
         svg: frame.svg,
     })
 }

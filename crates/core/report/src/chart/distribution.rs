@@ -6,11 +6,12 @@ use rumormill_metrics::{
 use rumormill_protocol::{Unit, units};
 
 use super::{
-    Chart, VARIANTS_MAX, colour,
+    Chart, Size, VARIANTS_MAX, colour,
     frame::{rate, time},
     rows::{BOLD, truncate_name},
     scale::Scale,
     svg::{Anchor, Svg, text_width},
+    variant_colours,
 };
 use crate::{
     Distribution,
@@ -18,9 +19,8 @@ use crate::{
     metrics::format_metric,
 };
 
-/// Height of a row, if there are several and if there is one.
+/// Least height of a row.
 const ROW: f64 = 62.0;
-const ONLY_ROW: f64 = 130.0;
 /// Height of the texts above the bars of a row.
 const TEXTS: f64 = 26.0;
 /// Space below the rows for the labels of the axis.
@@ -45,42 +45,44 @@ impl Headline {
             Distribution::Bandwidth => (
                 bandwidth::WIRE,
                 "mean",
-                "One sample for each node and second. The vertical line is the mean.",
+                "Bandwidth has one sample for each node and second, and a line at the mean.",
             ),
             Distribution::Convergence => (
                 convergence::T100.at(Statistic::P50),
                 "median",
-                "One sample for each write. The vertical line is the median.",
+                "Convergence has one sample for each write, and a line at the median.",
             ),
             Distribution::Detection => (
                 detection::ALL_DEAD.at(Statistic::Max),
                 "all know after",
-                "One sample for each pair of a live and a dead node. At the vertical line, all nodes know of all deaths.",
+                "Detection has one sample for each pair of a live and a dead node. At its line, all nodes know of all deaths.",
             ),
         };
         Self { metric: row.metric(), words, caption }
     }
 }
 
-/// The chart with this width in CSS pixels. `None` if no variant has samples.
+/// The chart, which is higher than `size` if its rows need it. `None` if no variant has samples.
 pub(crate) fn distribution(
     distribution: Distribution,
     variants: &[VariantResult],
     records: &[Record],
-    width: f64,
+    size: Size,
 ) -> Option<Chart> {
     let mut rows = Vec::new();
-    for (index, (variant, record)) in variants.iter().zip(records).take(VARIANTS_MAX).enumerate() {
+    for ((variant, record), colour) in
+        variants.iter().zip(records).take(VARIANTS_MAX).zip(variant_colours(variants))
+    {
         if let Some(percentiles) = distribution.percentiles(variant) {
-            rows.push(Row { index, variant, percentiles, histogram: distribution.histogram(record) });
+            rows.push(Row { colour, variant, percentiles, histogram: distribution.histogram(record) });
         }
     }
     let range = range(rows.iter().filter_map(|row| row.histogram))?;
     let logarithmic = log_scale(&(range.start * 0.9..range.end * 1.1));
-    let height = if rows.len() == 1 { ONLY_ROW } else { ROW };
+    let height = ((size.height - BOTTOM) / rows.len() as f64).max(ROW);
     let bottom = height * rows.len() as f64;
     let mut plot = Plot {
-        svg: Svg::new(width, bottom + BOTTOM),
+        svg: Svg::new(size.width, bottom + BOTTOM),
         scale: logarithmic.unwrap_or_else(|| Scale::up_to(range.end)),
         row_height: height,
         distribution,
@@ -90,19 +92,18 @@ pub(crate) fn distribution(
     for (line, row) in rows.iter().enumerate() {
         plot.row(height * line as f64, row);
     }
-    let scale = if logarithmic.is_some() { " The axis is logarithmic." } else { "" };
+    let scale = if logarithmic.is_some() { ", log scale" } else { "" };
     Some(Chart {
         kind: distribution.name(),
-        title: distribution.title().to_owned(),
-        caption: format!("{}{scale}", plot.headline.caption),
+        title: format!("{}{scale}", distribution.title()),
+        caption: plot.headline.caption.to_owned(),
         legend: Vec::new(),
         svg: plot.svg,
     })
 }
 
 struct Row<'a> {
-    /// The position of the variant, which decides its colour.
-    index: usize,
+    colour: usize,
     variant: &'a VariantResult,
     percentiles: Vec<String>,
     /// `None` if no event had happened when the run ended.
@@ -147,10 +148,14 @@ impl Plot {
     fn texts(&mut self, y: f64, row: &Row<'_>) {
         let width = self.svg.width();
         let metric = format!("{} {}", self.headline.words, format_metric(row.variant, &self.headline.metric));
-        let left = format!(
-            "{}: {metric}",
-            truncate_name(&row.variant.name, width / BOLD - text_width(&metric) - GAP)
-        );
+        let mut left = format!("{}: {metric}", row.variant.name);
+        if text_width(&left) * BOLD > width {
+            let value = format_metric(row.variant, &self.headline.metric);
+            left = format!(
+                "{}: {value}",
+                truncate_name(&row.variant.name, width / BOLD - text_width(&value) - GAP)
+            );
+        }
         self.svg.text("label", Anchor::Start, (0.0, y), &left);
         let mut right = row.percentiles.join(", ");
         let missing = self.distribution.missing_count(row.variant);
@@ -166,7 +171,7 @@ impl Plot {
         let bins = bins(histogram, self.scale, (self.svg.width() / BIN) as usize);
         let step = self.svg.width() / bins.len() as f64;
         let samples_max = bins.iter().map(|bin| bin.samples).max().unwrap_or(0).max(1) as f64;
-        let class = format!("fill {}", colour(row.index));
+        let class = format!("fill {}", colour(row.colour));
         for (position, bin) in bins.iter().enumerate().filter(|(_, bin)| bin.samples > 0) {
             let height = ((self.row_height - TEXTS) * bin.samples as f64 / samples_max).max(1.5);
             let up_to = self.distribution.unit().show(bin.up_to);

@@ -1,9 +1,9 @@
 //! A plot area with two axes, and the formats of their labels.
 
-use rumormill_protocol::units;
+use rumormill_protocol::{Unit, units};
 
 use super::{
-    HEIGHT, TICKS, WIDTH,
+    Size, TICKS,
     scale::Scale,
     svg::{Anchor, Svg, text_width},
 };
@@ -17,49 +17,66 @@ const BOTTOM: f64 = 40.0;
 const RIGHT_MARGIN: f64 = 10.0;
 
 /// A plot area with axes.
-pub struct Frame {
+pub(super) struct Frame {
     /// The drawing so far.
-    pub svg: Svg,
+    pub(super) svg: Svg,
     x: Scale,
     y: Scale,
     left: f64,
+    right: f64,
 }
 
 /// An axis: its scale, the format of its labels, and its name.
-pub struct Axis<'a> {
+pub(super) struct Axis<'a> {
     /// Maps values to positions.
-    pub scale: Scale,
+    pub(super) scale: Scale,
     /// Formats the value of a tick.
-    pub label: fn(f64) -> String,
+    pub(super) label: fn(f64) -> String,
     /// The words beside the axis.
-    pub name: &'a str,
+    pub(super) name: &'a str,
 }
 
 impl Frame {
     /// Draws the grid, and both axes with their labels.
-    pub fn new(x: &Axis<'_>, y: &Axis<'_>) -> Self {
-        Self::with_ticks(x, y, x.scale.ticks(TICKS))
+    pub(super) fn new(x: &Axis<'_>, y: &Axis<'_>, size: Size) -> Self {
+        let ticks = x.scale.ticks(TICKS).into_iter().map(|tick| (tick, (x.label)(tick)));
+        Self::with_ticks(x, y, ticks.collect(), size, 0.0)
     }
 
-    /// A plot area with labels at these values of the horizontal axis.
-    pub(super) fn with_ticks(x: &Axis<'_>, y: &Axis<'_>, ticks: Vec<f64>) -> Self {
-        let upright: Vec<_> = y.scale.ticks(5).into_iter().map(|tick| (tick, (y.label)(tick))).collect();
+    /// A plot area with these labels on the horizontal axis, and with `room` on its right.
+    pub(super) fn with_ticks(
+        x: &Axis<'_>,
+        y: &Axis<'_>,
+        ticks: Vec<(f64, String)>,
+        size: Size,
+        room: f64,
+    ) -> Self {
+        let upright: Vec<_> = y.scale.ticks(6).into_iter().map(|tick| (tick, (y.label)(tick))).collect();
         let left = upright.iter().map(|(_, label)| text_width(label)).fold(18.0, f64::max) + 8.0;
-        let mut frame = Self { svg: Svg::new(WIDTH, HEIGHT), x: x.scale, y: y.scale, left };
+        let right = size.width - room.max(RIGHT_MARGIN);
+        let mut frame = Self { svg: Svg::new(size.width, size.height), x: x.scale, y: y.scale, left, right };
         frame.svg.text("name", Anchor::Start, (0.0, 12.0), y.name);
-        frame.svg.text("name", Anchor::End, (WIDTH, HEIGHT - 4.0), x.name);
+        frame.svg.text("name", Anchor::End, (right, size.height - 4.0), x.name);
         for (tick, label) in upright {
-            let at = frame.y(tick);
-            frame.svg.line("grid", (left, at), (WIDTH - RIGHT_MARGIN, at));
-            frame.svg.text("tick", Anchor::End, (left - 6.0, at + 4.0), &label);
+            frame.horizontal("grid", tick);
+            frame.svg.text("tick", Anchor::End, (left - 6.0, frame.y(tick) + 4.0), &label);
         }
-        let ticks: Vec<_> = ticks.into_iter().map(|tick| (frame.x(tick), (x.label)(tick))).collect();
+        let ticks: Vec<_> = ticks.into_iter().map(|(tick, label)| (frame.x(tick), label)).collect();
         frame.svg.axis(ticks, (TOP, frame.bottom()));
         frame
     }
 
+    /// Draws a line across the plot at this value.
+    pub(super) fn horizontal(&mut self, class: &str, value: f64) {
+        self.svg.line(class, (self.left, self.y(value)), (self.right, self.y(value)));
+    }
+
+    pub(super) const fn right(&self) -> f64 {
+        self.right
+    }
+
     pub(super) fn x(&self, value: f64) -> f64 {
-        self.left + self.x.position(value) * (WIDTH - RIGHT_MARGIN - self.left)
+        self.left + self.x.position(value) * (self.right - self.left)
     }
 
     pub(super) fn y(&self, value: f64) -> f64 {
@@ -67,7 +84,7 @@ impl Frame {
     }
 
     /// The position of a pair of values, in CSS pixels.
-    pub fn to_pixels(&self, (x, y): (f64, f64)) -> (f64, f64) {
+    pub(super) fn to_pixels(&self, (x, y): (f64, f64)) -> (f64, f64) {
         (self.x(x), self.y(y))
     }
 
@@ -76,11 +93,11 @@ impl Frame {
     }
 
     pub(super) const fn bottom(&self) -> f64 {
-        HEIGHT - BOTTOM
+        self.svg.height() - BOTTOM
     }
 
     /// Draws a line with these CSS classes through pairs of values.
-    pub fn path(&mut self, class: &str, values: impl IntoIterator<Item = (f64, f64)>) {
+    pub(super) fn path(&mut self, class: &str, values: impl IntoIterator<Item = (f64, f64)>) {
         let points: Vec<_> = values.into_iter().map(|value| self.to_pixels(value)).collect();
         self.svg.path(class, &points);
     }
@@ -94,22 +111,22 @@ fn short(text: &str) -> String {
     format!("{number} {unit}")
 }
 
-pub(super) fn bytes(value: f64) -> String {
+pub(crate) fn bytes(value: f64) -> String {
     if value == 0.0 { "0".to_owned() } else { short(&units::bytes(value)) }
 }
 
 /// Bytes per second.
-pub fn rate(value: f64) -> String {
+pub(super) fn rate(value: f64) -> String {
     if value == 0.0 { "0".to_owned() } else { short(&units::bytes_per_second(value)) }
 }
 
 /// Bits per second.
-pub(super) fn bits(rate: f64) -> String {
+pub(crate) fn bits(rate: f64) -> String {
     if rate == 0.0 { "0".to_owned() } else { short(&units::bits_per_second(rate / 8.0)) }
 }
 
 /// Seconds, shown in a suitable unit.
-pub fn time(seconds: f64) -> String {
+pub(crate) fn time(seconds: f64) -> String {
     if seconds == 0.0 { "0".to_owned() } else { short(&units::duration_us((seconds * 1e6).round() as u64)) }
 }
 
@@ -123,10 +140,26 @@ pub(super) fn count(value: f64) -> String {
 }
 
 /// A share in percent.
-pub(super) fn percent(share: f64) -> String {
+pub(crate) fn percent(share: f64) -> String {
     // The longest percentile axis ends at 99.9999 %, which needs at least four decimals.
     let text = format!("{:.5}", share * 100.0);
     format!("{} %", text.trim_end_matches('0').trim_end_matches('.'))
+}
+
+/// The factor from a metric to the unit of its axis, and the format for the axis.
+pub(super) const fn in_unit(unit: Unit) -> (f64, fn(f64) -> String) {
+    match unit {
+        Unit::Bytes => (1.0, bytes),
+        Unit::Rate => (1.0, rate),
+        Unit::Micros => (1e-6, time),
+        Unit::Seconds => (1.0, time),
+        // A mean of counts can be a fraction.
+        Unit::Count => (1.0, |mean| if mean < 10.0 { plain(mean) } else { count(mean) }),
+        Unit::Share => (1.0, percent),
+        Unit::Plain | Unit::Precise => {
+            (1.0, |value| if value < 1_000.0 { plain(value) } else { count(value.round()) })
+        }
+    }
 }
 
 #[cfg(test)]

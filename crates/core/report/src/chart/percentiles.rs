@@ -2,10 +2,12 @@ use rumormill_metrics::{Percentiles, Record, Statistic, VariantResult};
 use rumormill_protocol::units;
 
 use super::{
-    Chart, POINTS_MAX, colour, drawn_variants,
+    Chart, POINTS_MAX, Size, colour, drawn_variants,
     frame::{Axis, Frame, percent, time},
     legend,
     scale::Scale,
+    study::FLAT_FACTOR,
+    variant_colours,
 };
 
 /// The maximum number of nines on an axis, as in 99.9999 %.
@@ -22,6 +24,9 @@ pub(crate) fn percentiles(
 ) -> Option<Chart> {
     let lines = drawn_variants(variants, records, |_, record| record.histograms.get(metric));
     let count_max = lines.iter().map(|(.., line)| line.count()).max().filter(|&count| count > 1)?;
+    if lines.iter().all(|(.., line)| (line.quantile(1.0) as f64) < FLAT_FACTOR * line.quantile(0.0) as f64) {
+        return None;
+    }
     let nines = (count_max as f64).log10().ceil().clamp(2.0, NINES_MAX);
     let smallest =
         lines.iter().map(|(.., line)| line.quantile(FIRST_SHARE)).min().unwrap_or(0).max(1) as f64 / 1e6;
@@ -29,7 +34,7 @@ pub(crate) fn percentiles(
     let median = metric.at(Statistic::P50).metric();
     let x = Axis { scale: Scale::Nines(nines), label: percent, name: "percentile" };
     let y = Axis { scale: Scale::fitting(smallest, largest, 20.0), label: time, name: "at most" };
-    let mut frame = Frame::new(&x, &y);
+    let mut frame = Frame::new(&x, &y, Size::SMALL);
     for (index, variant, line) in &lines {
         // A line ends at the highest percentile for which it has a time.
         let last = Scale::Nines(nines).position(1.0 - 1.0 / line.count() as f64);
@@ -37,7 +42,8 @@ pub(crate) fn percentiles(
             let share = Scale::Nines(nines).value(last * step as f64 / POINTS_MAX as f64);
             (share, line.quantile(share) as f64 / 1e6)
         });
-        frame.path(&format!("line {}", colour(*index)), points.collect::<Vec<_>>());
+        frame
+            .path(&format!("line {}", colour(variant_colours(variants)[*index])), points.collect::<Vec<_>>());
         let summary = metric.summary(variant);
         for (share, key, us) in [
             (0.5, "p50", summary.p50),
@@ -52,7 +58,12 @@ pub(crate) fn percentiles(
                 );
                 let title = format!("{}, {key}: {}", variant.name, units::duration_us(us));
                 let at = frame.to_pixels((share, us as f64 / 1e6));
-                frame.svg.dot(&format!("dot {}", colour(*index)), at, &title, &data);
+                frame.svg.dot(
+                    &format!("dot {}", colour(variant_colours(variants)[*index])),
+                    at,
+                    &title,
+                    &data,
+                );
             }
         }
     }
@@ -61,7 +72,7 @@ pub(crate) fn percentiles(
         title: median.label.replace("p50", "by percentile"),
         caption: "Dots: p50, p90, p99 and p99.9 of the result. The highest percentiles depend on few events."
             .into(),
-        legend: legend(&lines),
+        legend: legend(variants, &lines),
         svg: frame.svg,
     })
 }

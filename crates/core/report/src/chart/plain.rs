@@ -1,33 +1,25 @@
 //! Replaces the CSS classes of a chart by plain attributes, so that every program draws a file in the same way. Lines
-//! differ by their dashes and lightness too, because papers are often printed without colours.
+//! differ by their dashes too, because papers are often printed without colours.
 
 /// Fonts of a file. The last name works everywhere.
 pub(super) const FONTS: &str = "Inter, Helvetica, Arial, 'Liberation Sans', 'DejaVu Sans', sans-serif";
 
-/// Colours and dashes of the variants, `s0` to `s7`.
-const VARIANTS: [(&str, &str); 8] = [
-    ("#1f4e8c", ""),
-    ("#d87a35", "7 3"),
-    ("#4fa58d", "2 3"),
-    ("#7b4a96", "9 3 2 3"),
-    ("#c0356b", "4 4"),
-    ("#a89232", "12 3"),
-    ("#62b0c4", "1 4"),
-    ("#8b9096", "9 3 2 3 2 3"),
+/// The colours `s0` to `s15`, as a page has them in light mode.
+#[rustfmt::skip]
+const COLOURS: [&str; super::VARIANTS_MAX] = [
+    "#2b62b0", "#d4621e", "#12866a", "#8a47b0", "#c0356b", "#7c6a10", "#2f8298", "#6b7078",
+    "#b0289c", "#5c8a14", "#8a5430", "#c22f2f", "#4b3fc4", "#b07d00", "#0b5d66", "#3d4650",
 ];
+const DASHES: [&str; 8] = ["", "7 3", "2 3", "9 3 2 3", "4 4", "12 3", "1 4", "9 3 2 3 2 3"];
 
 const INK: &str = "#1c2024";
 const SOFT: &str = "#545b63";
 
 /// The attributes for each class that files contain. `COLOUR` and `DASHES` are those of the variant.
-const CLASSES: [(&str, &str); 21] = [
-    ("title", r#"fill="INK" font-size="21" font-weight="bold""#),
-    ("metric", r#"fill="INK" font-size="25" font-weight="bold""#),
-    ("question", r#"fill="SOFT" font-size="13" font-weight="bold""#),
+const CLASSES: [(&str, &str); 19] = [
+    ("title", r#"fill="INK" font-size="18" font-weight="bold""#),
     ("words", r#"fill="INK" font-size="13.5""#),
-    ("code", r#"fill="INK" font-size="13" font-family="DejaVu Sans Mono, monospace" xml:space="preserve""#),
     ("small", r#"fill="SOFT" font-size="11.5""#),
-    ("doubt", r##"fill="#b3261e" font-size="13.5" font-weight="bold""##),
     ("label", r#"fill="INK" font-size="13" font-weight="bold""#),
     ("tick", r#"fill="SOFT" font-size="11.5""#),
     ("name", r#"fill="SOFT" font-size="11.5""#),
@@ -37,10 +29,12 @@ const CLASSES: [(&str, &str); 21] = [
     ("axis", r##"stroke="#b6bcc2" stroke-width="1""##),
     ("bar", r##"fill="#b4c3d9""##),
     ("main", r##"fill="#1f4e8c""##),
-    ("course", r##"fill="none" stroke="#1f4e8c" stroke-width="1.5" stroke-linejoin="round""##),
-    ("fault-time", r##"fill="#f3dcd9""##),
     ("card", r##"fill="#ffffff""##),
     ("interval", r#"stroke="INK" stroke-width="1.5""#),
+    ("limit", r##"stroke="#b3261e" stroke-width="1.5" stroke-dasharray="6 3""##),
+    ("theory-dot", r#"fill="none" stroke="SOFT" stroke-width="1.5""#),
+    ("tag", r#"fill="COLOUR" font-size="13" font-weight="bold""#),
+    ("tint", r#"fill="COLOUR" fill-opacity="0.18""#),
     ("fill", r#"fill="COLOUR""#),
 ];
 
@@ -70,7 +64,8 @@ pub(super) fn inline_styles(svg: &str) -> String {
 
 fn attributes(classes: &str) -> String {
     let variant = classes.split(' ').find_map(|class| class.strip_prefix('s')?.parse::<usize>().ok());
-    let (colour, dashes) = VARIANTS[variant.unwrap_or(0) % VARIANTS.len()];
+    let colour = COLOURS[variant.unwrap_or(0) % COLOURS.len()];
+    let dashes = DASHES[variant.unwrap_or(0) % DASHES.len()];
     // The last class decides, as in a style sheet.
     let known = CLASSES.iter().chain(&VARIANT_CLASSES);
     let found = classes.rsplit(' ').find_map(|class| known.clone().find(|(name, _)| *name == class));
@@ -91,7 +86,7 @@ mod tests {
     fn classes_become_attributes() {
         let dashed = inline_styles(r#"<path class="line s1" d="M0,0"/><rect class="bar main" x="1"/>"#);
         assert!(
-            dashed.contains(r##"stroke="#d87a35""##) && dashed.contains(r#"stroke-dasharray="7 3" d="M0,0""#)
+            dashed.contains(r##"stroke="#d4621e""##) && dashed.contains(r#"stroke-dasharray="7 3" d="M0,0""#)
         );
         assert!(dashed.ends_with(r##"<rect fill="#1f4e8c" x="1"/>"##), "{dashed}");
     }

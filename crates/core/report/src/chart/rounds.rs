@@ -1,14 +1,14 @@
 use rumormill_metrics::{EpidemicResult, Milestone, Record, VariantResult};
 
 use super::{
-    Chart, colour, drawn_variants,
+    Chart, Size, colour, drawn_variants,
     frame::{Axis, Frame, percent, plain},
-    legend,
     scale::Scale,
+    variant_colours,
 };
 
 /// For an epidemic: the share of nodes that knew the rumor after each round, with the theoretical values.
-pub(crate) fn rounds(variants: &[VariantResult], records: &[Record]) -> Option<Chart> {
+pub(crate) fn rounds(variants: &[VariantResult], records: &[Record], size: Size) -> Option<Chart> {
     let all = drawn_variants(variants, records, |variant, _| variant.epidemic.as_ref());
     let ends = all.iter().flat_map(|(.., epidemic)| {
         let means = epidemic.milestones().map(|milestone| milestone.rounds.mean);
@@ -18,13 +18,11 @@ pub(crate) fn rounds(variants: &[VariantResult], records: &[Record]) -> Option<C
     if last <= 0.0 {
         return None;
     }
-    let mut legend = legend(&all);
-    legend.push(("theory-dot".to_owned(), "theory".to_owned()));
     let x = Axis { scale: Scale::up_to(last), label: plain, name: "rounds" };
     let y = Axis { scale: Scale::Linear(0.0, 1.0), label: percent, name: "nodes that know" };
-    let mut frame = Frame::new(&x, &y);
+    let mut frame = Frame::new(&x, &y, size);
     for (index, variant, epidemic) in &all {
-        frame.path(&format!("line {}", colour(*index)), curve(epidemic));
+        frame.path(&format!("line {}", colour(variant_colours(variants)[*index])), curve(epidemic));
         for Milestone { key, share, rounds, theory } in epidemic.milestones() {
             if rounds.reached > 0 {
                 let rounds = rounds.mean;
@@ -33,7 +31,12 @@ pub(crate) fn rounds(variants: &[VariantResult], records: &[Record]) -> Option<C
                 );
                 let title = format!("{}: {} after {} rounds", variant.name, percent(share), plain(rounds));
                 let at = frame.to_pixels((rounds, share));
-                frame.svg.dot(&format!("dot {}", colour(*index)), at, &title, &data);
+                frame.svg.dot(
+                    &format!("dot {}", colour(variant_colours(variants)[*index])),
+                    at,
+                    &title,
+                    &data,
+                );
             }
             if let Some(rounds) = theory {
                 let at = frame.to_pixels((rounds, share));
@@ -45,9 +48,9 @@ pub(crate) fn rounds(variants: &[VariantResult], records: &[Record]) -> Option<C
         kind: "rounds",
         title: "Dissemination of the rumor".into(),
         caption: "Share of the nodes that knew after each round, averaged over the repetitions. Dots: mean rounds until 50, 90, 99 \
-                  and 100 % knew."
+                  and 100 % knew. Grey rings: theory."
             .into(),
-        legend,
+        legend: Vec::new(),
         svg: frame.svg,
     })
 }

@@ -1,7 +1,7 @@
 //! Bars with a common axis. Each has its name and its value above it.
 
 use super::{
-    TICKS, WIDTH, colour,
+    Size, TICKS, colour,
     scale::Scale,
     svg::{Anchor, Svg, text_width},
 };
@@ -20,8 +20,8 @@ const ARROW: f64 = 14.0;
 
 /// A bar, with its values in the unit of the axis.
 pub(super) struct Row {
-    /// The position of its colour.
-    pub(super) index: usize,
+    /// The number of its colour.
+    pub(super) colour: usize,
     pub(super) name: String,
     pub(super) text: String,
     pub(super) value: f64,
@@ -35,27 +35,46 @@ pub(super) struct Row {
 
 /// The bars on a common axis. If their values differ strongly, the axis is logarithmic, so that small bars stay visible. Also returns the
 /// words for the title that say so. `None` if all values are 0.
-pub(super) fn rows(rows: &[Row], label: fn(f64) -> String) -> Option<(Svg, &'static str)> {
-    let value_min = rows.iter().map(|row| row.value).filter(|&value| value > 0.0).reduce(f64::min)?;
-    let value_max = rows.iter().map(|row| row.high).fold(0.0, f64::max);
+pub(super) fn rows(
+    rows: &[Row],
+    limits: &[f64],
+    label: fn(f64) -> String,
+    size: Size,
+) -> Option<(Svg, &'static str)> {
+    let value_min = rows
+        .iter()
+        .map(|row| row.value)
+        .chain(limits.iter().copied())
+        .filter(|&value| value > 0.0)
+        .reduce(f64::min)?;
+    let value_max = rows
+        .iter()
+        .map(|row| row.high.min(2.0 * row.value))
+        .chain(limits.iter().copied())
+        .fold(0.0, f64::max);
     let by_factors =
         Scale::by_factors(value_min / SHORTEST_BAR_FACTOR, value_max, SHORTEST_BAR_FACTOR * LOG_SCALE_RATIO);
     let scale = by_factors.unwrap_or_else(|| Scale::up_to(value_max));
-    let x = |value: f64| scale.position(value) * (WIDTH - ARROW);
-    let bottom = ROW * rows.len() as f64;
-    let mut svg = Svg::new(WIDTH, bottom + FOOT);
+    let x = |value: f64| scale.position(value) * (size.width - ARROW);
+    let height = ((size.height - FOOT) / rows.len() as f64).max(ROW);
+    let thickness = BAR + 0.6 * (height - ROW);
+    let bottom = height * rows.len() as f64;
+    let mut svg = Svg::new(size.width, bottom + FOOT);
     svg.axis(scale.ticks(TICKS).into_iter().map(|tick| (x(tick), label(tick))), (0.0, bottom));
     for (line, row) in rows.iter().enumerate() {
-        let top = ROW * line as f64;
+        let top = height * line as f64;
         let end = x(row.value).max(1.0);
-        let middle = top + 20.0 + BAR / 2.0;
+        let middle = top + 20.0 + thickness / 2.0;
         draw_labels(&mut svg, top, &row.name, &row.text);
         let title = format!("{}: {}", row.name, row.text);
-        svg.rect(&format!("fill {}", colour(row.index)), (0.0, top + 20.0), (end, BAR), &title);
+        svg.rect(&format!("fill {}", colour(row.colour)), (0.0, top + 20.0), (end, thickness), &title);
         let low = x(row.low);
         let high = x(row.high);
         if low < high {
             svg.interval("interval", (low, middle), (high, middle));
+        }
+        for &limit in limits {
+            svg.line("limit", (x(limit), top + 18.0), (x(limit), top + height));
         }
         if row.is_bound {
             svg.arrow("interval", (end, middle), (end + ARROW, middle));

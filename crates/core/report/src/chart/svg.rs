@@ -127,7 +127,7 @@ impl Svg {
 
     /// The mean of a variant in a chart. Each variant has its own shape, because charts are often printed without colours. Lower bounds are
     /// open shapes.
-    pub fn marker(&mut self, variant: usize, is_bound: bool, at: (f64, f64), title: &str, data: &str) {
+    pub(super) fn marker(&mut self, variant: usize, is_bound: bool, at: (f64, f64), title: &str, data: &str) {
         let class = format!("{} {}", if is_bound { "dot" } else { "spot" }, colour(variant));
         let corners = SHAPES[variant % SHAPES.len()];
         if corners.is_empty() {
@@ -143,7 +143,12 @@ impl Svg {
     pub(super) fn text(&mut self, class: &str, anchor: Anchor, at: (f64, f64), text: &str) {
         let (left, right) = extent(anchor, at.0, text);
         let inwards = (right - self.width).clamp(0.0, left.max(0.0));
-        let x = px(at.0 - left.min(0.0) - inwards);
+        self.text_at(class, anchor, (at.0 - left.min(0.0) - inwards, at.1), text);
+    }
+
+    /// A text at exactly this position.
+    pub(super) fn text_at(&mut self, class: &str, anchor: Anchor, at: (f64, f64), text: &str) {
+        let x = px(at.0);
         let anchor = format!("{anchor:?}").to_lowercase();
         let y = px(at.1);
         let text = escape(text);
@@ -200,6 +205,19 @@ impl Svg {
 /// Approximate width of a label.
 pub(super) fn text_width(text: &str) -> f64 {
     text.chars().count() as f64 * CHARACTER_PX
+}
+
+/// Breaks a text into lines of this width.
+pub(super) fn wrap(text: &str, width: f64) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    // A number stays with its unit.
+    for word in text.replace(" %", "\u{a0}%").split(' ').filter(|word| !word.is_empty()) {
+        match lines.last_mut().filter(|line| text_width(line) + text_width(word) < width) {
+            Some(line) => *line += &format!(" {word}"),
+            None => lines.push(word.to_owned()),
+        }
+    }
+    lines
 }
 
 /// Left and right end of a label.

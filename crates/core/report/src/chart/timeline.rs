@@ -1,7 +1,7 @@
 use rumormill_metrics::{FaultReport, Record, Span, VariantResult, causes};
 
 use super::{
-    Chart, Drawn, POINTS_MAX, VARIANTS_MAX,
+    Chart, Drawn, POINTS_MAX, Size, VARIANTS_MAX,
     answer::downsample,
     bytes::{OTHERS, cause_colour, legend_of_causes},
     colour, drawn_variants,
@@ -9,7 +9,9 @@ use super::{
     legend,
     scale::Scale,
     svg::{Anchor, text_width},
+    variant_colours,
 };
+use crate::study::curve::spread;
 
 /// The maximum number of marked faults.
 const MARKS_MAX: usize = 200;
@@ -114,26 +116,29 @@ fn unserved((_, variant, _): &TimelineSeries<'_>) -> Vec<(f64, f64)> {
     points
 }
 
-/// The time series of all variants. Charts without data are left out.
+/// The time series of all variants. Charts without data or with flat lines are left out.
 pub(crate) fn timelines(variants: &[VariantResult], records: &[Record]) -> Vec<Chart> {
     let courses = courses(variants, records);
-    PANELS.iter().filter_map(|panel| over_time(panel, &courses)).collect()
+    PANELS.iter().filter_map(|panel| over_time(panel, variants, &courses)).collect()
 }
 
-fn over_time(panel: &Panel, courses: &[TimelineSeries<'_>]) -> Option<Chart> {
+fn over_time(panel: &Panel, variants: &[VariantResult], courses: &[TimelineSeries<'_>]) -> Option<Chart> {
     let lines: Vec<_> = courses.iter().map(panel.points).collect();
+    if lines.iter().all(|line| spread(line.iter().map(|(_, value)| *value)) == 1.0) {
+        return None;
+    }
     let values = lines.iter().flatten().map(|(_, value)| *value).filter(|&value| value > 0.0);
     let smallest = values.clone().reduce(f64::min)?;
     let scale = (panel.scale)(smallest, values.fold(0.0, f64::max));
     let mut frame = time_frame(&Axis { scale, label: panel.label, name: panel.name }, courses);
     for (course, line) in courses.iter().zip(lines) {
-        frame.path(&format!("line {}", colour(course.0)), line);
+        frame.path(&format!("line {}", colour(variant_colours(variants)[course.0])), line);
     }
     Some(Chart {
         kind: "timeline",
         title: panel.title.to_owned(),
         caption: panel.caption.to_owned(),
-        legend: legend(courses),
+        legend: legend(variants, courses),
         svg: frame.svg,
     })
 }
@@ -188,7 +193,7 @@ fn time_frame(y: &Axis<'_>, courses: &[TimelineSeries<'_>]) -> Frame {
     let last = times.fold(f64::NEG_INFINITY, f64::max);
     let scale = Scale::Linear(first, if last > first { last } else { first + 1.0 });
     let x = Axis { scale, label: seconds, name: "time since the measured phase began" };
-    let mut frame = Frame::new(&x, y);
+    let mut frame = Frame::new(&x, y, Size::SMALL);
     if let Some(course) = courses.first() {
         phases(&mut frame, course, first, last);
         faults(&mut frame, &course.1.faults, last);

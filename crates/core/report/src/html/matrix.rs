@@ -1,44 +1,48 @@
-//! `index.html`: all cells of a matrix, with links to the reports of their runs.
+//! `index.html`: a study of many runs, with links to their reports.
 
 use maud::{Markup, html};
 use rumormill_metrics::{Level, Metric, VerdictStatus};
-use rumormill_protocol::units;
 
 use super::{
-    chart_grid, fact_list, headline, histograms, invalid_mark, legend, page, section,
+    chart_section, checklist, histograms, invalid_mark, large_charts, page,
     verdict::{omissions, status_section},
 };
 use crate::{
     Index, MergedHistograms,
-    answers::summarise_index,
-    chart::{BOUND, Chart, Lines, VARIANTS_MAX, interval_bars},
-    estimates::{VariantRuns, cells},
-    matrix::{RULE, column_legend, columns, keys, ranges, unfinished},
+    answers::index_header,
+    chart::{Chart, Size, is_informative, main_charts, metric_charts},
+    estimates::VariantRuns,
+    study::{
+        Study, limits,
+        table::{Column, columns, legend},
+    },
 };
 
-pub(crate) fn write(index: &Index, merged: &MergedHistograms) -> String {
-    let cells = cells(index);
+/// The page. `own_table` replaces the table of the cells.
+pub(crate) fn write(index: &Index, merged: &MergedHistograms, own_table: Option<Markup>) -> String {
+    let study = Study::new(index);
+    let main = main_charts(&study);
+    let shown: Vec<_> = main.iter().filter_map(|draw| Some(draw(Size::SMALL)?.title)).collect();
+    let level = if study.parameters.len() == 1 { Level::Compared } else { Level::Matrix };
+    let metrics =
+        index.metrics(level).filter(|metric| metric.is_compared() && is_informative(&study, metric));
+    let others =
+        metrics.flat_map(|metric| metric_charts(&study, metric)).filter_map(|draw| draw(Size::SMALL));
+    let others = others.filter(|chart: &Chart| !shown.contains(&chart.title));
     let body = html! {
-        header {
-            (headline(&index.scenario, &summarise_index(index)))
-            (fact_list(&[count_with_noun(cells.len(), "cell"), count_with_noun(index.runs.len(), "run")]))
-        }
         (verdict(index))
         (omissions(index.omissions()))
-        (section("Cells", "cells", table(index, &cells)))
-        (charts(index, &cells))
+        (checklist(&limits::checklist(&study)))
+        (large_charts(&main))
+        (own_table.unwrap_or_else(|| table(&study)))
         @if let Some(heading) = merged.heading() {
-            p class="note" { (heading) }
             (histograms(&merged.variants, &merged.records))
+            p class="note" { (heading) }
         }
-        (footer())
+        (chart_section("More charts", "pictures", others))
+        (footer(index))
     };
-    page(&format!("{}: {} runs", index.scenario, index.runs.len()), body, None)
-}
-
-/// A number with its noun, such as `3 cells`.
-fn count_with_noun(count: usize, noun: &str) -> String {
-    format!("{} {noun}{}", units::count(count as u64), if count == 1 { "" } else { "s" })
+    page(&index_header(index), body, None)
 }
 
 /// The worst verdict of all runs, and the number of runs that are not valid.
@@ -65,47 +69,44 @@ fn verdict(index: &Index) -> Markup {
     status_section(worst, details)
 }
 
-/// The rows of `summary.txt` with the range over the repetitions, and links to the reports.
-fn table(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> Markup {
-    let columns = columns(index, cells);
-    let names = columns.iter().map(|metric| metric.name.as_str());
-    let headings = keys(index).chain(names).chain(["verdict", "reports"]);
+/// The table of a study. With several runs, it has links to their reports.
+pub(super) fn table(study: &Study<'_>) -> Markup {
+    let columns = columns(study);
+    let has_links = study.index.runs.len() > 1;
     html! {
-        div class="scroll" {
+        div class="scroll" id="cells" {
             table class="cells" {
                 thead {
                     tr {
                         td {}
-                        @for heading in headings { th scope="col" { (heading) } }
+                        @for column in &columns { th scope="col" { (column.heading()) } }
+                        @if has_links { th scope="col" { "reports" } }
                     }
                 }
-                tbody {
-                    @for row in cells.iter().flatten() { (table_row(row, &columns)) }
+                @for row in study.rows() {
+                    tr {
+                        th scope="row" { (row.variant) }
+                        @for column in &columns {
+                            @if let Column::Metric(metric) = column { (cell(row, metric)) } @else { td { (column.cell(study, row)) } }
+                        }
+                        @if has_links { (links(row)) }
+                    }
                 }
             }
         }
-        p class="note" { (ranges(index, cells)) (RULE) " " (column_legend(&columns)) }
-        @if let Some(sentence) = unfinished(cells) {
-            p class="note" { (sentence) }
-        }
+        p class="note" { (legend(study).replace('±', "Ranges")) }
     }
 }
 
-fn table_row(row: &VariantRuns<'_>, columns: &[Metric]) -> Markup {
+fn links(row: &VariantRuns<'_>) -> Markup {
     html! {
-        tr {
-            th scope="row" { (row.variant) }
-            @for (_, value) in row.cell_settings() { td { (value) } }
-            @for metric in columns { (cell(row, metric)) }
-            td { (row.verdict()) }
-            td class="reports" {
-                @for (position, (run, outline)) in row.runs.iter().enumerate() {
-                    @if position > 0 { " " }
-                    a href={ "./" (run.directory) "/report.html" } {
-                        @if row.runs.len() > 1 { (run.repetition) } @else { "report" }
-                    }
-                    @if !outline.verdict.is_valid() { (invalid_mark()) }
+        td class="reports" {
+            @for (position, (run, outline)) in row.runs.iter().enumerate() {
+                @if position > 0 { " " }
+                a href={ "./" (run.directory) "/report.html" } {
+                    @if row.runs.len() > 1 { (run.repetition) } @else { "report" }
                 }
+                @if !outline.verdict.is_valid() { (invalid_mark()) }
             }
         }
     }
@@ -127,52 +128,14 @@ fn cell(row: &VariantRuns<'_>, metric: &Metric) -> Markup {
     }
 }
 
-/// The charts: lines if a key of the matrix has numeric values, and otherwise bars.
-fn charts(index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> Markup {
-    let metrics = index.metrics(Level::Compared).filter(|metric| metric.is_compared());
-    if let Some(lines) = Lines::from_cells(cells) {
-        let charts: Vec<_> = metrics.filter_map(|metric| lines.chart(metric)).collect();
-        chart_section(&format!("Over {}", lines.key()), &charts, &lines.legend(), lines.count(), "lines")
-    } else {
-        let charts: Vec<_> = metrics.filter_map(|metric| interval_bars(cells, metric)).collect();
-        chart_section("Charts", &charts, &[], cells.iter().flatten().count(), "bars")
-    }
-}
-
-/// Empty without charts. `count` is the number of lines or bars in the matrix, and `noun` says which they are.
-fn chart_section(
-    heading: &str,
-    charts: &[Chart],
-    colours: &[(String, String)],
-    count: usize,
-    noun: &str,
-) -> Markup {
-    if charts.is_empty() {
-        return Markup::default();
-    }
-    let content = html! {
-        p class="note" {
-            "Means of the valid runs. The thin lines are 95 % confidence intervals. "
-            "Metrics that are 0 everywhere are left out. An open mark with an arrow is a " (BOUND) "."
-            @if count > VARIANTS_MAX {
-                " The charts show the first " (VARIANTS_MAX) " of " (count) " " (noun) ". The table shows all."
-            }
-        }
-        (legend(colours))
-        (chart_grid(charts))
-    };
-    section(heading, "pictures", content)
-}
-
-fn footer() -> Markup {
+fn footer(index: &Index) -> Markup {
     html! {
         footer {
             p {
-                "The main metrics of each run are in " (link("metrics.csv")) " for spreadsheets and in "
-                (link("index.json")) " for scripts. "
-                (link("intervals.csv")) " has means with confidence intervals. "
-                (link("scenario.toml")) " repeats all runs. "
-                code { "rumormill report DIR" } " creates this page again from the results."
+                (link("summary.csv")) " has one row for each variant and cell, and " (link("intervals.csv")) " has their confidence intervals. "
+                "The main metrics of each run are in " (link("metrics.csv")) " and " (link("index.json")) ". "
+                @if index.diff_answer.is_none() { (link("scenario.toml")) " repeats all runs. " }
+                code { "rumormill report DIR --picture slide.svg" } " draws the main chart for a slide."
             }
         }
     }

@@ -22,18 +22,10 @@ pub(super) fn omissions(sentences: BTreeSet<&str>) -> Markup {
     html! { @for sentence in sentences { p class="note" { (printable(sentence)) } } }
 }
 
-/// The broken limits of `--require`, and the warnings. Empty if there are none.
+/// The warnings. Empty if there are none.
 pub(super) fn warnings(result: &RunResult) -> Markup {
     let warnings = merged_sentences(&result.verdict.warnings, &result.variants);
-    let mut broken = Vec::new();
-    for variant in &result.variants {
-        let problems = variant.limits.iter().filter_map(|limit| limit.problem.as_ref());
-        broken.extend(problems.map(|problem| printable(&format!("{}: {problem}", variant.name))));
-    }
     html! {
-        @if !broken.is_empty() {
-            section id="limits" { (sentences("Broken limits", "reason", &broken)) }
-        }
         @if !warnings.is_empty() {
             section id="warnings" { (sentences("Warnings", "warning", &warnings)) }
         }

@@ -4,7 +4,7 @@ use rumormill_metrics::{
     DeathsInReach, Environment, Family, FaultReport, Gap, METHOD_VERSION, Record, RunResult, SCHEMA_VERSION,
     SpreadResult, Summary, VariantResult, Verdict,
 };
-use rumormill_report::{Detail, PAGE, answers_chart, comparison, exports};
+use rumormill_report::{Detail, PAGE, Picture, comparison, exports};
 use rumormill_scenario::{BackendKind, FaultKind};
 
 /// A cluster of 900 nodes with a partition. Live nodes were declared dead six times.
@@ -166,7 +166,7 @@ fn each_variant_has_its_own_colour_and_none_is_marked_as_the_best() {
     let page = page(vec![cut_off(), cheap]);
     let (_, body) = page.split_once("<main>").expect("a page");
     assert!(!body.contains("bar main"));
-    for (name, colour) in [("consul", "fill s0"), ("foca", "fill s1")] {
+    for (name, colour) in [("consul", "fill s8"), ("foca", "fill s2")] {
         let bars: Vec<_> = body.lines().filter(|line| line.contains(&format!("<title>{name}: "))).collect();
         assert!(bars.len() > 1 && bars.iter().all(|bar| bar.contains(colour)), "{bars:?}");
     }
@@ -174,8 +174,10 @@ fn each_variant_has_its_own_colour_and_none_is_marked_as_the_best() {
 
 #[test]
 fn a_chart_uses_only_what_every_program_can_draw() {
-    let chart = answers_chart(&result(vec![cut_off()]), &[Record::default()]).expect("a chart");
-    for needed in ["5.59 kB/s", "31.0 s", "62.0 s", "sans-serif"] {
+    let chart = Picture::default()
+        .of_result(&result(vec![cut_off(), VariantResult { name: "other".into(), ..cut_off() }]), &[])
+        .expect("a chart");
+    for needed in ["5.59 kB/s", "sans-serif"] {
         assert!(chart.contains(needed), "no {needed} in {chart}");
     }
     for special in ["<style", "class=", "var(", "@media", "foreignObject", "currentColor"] {

@@ -102,7 +102,7 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
         let old = result(1);
         let new = result(2);
         let mut run = IndexEntry::new("001".into(), String::new(), 1, 1);
-        run.finish(&old);
+        run.finish_with(&old, &[]);
         let index = Index { scenario: "all".into(), repetitions: 1, runs: vec![run], ..Index::default() };
         let files = [
             exports(&old, &serde_json::to_string(&old).expect("plain data"), &[Record::default()]),
@@ -116,7 +116,8 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
         let [before, after] =
             [old.clone(), new].map(|run| vec![ComparedCell { name: String::new(), runs: vec![run] }]);
         let sides = Sides { old: before, new: after };
-        let found = Comparison::of_settings(&sides, &Criteria::default()).expect("both results are valid");
+        let found = Comparison::of_settings(&sides, &Criteria::default(), &Default::default())
+            .expect("both results are valid");
         let table = found.text();
         let terminal = comparison(&old, &[], Detail::Full);
         let [page, markdown, csv, prometheus] =

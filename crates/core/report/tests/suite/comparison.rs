@@ -7,7 +7,7 @@ use rumormill_metrics::{
     Reduction, Relief, ReplicationResult, RunResult, SCHEMA_VERSION, Severity, SpreadResult, Staleness,
     Strategy, Summary, VariantResult, Verdict, statistics::Interval,
 };
-use rumormill_report::{Detail, Index, IndexEntry, matrix};
+use rumormill_report::{Detail, Index, IndexEntry};
 use rumormill_scenario::{BackendKind, FaultKind};
 
 fn summary(count: u64, us: u64) -> Summary {
@@ -210,12 +210,7 @@ fn the_answer_begins_with_the_ratio_of_full_state_to_deltas_and_names_its_condit
         ),
         "{text}"
     );
-    for part in [
-        " nodes, 1.00 kB of state per node, and ",
-        " writes/s of 128 B.",
-        "The whole cluster sends ",
-        "Digests need 4.21 kB/s",
-    ] {
+    for part in ["per node. real nodes, real time on 2 cores of Some CPU ", " digest 4.21 kB/s 2.10 "] {
         assert!(text.contains(part), "{part}: {text}");
     }
 }
@@ -232,7 +227,7 @@ fn a_variant_that_measured_nothing_has_no_ratio() {
 }
 
 #[test]
-fn a_difference_that_chance_can_explain_has_no_ratio() {
+fn a_difference_that_chance_can_explain_says_so() {
     let mut digest = strategy(Strategy::Digest, 2_300.0, valid());
     let delta = strategy(Strategy::Delta, 2_000.0, valid());
     let text = comparison(&result(vec![digest.clone(), delta.clone()]));
@@ -242,7 +237,10 @@ fn a_difference_that_chance_can_explain_has_no_ratio() {
         Interval::with_error(2_300.0, 230.0),
     );
     let text = comparison(&result(vec![digest, delta]));
-    assert!(text.starts_with("Digests need about the same bandwidth as deltas"), "{text}");
+    assert!(
+        text.starts_with("Digests need 1.15 times the bandwidth of deltas, which chance can explain"),
+        "{text}"
+    );
 }
 
 #[test]
@@ -256,24 +254,17 @@ fn a_busy_machine_keeps_the_bytes_and_marks_the_times() {
     ]));
     assert!(text.starts_with("Full state needs 42.1 times"), "{text}");
     assert!(on_one_line(&text).contains("the times are not valid"), "{text}");
-    assert_eq!(row(&text, "Bandwidth (sent per node), mean"), ["84.2 kB/s", "2.00 kB/s"]);
-    assert!(
-        row(&text, "Convergence (all nodes have a write), p50").iter().all(|cell| cell.ends_with('!')),
-        "{text}"
-    );
+    assert_eq!(row(&text, "full"), ["84.2 kB/s", "42.1", "800 ms !", "1.40 s !"]);
     assert_eq!(text.matches("cores were busy").count(), 1, "{text}");
 }
 
 #[test]
 fn each_metric_of_an_invalid_variant_is_marked() {
-    let text = comparison(&result(vec![
+    let text = full(&result(vec![
         variant("full", 84_200.0, "full-state", saturated()),
         variant("delta", 2_000.0, "delta", valid()),
     ]));
-    assert!(
-        text.starts_with("This machine was too slow for the run. The metrics are not valid.\n"),
-        "{text}"
-    );
+    assert!(text.starts_with("This machine was too slow for the run.\n"), "{text}");
     for label in [
         "Bandwidth (sent per node), mean",
         "IP packets per node and second",
@@ -282,7 +273,7 @@ fn each_metric_of_an_invalid_variant_is_marked() {
         let cells = row(&text, label);
         assert!(cells[0].ends_with('!') && !cells[1].ends_with('!'), "{label}: {cells:?}");
     }
-    assert!(text.contains("84.2 kB/s, not valid: saturated"), "{text}");
+    assert_eq!(row(&text, "full"), ["84.2 kB/s !", "–", "800 ms !", "1.40 s !"]);
     assert!(text.contains("Verdict: saturated. The machine was overloaded"), "{text}");
     assert!(text.contains("full: Nodes woke up 180 ms late (p99)"), "{text}");
 }
@@ -360,15 +351,25 @@ fn every_result_starts_with_its_answer() {
             + "\n";
     expect![[r#"
         Each node sends 310 B/s.
-        All nodes know that a node is dead after 1.40 s.
+        real nodes, real time on 2 cores of Some CPU delta Bandwidth (sent per node), mean 310 B/s Bandwidth (sent per node), p99 of nodes 465 B/s IP packets per node and second 0.310 Writes 30 Delivery (one node has a write), p50 400 ms Delivery (one node has a write), p99 1.20 s Convergence (all nodes have a write), p50 800 ms Dead nodes 1 First node declares it dead, p50 1.00 s Detection (all nodes know of a death), p50 1.40 s Zero: Writes that some node lacked at the end; Dead nodes that some node missed; False suspicions of live nodes; False deaths of live nodes All nodes know that a node is dead after 1.40 s.
         A write reaches all nodes after 800 ms.
-        Each node sends 84.2 kB/s with full and 310 B/s with delta.
-        All nodes know that a node is dead after 1.40 s.
-        A write reaches all nodes after 800 ms to 2.00 s.
+        Convergence: time until all nodes have a write p50 800 ms p90 1.60 s p99 2.40 s max 4.00 s Detection: time until a node knows that another one is dead p50 1.20 s p90 2.40 s p99 3.60 s max 6.00 s Verdict: valid warning delta: 1 connections were closed because too much data waited for the peer.
+        Send less state, or send it less often.
+        Full state needs 272 times the bandwidth of deltas: 84.2 kB/s against 310 B/s per node.
+        real nodes, real time on 2 cores of Some CPU bandwidth ratio convergence detection full 84.2 kB/s 272 2.00 s 1.40 s delta 310 B/s 1.00 800 ms 1.40 s bandwidth: sent per node.
+        ratio: to the cheapest variant.
+        convergence: all nodes have a write, p50.
+        detection: all know of a death, p50.
+        ±: 95 % confidence interval, estimated from one run.
+        Convergence is 2.00 s with full state and 800 ms with deltas.
+        Verdict: valid warning full, delta: 1 connections were closed because too much data waited for the peer.
+        Send less state, or send it less often.
         Each node sends 310 B/s.
-        Some node missed 1 of 1 dead nodes.
+        real nodes, real time on 2 cores of Some CPU delta Bandwidth (sent per node), mean 310 B/s Bandwidth (sent per node), p99 of nodes 465 B/s IP packets per node and second 0.310 Writes 30 Delivery (one node has a write), p50 400 ms Delivery (one node has a write), p99 1.20 s Convergence (all nodes have a write), p50 800 ms Writes that some node lacked at the end 3 Dead nodes 1 First node declares it dead, p50 1.00 s Detection (all nodes know of a death), p50 1.40 s Dead nodes that some node missed 1 False deaths of live nodes 2 Zero: False suspicions of live nodes; False deaths of nodes without a fault, each observer counted Some node missed 1 of 1 dead nodes.
         2 times, a live node was declared dead.
         Some node lacked 3 of 30 writes at the end.
+        Convergence: time until all nodes have a write p50 800 ms p90 1.60 s p99 2.40 s max 4.00 s Detection: time until a node knows that another one is dead p50 1.20 s p90 2.40 s p99 3.60 s max 6.00 s Verdict: valid warning delta: 1 connections were closed because too much data waited for the peer.
+        Send less state, or send it less often.
     "#]]
     .assert_eq(&said);
 }
@@ -380,11 +381,20 @@ fn a_comparison_names_the_protocols_that_lose_writes_or_miss_dead_nodes() {
     (cheap.convergence.unconverged_writes, cheap.detection.undetected) = (30, 1);
     let said = answer(vec![one, cheap]).replace(". ", ".\n") + "\n";
     expect![[r#"
-        Each node sends 2.00 kB/s with delta and 310 B/s with foca.
+        Deltas need 6.45 times the bandwidth of foca: 2.00 kB/s against 310 B/s per node.
+        real nodes, real time on 2 cores of Some CPU bandwidth ratio convergence missing detection unnoticed delta 2.00 kB/s 6.45 800 ms 0 1.40 s 0 foca 310 B/s 1.00 800 ms 30 1.40 s 1 bandwidth: sent per node.
+        ratio: to the cheapest variant.
+        convergence: all nodes have a write, p50.
+        missing: Writes that some node lacked at the end.
+        detection: all know of a death, p50.
+        unnoticed: Dead nodes that some node missed.
+        ±: 95 % confidence interval, estimated from one run.
         All nodes know that a node is dead after 1.40 s with delta.
         foca: Some node missed 1 of 1 dead nodes.
         A write reaches all nodes after 800 ms with delta.
         foca: Some node lacked 30 of 30 writes at the end.
+        Verdict: valid warning delta, foca: 1 connections were closed because too much data waited for the peer.
+        Send less state, or send it less often.
     "#]]
     .assert_eq(&said);
 }
@@ -408,8 +418,8 @@ fn lines_fit_100_columns_with_four_variants_of_which_two_are_not_valid() {
     for line in text.lines() {
         assert!(line.chars().count() <= 100, "{line}");
     }
-    // The last variant appears in the table, at its bar and in a warning.
-    assert!(text.matches("memberlist").count() >= 3, "{text}");
+    // The last variant appears in the table and in a warning.
+    assert!(text.matches("memberlist").count() >= 2, "{text}");
 }
 
 #[test]
@@ -526,7 +536,6 @@ fn a_longer_interval_is_reported() {
     full.bandwidth.reduction = Some(reduction);
     full.verdict.add(Problem::LongerInterval(reduction));
     let text = on_one_line(&comparison(&result(vec![full, strategy(Strategy::Delta, 2_000.0, valid())])));
-    assert!(text.contains("All periodic variants send every 25 s instead of every 1 s"), "{text}");
     assert!(text.contains("full: Nodes exchanged state every 25.0 s instead of every"), "{text}");
 }
 
@@ -534,7 +543,7 @@ fn a_longer_interval_is_reported() {
 fn the_title_lists_changed_settings() {
     let mut result = result(vec![variant("delta", 2_000.0, "delta", valid())]);
     result.changed_settings = Some(vec!["network.latency=300ms".into()]);
-    assert!(comparison(&result).contains("\nSettings: network.latency=300ms\n"));
+    assert!(comparison(&result).contains(", network.latency=300ms\n"));
 }
 
 #[test]
@@ -542,13 +551,25 @@ fn each_row_of_a_matrix_names_its_cell() {
     let cell = "cluster.nodes=1000, node.dissemination=push-pull, node.preset=memberlist-lan";
     let mut run = IndexEntry::new("001".into(), cell.into(), 1, 1);
     let result = result(vec![variant("delta", 2_000.0, "delta", valid())]);
-    run.finish(&result);
+    run.finish_with(&result, &[]);
+    let other = IndexEntry::new(
+        "002".into(),
+        "cluster.nodes=10, node.dissemination=push, node.preset=lan".into(),
+        1,
+        1,
+    );
     let limited = vec!["bandwidth.wire_bytes_per_node_per_second.p99".to_owned()];
-    let text = matrix(&Index { scenario: "many".into(), repetitions: 1, runs: vec![run], limited });
+    let text = matrix(&Index {
+        scenario: "many".into(),
+        repetitions: 1,
+        runs: vec![run, other],
+        limited,
+        ..Index::default()
+    });
     assert!(text.contains("bandwidth-node-p99"), "a metric with a limit has a column: {text}");
     let rows: Vec<_> = text.lines().filter(|line| line.starts_with("delta ")).collect();
     assert!(rows.len() > 1, "{text}");
-    assert!(rows.iter().all(|row| row.contains("1000") && row.contains("memberlist-lan")), "{text}");
+    assert!(rows.iter().all(|row| row.contains("1,000") && row.contains("memberlist-lan")), "{text}");
     assert!(text.lines().all(|line| line.chars().count() <= 100), "{text}");
 }
 
@@ -561,7 +582,7 @@ fn a_repetition_without_a_recovery_makes_the_mean_a_lower_bound() {
         one.detection.at_least = FaultReport::recovery_at_least(&one.faults, 90_000_000);
         let result = result(vec![one]);
         let mut run = IndexEntry::new(format!("r{repetition}"), String::new(), repetition, repetition);
-        run.finish(&result);
+        run.finish_with(&result, &[]);
         run
     };
     let text = |second| {
@@ -602,7 +623,7 @@ fn differences_between_backends_are_shown_with_their_limits() {
         difference("convergence.t100_us.p50", 1_000.0, Some(200.0), Some(false)),
         Difference { expected: 0.0, ..difference("detection.false_suspicions", 3.0, None, None) },
     ];
-    let text = comparison(&result);
+    let text = full(&result);
     assert!(text.contains("several backends") && text.contains("Differences from local"), "{text}");
     let (_, table) = text.split_once("Differences").expect("the table exists");
     assert_eq!(row(table, "Bandwidth (sent per node), mean"), ["± 3.00 %", "+1.00 % within"]);
@@ -623,5 +644,9 @@ fn the_title_names_the_fidelity() {
     (one.backend, one.fidelity) = (Some(BackendKind::Sim), Some("quic".into()));
     let mut result = result(vec![one]);
     result.backend = BackendKind::Sim;
-    assert!(comparison(&result).contains("backend sim, fidelity quic"));
+    assert!(comparison(&result).contains("\nsimulated, fidelity quic"));
+}
+
+fn matrix(index: &Index) -> String {
+    rumormill_report::matrix(index, &Default::default(), Detail::Main)
 }

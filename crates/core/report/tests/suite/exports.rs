@@ -8,8 +8,8 @@ use rumormill_metrics::{
     Verdict, convergence, detection, load,
 };
 use rumormill_report::{
-    Detail, Export, Index, IndexEntry, MergedHistograms, answers_chart, comparison, export_names, exports,
-    is_export, kept, matrix, matrix_chart, possible_names,
+    Detail, Export, Index, IndexEntry, MergedHistograms, Picture, comparison, export_names, exports,
+    is_export, kept, possible_names,
 };
 use rumormill_scenario::{BackendKind, FaultKind};
 use serde_json::Value;
@@ -135,7 +135,12 @@ fn all_files_can_be_created_again_from_the_stored_files() {
     let folded: std::collections::BTreeSet<_> = files.keys().map(|name| name.to_lowercase()).collect();
     assert_eq!(folded.len(), files.len(), "file names are unique without upper and lower case");
     for name in files.keys() {
-        assert!(name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c)), "{name}");
+        assert!(
+            name.trim_start_matches("histograms/")
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c)),
+            "{name}"
+        );
     }
 }
 
@@ -157,7 +162,7 @@ fn missing_files_and_files_of_other_runs_are_reported() {
     let none = kept(&result, |_| Ok(None)).expect("missing files are no error");
     assert_eq!(none.missing.len(), 2, "{:?}", none.missing);
     let files = made(&result, &none.records);
-    assert_eq!(files.keys().collect::<Vec<_>>(), ["metrics.prom", "report.html", "result.md"]);
+    assert_eq!(files.keys().collect::<Vec<_>>(), ["metrics.prom", "report.html", "result.md", "summary.csv"]);
     let mut other = result.clone();
     other.variants[0].convergence.pairs_us.p50 += 1;
     let files = made(&result, &records);
@@ -185,8 +190,8 @@ fn a_corrupt_file_is_an_error_and_no_panic() {
         b"nonsense\n",
         &[0xff; 99],
     ] {
-        let why = with("delta.hlog", content).expect_err("a corrupt file");
-        assert!(why.starts_with("delta.hlog: "), "{why}");
+        let why = with("histograms/delta.hlog", content).expect_err("a corrupt file");
+        assert!(why.starts_with("histograms/delta.hlog: "), "{why}");
     }
     assert!(
         with("series.csv", b"variant,phase\ndelta,boot\n")
@@ -197,10 +202,10 @@ fn a_corrupt_file_is_an_error_and_no_panic() {
     assert!([&b"\""[..], b""].iter().all(|content| with("series.csv", content).is_err()));
     let whole = &files["series.csv"];
     assert!(with("series.csv", &whole[..whole.len() / 2]).is_err_and(|why| why.starts_with("series.csv")));
-    let whole = &files["delta.hlog"];
+    let whole = &files["histograms/delta.hlog"];
     for end in (0..whole.len()).step_by(97) {
         // A truncated log may still be valid, but must not cause a panic.
-        let _ = with("delta.hlog", &whole[..end]);
+        let _ = with("histograms/delta.hlog", &whole[..end]);
     }
 }
 
@@ -210,11 +215,11 @@ const IMPOSSIBLE: [&str; 7] = ["1e308", "-1e308", "-1", "18446744073709551615", 
 /// Makes every text and chart from a result.
 fn make_all(result: &RunResult, records: &[Record]) -> Vec<String> {
     let mut entry = IndexEntry::new("r01".into(), "cluster.nodes=3".into(), 1, 1);
-    entry.finish(result);
+    entry.finish_with(result, &[]);
     let index = Index { scenario: "index".into(), repetitions: 1, runs: vec![entry], ..Index::default() };
-    let mut texts = vec![comparison(result, &[], Detail::Full), matrix(&index)];
-    texts.extend(answers_chart(result, records));
-    texts.extend(matrix_chart(&index, &[]));
+    let mut texts = vec![comparison(result, &[], Detail::Full), comparison(result, &[], Detail::Main)];
+    texts.extend(Picture::default().of_result(result, records));
+    texts.extend(Picture::default().of_index(&index, &MergedHistograms::default()));
     let files = files(result, records).into_iter().chain(index.exports(&MergedHistograms::default()));
     texts.extend(files.filter_map(|file| String::from_utf8(file.content).ok()));
     texts
@@ -330,7 +335,9 @@ fn the_page_escapes_texts_and_has_the_path_of_each_metric() {
         let (_, rest) = cell.split_once(&format!("{name}=\"")).expect("the attribute exists");
         rest.split_once('"').expect("it ends").0.to_owned()
     };
-    let cells: Vec<_> = page.split("data-variant=").skip(1).collect();
+    // The table of the study names its variants, and all others give their positions.
+    let by_position = page.replace("data-cell=\"\" data-variant=", "");
+    let cells: Vec<_> = by_position.split("data-variant=").skip(1).collect();
     assert!(cells.len() > 80, "{} metrics", cells.len());
     for cell in cells {
         let cell = format!("data-variant={cell}");
@@ -341,7 +348,7 @@ fn the_page_escapes_texts_and_has_the_path_of_each_metric() {
         assert_eq!(written.as_f64(), Some(value), "{path}");
     }
     for kind in [
-        "totals",
+        "intervals",
         "causes",
         "layers",
         "convergence",
@@ -362,7 +369,8 @@ fn files_of_a_long_run_have_a_limited_size() {
     let (result, records) =
         run(&["one", "two", "three", "four", "five", "six", "seven", "eight", "nine"], SAMPLES_MAX);
     let files = made(&result, &records);
-    for (name, most) in [("report.html", 3 << 20), ("series.csv", 2 << 20), ("one.hlog", 64 << 10)] {
+    for (name, most) in [("report.html", 3 << 20), ("series.csv", 2 << 20), ("histograms/one.hlog", 64 << 10)]
+    {
         assert!(files[name].len() < most, "{name} takes {} B", files[name].len());
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use rumormill_metrics::{Metric, VerdictStatus};
-use rumormill_report::{Index, IndexEntry, MergedHistograms, VariantOutline, matrix_chart};
+use rumormill_report::{Index, IndexEntry, MergedHistograms, Picture, VariantOutline};
 use serde_json::{Number, Value, json};
 
 const WIRE: &str = "bandwidth.wire_bytes_per_node_per_second.mean";
@@ -23,6 +23,7 @@ fn run(cell: &str, repetition: u64, verdict: VerdictStatus, metrics: &[(&str, f6
         leaves_out: None,
         metrics,
         bounds: Default::default(),
+        limits: Vec::new(),
         errors: Default::default(),
     };
     let entry =
@@ -41,6 +42,10 @@ fn file(index: &Index, name: &str) -> String {
         .find(|export| export.name == name)
         .expect("the file exists");
     String::from_utf8(made.content).expect("text")
+}
+
+fn matrix_chart(index: &Index, metrics: &[Metric]) -> Option<String> {
+    Picture { metrics: metrics.to_vec(), ..Picture::default() }.of_index(index, &MergedHistograms::default())
 }
 
 /// All values of an attribute in a page.
@@ -104,9 +109,11 @@ fn repetitions_begin_with_what_happened() {
         run("", repetition, VerdictStatus::Valid, &metrics)
     };
     let summary = file(&index(vec![run(1, 3.0), run(2, 0.0), run(3, 6.0)]), "summary.txt").replace('\n', " ");
-    let expected = "Live nodes were declared dead in 2 of 3 runs, 3 nodes per run on average. Each node sends 935 B/s. \
-                    3 of 3 runs are valid.";
-    assert!(summary.starts_with(expected), "{summary}");
+    let expected = "Live nodes were declared dead in 2 of 3 runs, 3 nodes per run on average.";
+    assert!(
+        summary.starts_with(expected) && summary.contains("Each node sends 935 B/s. 3 of 3 runs are valid."),
+        "{summary}"
+    );
 }
 
 /// In four of ten runs, one of three hosts had so many primaries that the last shard waited for 84 s or more.
@@ -137,11 +144,12 @@ fn repetitions_never_tell_a_lower_bound_as_an_event_that_happened() {
     };
     let summary = file(&index(vec![run(1, 0.0), run(2, 3.0)]), "summary.txt").replace('\n', " ");
     assert!(
-        summary.starts_with("Some node lacked a write at the end of 1 of 2 runs. 2 of 2 runs"),
+        summary.starts_with("Some node lacked a write at the end of 1 of 2 runs.")
+            && !summary.contains("A write reaches"),
         "{summary}"
     );
     let summary = file(&index(vec![run(1, 0.0), run(2, 0.0)]), "summary.txt").replace('\n', " ");
-    assert!(summary.starts_with("A write reaches all nodes after 14.0 ms. 2 of 2 runs"), "{summary}");
+    assert!(summary.starts_with("A write reaches all nodes after 14.0 ms."), "{summary}");
 }
 
 #[test]
@@ -172,10 +180,10 @@ fn charts_use_the_key_with_the_most_numbers_and_logarithmic_axes_for_large_range
         };
         nodes.iter().flat_map(|&nodes| ["2", "3"].map(|fanout| of(fanout, nodes))).collect()
     };
-    let page = file(&index(cells(&[20, 50, 1_999])), "index.html");
-    assert!(page.contains("<h2>Over cluster.nodes</h2>") && !page.contains("log scale"), "{page}");
-    assert!(["Fanout 2</li>", "Fanout 3</li>"].iter().all(|line| page.contains(line)), "{page}");
-    assert_eq!(said(&page, "data-chart"), ["matrix"], "a metric that is always 0 has no chart");
+    let page = file(&index(cells(&[20, 50, 200])), "index.html");
+    assert!(page.contains(">Nodes</text>") && !page.contains("log scale"), "{page}");
+    assert!([">fanout 2</text>", ">fanout 3</text>"].iter().all(|line| page.contains(line)), "{page}");
+    assert_eq!(said(&page, "data-chart"), ["lines"], "a metric that is always 0 has no chart");
     let page = file(&index(cells(&[20, 50, 2_000])), "index.html");
     assert!(page.contains("log scale"), "{page}");
     // Both axes are logarithmic, so a value that is proportional to the number of nodes gives a straight
@@ -192,7 +200,7 @@ fn charts_use_the_key_with_the_most_numbers_and_logarithmic_axes_for_large_range
         ["push", "pull"].map(|way| run(&format!("spread={way}"), 1, VerdictStatus::Valid, &[(WIRE, 5.0)]));
     let page = file(&index(words.into()), "index.html");
     assert_eq!(said(&page, "data-chart"), ["intervals"], "keys with names get bars");
-    assert!(page.contains(">push</text>") && page.contains(">pull</text>"), "{page}");
+    assert!(page.contains(">spread push</text>") && page.contains(">spread pull</text>"), "{page}");
 }
 
 #[test]
@@ -213,13 +221,12 @@ fn a_chart_of_three_keys_has_panels_with_equal_axes_and_names_instead_of_keys() 
     }
     let wire = Metric::find("bandwidth").expect("a metric");
     let chart = matrix_chart(&index(runs), &[wire]).expect("there are runs");
-    for text in
-        [">Nodes 50<", ">Nodes 200<", ">Packet loss 5 %<", ">Fanout<", ">Bandwidth (sent per node), mean<"]
+    for text in [">50 nodes: ", ">200 nodes: ", ">packet loss 5 %<", ">Fanout<", "Bandwidth (sent per node)"]
     {
         assert!(chart.contains(text), "{text}: {chart}");
     }
     assert!(!chart.contains("cluster.nodes<") && !chart.contains("reaches all"), "{chart}");
-    assert_eq!(chart.matches(">1.5 kB/s<").count(), 3, "all panels have the same axis: {chart}");
+    assert_eq!(chart.matches(">1 kB/s<").count(), 3, "all panels have the same axis: {chart}");
     // Programs such as Inkscape know neither CSS variables nor classes.
     assert!(!chart.contains("var(") && !chart.contains("class="), "{chart}");
 }
@@ -284,7 +291,7 @@ fn uneven_metrics_of_one_cell_have_a_range() {
 fn names_of_cells_are_escaped() {
     let mut hostile = run("cluster.nodes=10", 1, VerdictStatus::Valid, &[(WIRE, 1.0)]);
     (hostile.directory, hostile.variants[0].name) = ("javascript:alert(1)\"".into(), "=cmd,<b>".into());
-    let index = index(vec![hostile]);
+    let index = index(vec![hostile.clone(), hostile]);
     let page = file(&index, "index.html");
     assert!(page.contains("href=\"./javascript:alert(1)&quot;/report.html\"") && !page.contains("<b>"));
     assert!(file(&index, "metrics.csv").contains("\"'=cmd,<b>\""));

@@ -175,13 +175,16 @@ impl RunDirectory {
         &self.path
     }
 
-    /// Writes a file. See [`write()`].
+    /// Writes a file, which can lie in a new subdirectory. See [`write()`].
     ///
     /// # Errors
     /// If the file cannot be written.
     pub fn write(&self, name: &str, content: &[u8]) -> Result<(), Error> {
         let path = self.path.join(name);
-        write(&path, content).map_err(|error| failed(&format!("cannot write {}", path.display()), &error))
+        let folder = path.parent().filter(|folder| *folder != self.path).map_or(Ok(()), fs::create_dir_all);
+        folder
+            .and_then(|()| write(&path, content))
+            .map_err(|error| failed(&format!("cannot write {}", path.display()), &error))
     }
 
     /// Writes files and returns their names. If one fails, the others are still written.

@@ -8,7 +8,7 @@ use std::{
 };
 
 use rumormill_harness::Error;
-use rumormill_report::{Index, export_names, is_export};
+use rumormill_report::{HISTOGRAMS, Index, export_names, is_export};
 
 use super::{
     RunDirectory, failed, index, logs,
@@ -69,7 +69,13 @@ fn is_own(path: &Path) -> bool {
 /// If there is such a file.
 pub fn refuse_foreign_files(home: &RunDirectory, written: &[PathBuf]) -> Result<(), Error> {
     let earlier = files(home);
-    for path in written {
+    // A link in place of the directory of histograms would lead elsewhere.
+    let folders = written
+        .iter()
+        .filter_map(|path| path.parent())
+        .filter(|folder| folder.ends_with(HISTOGRAMS) && *folder != home.path());
+    let no_folders = folders.filter(|folder| folder.is_symlink() || !folder.is_dir());
+    for path in no_folders.chain(written.iter().map(PathBuf::as_path)) {
         if path.symlink_metadata().is_ok() && !earlier.contains(path) {
             return Err(Error::BadInput(format!(
                 "{} is not part of an earlier result, but would be replaced: move it, or choose another directory",

@@ -2,6 +2,7 @@
 
 use rumormill_harness::Error;
 use rumormill_metrics::{Record, RunResult};
+use rumormill_report::Export;
 
 use super::{
     RunDirectory, inventory, logs,
@@ -41,6 +42,27 @@ pub fn save(
         return Ok(Saved { directory: RunDirectory::existing(home.path()), files: Ok(()) });
     }
     Ok(Saved { directory, files: files.map(drop) })
+}
+
+/// Writes a kept result again after its limits have changed, with the files that show them.
+pub(crate) fn update(directory: &RunDirectory, result: &RunResult, records: &[Record]) -> Result<(), Error> {
+    let json = json(result)?;
+    directory.write(RESULT, json.as_bytes())?;
+    directory.write_all(rumormill_report::exports(result, &json, records)).map(drop)
+}
+
+/// Writes the files of a study whose runs lie elsewhere. They replace those of an earlier one.
+///
+/// # Errors
+/// If the directory has other files with their names, or if a file cannot be written.
+pub fn save_files(home: &RunDirectory, files: Vec<Export>) -> Result<(), Error> {
+    inventory::refuse_foreign_files(
+        home,
+        &files.iter().map(|file| home.path().join(&file.name)).collect::<Vec<_>>(),
+    )?;
+    let new = home.aside()?;
+    new.write_all(files)?;
+    replace(home, &new)
 }
 
 /// Replaces all other results in `home` with those in `finished`, which [`RunDirectory::aside`] made.

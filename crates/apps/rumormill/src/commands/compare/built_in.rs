@@ -1,6 +1,7 @@
 //! The scenario of `compare` without a file or a preset: first writes without faults, and then crashes without writes.
 
 use rumormill_harness::Error;
+use rumormill_metrics::{Family, Limit};
 use rumormill_report::P99_SAMPLES_MIN;
 use rumormill_scenario::{Scenario, ScenarioBuilder};
 
@@ -18,13 +19,16 @@ const SECONDS_MAX: f64 = 100.0;
 const NODE_SECONDS_MAX: f64 = 30_000.0;
 const LARGE_SECONDS_MIN: f64 = 10.0;
 
-/// Sets the length of both phases, unless the user has set them. A sweep has no crashes, and all its cells have the same length.
-pub(super) fn fit_phases(builder: &mut ScenarioBuilder) -> Result<(), Error> {
+/// Sets the length of both phases, unless the user has set them. All cells of a sweep have the same length. They have crashes only
+/// if a limit needs them.
+pub(super) fn fit_phases(builder: &mut ScenarioBuilder, limits: &[Limit]) -> Result<(), Error> {
     let cells = builder.clone().into_matrix()?.cells;
     let first = &cells[0];
     let is_open = |key| builder.get(key).is_none() && first.values.iter().all(|(other, _)| other != key);
     let is_calm = cells.iter().all(|cell| cell.scenario.is_calm() && cell.scenario.epidemic.is_none());
-    let has_rounds = is_calm && is_open("phases.crash_rounds") && first.values.is_empty();
+    let has_rounds = is_calm
+        && is_open("phases.crash_rounds")
+        && (first.values.is_empty() || limits.iter().any(|limit| limit.metric().family == Family::Detection));
     // The times of faults, stages and fixed writes were checked against the usual length.
     if is_calm && ["phases.measure", "stage", "write"].into_iter().all(is_open) {
         let seconds = cells.iter().map(|cell| measured_seconds(&cell.scenario)).fold(SECONDS_MAX, f64::min);

@@ -1,0 +1,96 @@
+//! A comma in the value of an option makes a list.
+
+use rumormill_harness::Error;
+use rumormill_scenario::ScenarioBuilder;
+
+/// The items of a value. A comma inside brackets, braces or quotes separates none, and a text with several lines is one item.
+pub(super) fn items(value: &str) -> Vec<&str> {
+    let mut depth = 0_usize;
+    let mut quote = None;
+    let is_one_line = !value.contains('\n');
+    let separates = |letter| {
+        match (quote, letter) {
+            (Some(open), _) if letter == open => quote = None,
+            (None, '"' | '\'') => quote = Some(letter),
+            (None, '[' | '{') => depth += 1,
+            (None, ']' | '}') => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        is_one_line && letter == ',' && depth == 0 && quote.is_none()
+    };
+    value.split(separates).map(str::trim).collect()
+}
+
+/// Gives a key several values. An error begins with `option`, the words that the user typed.
+pub(super) fn set(
+    builder: &mut ScenarioBuilder,
+    option: &str,
+    key: &str,
+    items: &[&str],
+) -> Result<(), Error> {
+    let refuse = |problem: String| Error::BadInput(format!("{option}: {problem}"));
+    if let Some(meant) = meant_number(items) {
+        return Err(refuse(format!("a comma makes a list: write {meant}")));
+    }
+    if items.contains(&"") {
+        return Err(refuse(
+            "the list has an empty value: put one comma between two values, without a space".to_owned(),
+        ));
+    }
+    builder.set_list(key, items).map_err(|error| {
+        let problem = error.to_string().replace("matrix.", "").replace(&format!("{key:?}"), key);
+        let has_thousands =
+            items.concat().parse::<u64>().is_ok() && items[1..].iter().all(|group| group.len() == 3);
+        refuse(if has_thousands {
+            format!("{problem}; a comma makes a list, and one number is {}", items.concat())
+        } else {
+            problem
+        })
+    })
+}
+
+/// The first number with a separator of thousands or a decimal comma, without it. A leading zero reveals both.
+fn meant_number(items: &[&str]) -> Option<String> {
+    let digits = |item: &str| item.bytes().take_while(u8::is_ascii_digit).count();
+    let continues = |item: &&str| item.starts_with('0') && digits(item) > 1;
+    let start = items.windows(2).position(|pair| digits(pair[0]) == pair[0].len() && continues(&pair[1]))?;
+    if digits(items[start + 1]) != 3 || items[start] == "0" {
+        return Some(items[start..start + 2].join("."));
+    }
+    let groups = items[start + 1..].iter().take_while(|item| continues(item)).count();
+    let number = items[start..=start + groups].concat();
+    let short = [("000000", "M"), ("000", "k")]
+        .into_iter()
+        .find_map(|(zeros, prefix)| Some(number.strip_suffix(zeros)?.to_owned() + prefix));
+    Some(short.unwrap_or(number))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_comma_outside_of_brackets_and_quotes_makes_a_list() {
+        assert_eq!(items("100, 1k,10k"), ["100", "1k", "10k"]);
+        assert_eq!(items("\"a,]\",'b,\"'"), ["\"a,]\"", "'b,\"'"]);
+        for single in ["[1,2]", "[{at = \"5s\", nodes = [1, 2]}, {}]", "\"a,b\"", "a,b\n1,2"] {
+            assert_eq!(items(single), [single]);
+        }
+    }
+
+    #[test]
+    fn a_number_with_a_comma_gets_its_spelling() {
+        for (value, meant) in [
+            ("10,000", "10k"),
+            ("100,1,000,000", "1M"),
+            ("1,024B", "1024B"),
+            ("0,05", "0.05"),
+            ("0,001", "0.001"),
+        ] {
+            assert_eq!(meant_number(&items(value)).as_deref(), Some(meant));
+        }
+        for list in ["100,200", "1,0", "1,0.5", "0,1%,5%"] {
+            assert_eq!(meant_number(&items(list)), None);
+        }
+    }
+}

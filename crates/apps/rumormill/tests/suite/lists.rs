@@ -1,0 +1,209 @@
+//! Lists of values, and the one report of all studies.
+
+use std::{fs, path::Path};
+
+use crate::support::{command, output, words};
+
+/// The answer of a short simulated study as one line. Its files are in `out`.
+fn study(home: &Path, arguments: &str, code: i32) -> String {
+    words(&mut command(home, &format!("{arguments} --on sim --quiet --overwrite --out out")), code)
+}
+
+/// A column of `summary.csv`.
+fn column(home: &Path, name: &str) -> Vec<f64> {
+    let text = fs::read_to_string(home.join("out/summary.csv")).expect("each study has it");
+    let mut rows = text.lines().map(|line| line.split(',').collect::<Vec<_>>());
+    let at =
+        rows.next().and_then(|head| head.iter().position(|other| *other == name)).expect("the column exists");
+    rows.map(|row| row[at].parse().expect("a number")).collect()
+}
+
+/// The main chart of `out`. It must have 16:9, the title and the conditions.
+fn picture(home: &Path) -> String {
+    words(&mut command(home, "report out --picture p.svg --title Mine"), 0);
+    let svg = fs::read_to_string(home.join("p.svg")).expect("it was made");
+    let size: Vec<u32> = svg
+        .split("viewBox=\"0 0 ")
+        .nth(1)
+        .expect("a size")
+        .split([' ', '"'])
+        .map_while(|side| side.parse().ok())
+        .collect();
+    assert_eq!(size[0] * 9, size[1] * 16, "{svg}");
+    assert!(svg.contains(">Mine<") && svg.contains(">simulated, "), "{svg}");
+    svg
+}
+
+/// Each node of `all-to-all` pings all others, and a node of SWIM pings one (Das and others, 2002).
+#[test]
+fn a_curve_tells_the_growth_that_theory_predicts() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let text =
+        study(home.path(), "compare --preset idle -d 10s --protocols all-to-all,foca --nodes 80,20,40", 0);
+    assert!(
+        text.starts_with("With 20 to 80 nodes, the bandwidth of all-to-all grows in proportion to the nodes"),
+        "{text}"
+    );
+    assert!(text.contains("that of foca is constant"), "{text}");
+    assert!(picture(home.path()).contains(">all-to-all</text>"));
+}
+
+/// Two nodes are one hop apart, so a write takes the latency.
+#[test]
+fn the_summary_has_base_units_and_the_saved_scenario_repeats_it() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let home = home.path();
+    study(home, "run -n 2 --set network.latency=20ms,50ms --value-size 100B,1kB", 0);
+    assert_eq!(column(home, "cluster.value_bytes"), [100.0, 100.0, 1_000.0, 1_000.0]);
+    assert_eq!(column(home, "network.latency"), [0.02, 0.05, 0.02, 0.05]);
+    assert!(
+        column(home, "convergence")
+            .iter()
+            .zip([0.02, 0.05])
+            .all(|(time, latency)| (time / latency - 1.0).abs() < 0.01)
+    );
+    // Each node makes 5 writes per second, and each write has 900 B more.
+    let bandwidth = column(home, "bandwidth");
+    assert!(((bandwidth[2] - bandwidth[0]) / 4_500.0 - 1.0).abs() < 0.05, "{bandwidth:?}");
+    fs::copy(home.join("out/scenario.toml"), home.join("again.toml")).expect("it is kept");
+    study(home, "run again.toml", 0);
+    assert_eq!(column(home, "bandwidth"), bandwidth);
+}
+
+/// A longer period costs fewer bytes, and detects later. The suspicion alone lasts four periods.
+#[test]
+fn a_search_names_the_cheapest_settings_of_each_case() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let search =
+        "run --preset crash --nodes 10,12 --set node.protocol_period=1s,2s,10s --junit j.xml --require";
+    let text = study(home.path(), &format!("{search} detection<=35s"), 0);
+    assert!(
+        ["10", "12"]
+            .iter()
+            .all(|nodes| text.contains(&format!("✓ {nodes} nodes: node.protocol_period=2s with "))),
+        "{text}"
+    );
+    assert!(!fs::read_to_string(home.path().join("j.xml")).expect("it was made").contains("<failure"));
+    assert!(picture(home.path()).contains("the limit detection&lt;=35s"));
+    let text = study(home.path(), &format!("{search} detection<=3s"), 1);
+    assert!(text.starts_with("0 of 2 cases") && text.contains("✗ 10 nodes: no settings"), "{text}");
+    // Without a list of node.*, each cell must keep the limits.
+    let text = study(home.path(), "run -n 2 --set network.latency=1ms,50ms --require convergence<=20ms", 1);
+    assert!(text.contains("✗ convergence<=20ms: 50.0 ms (latency 50 ms)"), "{text}");
+}
+
+#[test]
+fn a_comparison_is_short_and_has_colours_only_on_request() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    for (lists, lines_max) in [
+        ("-n 10", 25),
+        ("-n 10 --repetitions 2", 25),
+        ("-n 5,10,20", 25),
+        ("-n 5,8,10 --rate 1,3,10,30,100", 30),
+    ] {
+        let printed = output(home.path(), &format!("compare --on sim -d 10s --overwrite --out out {lists}"));
+        let text = String::from_utf8_lossy(&printed.stdout);
+        assert!(
+            printed.status.success() && text.lines().count() <= lines_max && !text.contains('\u{1b}'),
+            "{text}"
+        );
+        assert_eq!(
+            String::from_utf8_lossy(&printed.stderr).contains(" runs of 4 variants take about "),
+            lists != "-n 10"
+        );
+        picture(home.path());
+    }
+    let text = words(
+        command(home.path(), "compare --on sim -d 5s -n 5").env("CLICOLOR_FORCE", "1").env_remove("NO_COLOR"),
+        0,
+    );
+    assert!(text.starts_with("\u{1b}[1mFull state needs "), "{text}");
+}
+
+#[test]
+fn diff_judges_other_nodes_and_only_shows_another_workload() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let home = home.path();
+    for (name, options) in [
+        ("base", "--rate 10"),
+        ("full", "--set node.state=full"),
+        ("busy", "--rate 40"),
+        ("other", "--protocol chitchat"),
+    ] {
+        words(&mut command(home, &format!("run --on sim -q -n 20 --out {name} {options}")), 0);
+    }
+    for (name, code, setting) in [
+        ("full", 1, "node.state is"),
+        ("other", 1, "protocol is"),
+        ("busy", 4, "writes_per_second is 10.0 in OLD"),
+    ] {
+        let text = words(&mut command(home, &format!("diff base {name} --out out")), code);
+        assert!(text.contains(setting) && text.contains("old new ratio"), "{text}");
+        assert_eq!(text.contains("WORSE"), code == 1, "{text}");
+        assert!([">old: ", ">new: "].iter().all(|side| picture(home).contains(side)));
+    }
+    words(&mut command(home, "diff base full --out base"), 2);
+}
+
+/// The sustained rate of a full link follows its speed.
+#[test]
+fn a_load_test_with_a_list_draws_a_curve() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let text = study(home.path(), "load -n 5 -d 10s --set network.rate=250kbit,1mbit", 0);
+    assert!(text.starts_with("With upload rate 250 kbit/s to 1 Mbit/s, the sustained rate grows "), "{text}");
+    let rates = column(home.path(), "sustained");
+    assert!((3.0..5.5).contains(&(rates[1] / rates[0])), "{rates:?}");
+    assert!(picture(home.path()).contains(">Sustained writes per second<"));
+}
+
+#[test]
+fn compare_load_and_a_resumed_study_search_too() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let home = home.path();
+    let text = study(
+        home,
+        "compare --variants delta -n 10 -d 5s --set node.suspicion_mult=2,20 --require detection<15s",
+        0,
+    );
+    assert!(
+        text.contains("limits are node.suspicion_mult=2 with"),
+        "a limit of detection brings the crashes: {text}"
+    );
+    let search = "run --on sim -n 10 --set node.state=digest --set node.full_interval=100ms,1s --out search";
+    words(&mut command(home, &format!("{search} --require convergence<10s")), 0);
+    words(&mut command(home, &format!("{search} --require convergence<1s --resume")), 0);
+    words(&mut command(home, "report search"), 0);
+    assert!(
+        fs::read_to_string(home.join("search/summary.txt"))
+            .expect("it was made")
+            .contains("limits are node.full_interval=100ms")
+    );
+    // With one exchange in 5 s, no rate keeps the default limit of 1 s.
+    let text = words(
+        &mut command(
+            home,
+            "load --on sim -n 4 -d 5s --max-rate 20 --variants delta --set node.full_interval=50ms,5s",
+        ),
+        0,
+    );
+    assert!(text.contains("limits are node.full_interval=50ms with"), "{text}");
+}
+
+#[test]
+fn usual_mistakes_get_their_hint() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    for (line, hint) in [
+        ("run --nodes 10,000", "write 10k"),
+        ("run --nodes 1,200", "one number is 1200"),
+        ("run --nodes 10,", "empty value"),
+        ("hunt --nodes 10,20", "only run, compare and load"),
+        ("run --protocol swim", "\"rumormill\" uses SWIM, and so do \"memberlist\""),
+        ("compare full delta", "--variants full,delta"),
+        ("run --set network.latency=0,20", "as in 20ms"),
+        ("run --require convergence-p95<=1s", "convergence-p90, convergence-p99"),
+    ] {
+        let refused = output(home.path(), line);
+        let text = String::from_utf8_lossy(&refused.stderr);
+        assert!(refused.status.code() == Some(2) && text.contains(hint), "{line}: {text}");
+    }
+}

@@ -1,0 +1,58 @@
+//! The colour of a variant follows from its name, so it is the same on each page.
+
+use rumormill_metrics::VariantResult;
+
+use super::VARIANTS_MAX;
+
+/// The names that own each colour. Those of one colour never meet in a chart.
+const OWNERS: [&[&str]; VARIANTS_MAX] = [
+    &["delta", "rumormill", "new"],
+    &["full", "memberlist"],
+    &["digest", "foca"],
+    &["delta-tree", "gossipsub"],
+    &["delta-push", "chitchat"],
+    &["cassandra"],
+    &["all-to-all"],
+    &["central", "old"],
+    &["consul"],
+    &["serf"],
+    &["nomad"],
+    &["valkey"],
+    &["iroh"],
+    &["loki"],
+    &["swarm"],
+    &["corrosion"],
+];
+
+/// The number of the colour that a name owns.
+pub fn own_colour(name: &str) -> Option<usize> {
+    OWNERS.iter().position(|owners| owners.contains(&name))
+}
+
+/// The number of the colour of each name. The first [`VARIANTS_MAX`] names have different ones.
+pub(crate) fn colours<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<usize> {
+    let names: Vec<_> = names.into_iter().collect();
+    let mut order: Vec<_> = (0..names.len()).collect();
+    order.sort_by_key(|&at| own_colour(names[at]).is_none());
+    let mut colours = vec![None; names.len()];
+    for at in order {
+        let name = names[at];
+        // The values of a parameter have several words. They get the first colours, which differ most.
+        let by_letters = if name.contains(' ') { 0 } else { name.bytes().map(usize::from).sum() };
+        let wanted = own_colour(name).unwrap_or(by_letters);
+        colours[at] = (wanted..wanted + VARIANTS_MAX)
+            .map(|colour| colour % VARIANTS_MAX)
+            .find(|colour| !colours.contains(&Some(*colour)));
+    }
+    colours.into_iter().map(Option::unwrap_or_default).collect()
+}
+
+/// The number of the colour of each variant.
+pub(crate) fn variant_colours(variants: &[VariantResult]) -> Vec<usize> {
+    colours(variants.iter().map(|variant| variant.name.as_str()))
+}
+
+/// The CSS class of a colour.
+pub(crate) fn colour(number: usize) -> String {
+    format!("s{number}")
+}

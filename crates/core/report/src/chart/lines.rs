@@ -1,0 +1,254 @@
+//! Lines with intervals and limits. Each line has its name at its end.
+
+use rumormill_protocol::Unit;
+
+use super::{
+    Chart, Drawing, Size, TICKS, VARIANTS_MAX, colour, colours,
+    frame::{Axis, Frame, in_unit},
+    rows::BOLD,
+    scale::Scale,
+    svg::{Anchor, Svg, text_width},
+};
+use crate::{
+    parameter::{Parameter, short_number},
+    study::curve::Line,
+};
+
+/// From this ratio of the largest to the smallest value on, an axis is logarithmic.
+const LOG_SCALE_RATIO: f64 = 20.0;
+
+/// The names of the lines may take this share of the width. Longer ones go into a legend.
+const LABEL_SHARE_MAX: f64 = 0.36;
+const LABEL_HEIGHT: f64 = 15.0;
+
+/// Length of the arrow of a lower bound, and its distance from the mark.
+const ARROW: f64 = 12.0;
+const BESIDE: f64 = 7.0;
+/// Least vertical distance of two arrows with values. The value of the lower one then touches no mark.
+const ARROW_DISTANCE_MIN: f64 = 38.0;
+
+/// Up to this number of values, the axis has a label for each of them.
+const TICKS_MAX: usize = 8;
+
+/// A metric over a horizontal axis. All values have the unit of the metric.
+#[derive(Clone, Debug)]
+pub struct LineChart {
+    /// Name of the chart for scripts.
+    pub kind: &'static str,
+    /// The line above the chart.
+    pub title: String,
+    /// The meaning of the marks.
+    pub caption: String,
+    /// The unit of the metric.
+    pub unit: Unit,
+    /// The lines with marks. A chart has the first [`VARIANTS_MAX`].
+    pub lines: Vec<Line>,
+    /// For each of the first lines, a thin one in its colour.
+    pub companions: Vec<Line>,
+    /// The value and the text of each limit.
+    pub limits: Vec<(f64, String)>,
+    /// Further values that the vertical axis covers.
+    pub covered: Vec<f64>,
+    /// The name of the horizontal axis.
+    pub x_name: String,
+    /// The scale of the horizontal axis.
+    pub x_scale: Scale,
+    /// The positions and labels on the horizontal axis.
+    pub x_ticks: Vec<(f64, String)>,
+}
+
+impl LineChart {
+    /// A chart whose horizontal axis has plain numbers.
+    pub fn new(x_name: &str, title: String, unit: Unit, lines: Vec<Line>) -> Self {
+        let positions = lines.iter().flat_map(|line| &line.points).map(|point| point.x);
+        let x_scale = Scale::fitting(
+            positions.clone().fold(f64::INFINITY, f64::min),
+            positions.fold(0.0, f64::max),
+            10.0 * LOG_SCALE_RATIO,
+        );
+        Self {
+            kind: "lines",
+            title,
+            caption: String::new(),
+            unit,
+            lines,
+            companions: Vec::new(),
+            limits: Vec::new(),
+            covered: Vec::new(),
+            x_name: x_name.to_owned(),
+            x_scale,
+            x_ticks: x_scale.ticks(TICKS + 2).into_iter().map(|tick| (tick, short_number(tick))).collect(),
+        }
+    }
+
+    /// A chart over the values of a parameter, which must be numbers.
+    pub fn over(parameter: &Parameter, title: String, unit: Unit, lines: Vec<Line>) -> Self {
+        let positions: Vec<_> = parameter.values.iter().filter_map(|value| parameter.number(value)).collect();
+        let x_scale = Scale::through(&positions, parameter.is_size());
+        let ticks = if positions.len() > TICKS_MAX { x_scale.ticks(TICKS) } else { positions };
+        Self {
+            caption: "Thin lines are 95 % confidence intervals.".to_owned(),
+            x_scale,
+            x_ticks: ticks.into_iter().map(|tick| (tick, parameter.label_at(tick))).collect(),
+            ..Self::new(&parameter.title(), title, unit, lines)
+        }
+    }
+
+    /// The chart for any size. It has no data if all values are 0, or if no line has two points.
+    pub fn drawing<'a>(self) -> Drawing<'a> {
+        Box::new(move |size| self.draw(size))
+    }
+
+    /// The means, and the upper ends of their intervals up to twice the mean.
+    pub(super) fn values(&self) -> impl Iterator<Item = f64> + Clone {
+        let points =
+            self.lines.iter().take(VARIANTS_MAX).chain(&self.companions).flat_map(|line| &line.points);
+        points.flat_map(|point| [point.y(), point.estimate.interval.high.min(2.0 * point.y())])
+    }
+
+    fn has_bounds(&self) -> bool {
+        self.lines.iter().flat_map(|line| &line.points).any(|point| point.estimate.is_bound)
+    }
+
+    fn y_axis(&self) -> Axis<'static> {
+        let (factor, label) = in_unit(self.unit);
+        let limits = self.limits.iter().map(|(value, _)| *value);
+        let values =
+            self.values().chain(self.covered.iter().copied()).chain(limits).map(|value| value * factor);
+        let scale = Scale::fitting(
+            0.8 * values.clone().fold(f64::INFINITY, f64::min),
+            values.fold(0.0, f64::max),
+            LOG_SCALE_RATIO,
+        );
+        let name = if matches!(scale, Scale::Log(..)) { "log scale" } else { "" };
+        Axis { scale: if self.has_bounds() { scale.with_room_above() } else { scale }, label, name }
+    }
+
+    fn draw(&self, size: Size) -> Option<Chart> {
+        if self.values().all(|value| value <= 0.0) || self.lines.iter().all(|line| line.points.len() < 2) {
+            return None;
+        }
+        let (factor, _) = in_unit(self.unit);
+        let lines: Vec<_> = self
+            .lines
+            .iter()
+            .take(VARIANTS_MAX)
+            .zip(colours(self.lines.iter().map(|line| line.name.as_str())))
+            .collect();
+        let label_width =
+            lines.iter().map(|(line, _)| text_width(&line.name) * BOLD + 4.0).fold(0.0, f64::max);
+        let has_labels = label_width <= LABEL_SHARE_MAX * size.width
+            && LABEL_HEIGHT * (lines.len() + 5) as f64 <= size.height;
+        let x = Axis { scale: self.x_scale, label: short_number, name: &self.x_name };
+        let mut frame = Frame::with_ticks(
+            &x,
+            &self.y_axis(),
+            self.x_ticks.clone(),
+            size,
+            if has_labels { label_width } else { 0.0 },
+        );
+        for (value, _) in &self.limits {
+            frame.horizontal("limit", value * factor);
+        }
+        for (line, (_, number)) in self.companions.iter().zip(&lines) {
+            frame.path(
+                &format!("range {}", colour(*number)),
+                line.points.iter().map(|point| (point.x, point.y() * factor)),
+            );
+        }
+        let bounds =
+            lines.iter().flat_map(|(line, number)| self.draw_line(&mut frame, line, *number)).collect();
+        add_bounds(&mut frame.svg, bounds);
+        let mut legend = Vec::new();
+        if has_labels {
+            add_labels(&mut frame, &lines, factor);
+        } else {
+            legend.extend(lines.iter().map(|(line, number)| (colour(*number), line.name.clone())));
+        }
+        Some(Chart {
+            kind: self.kind,
+            title: self.title.clone(),
+            caption: self.whole_caption(),
+            legend,
+            svg: frame.svg,
+        })
+    }
+
+    /// Draws a line with its marks and intervals. Returns the colour, the place and the text of each lower bound.
+    fn draw_line(&self, frame: &mut Frame, line: &Line, number: usize) -> Vec<(String, (f64, f64), String)> {
+        let (factor, _) = in_unit(self.unit);
+        let colour = colour(number);
+        frame.path(&format!("line {colour}"), line.points.iter().map(|point| (point.x, point.y() * factor)));
+        let mut bounds = Vec::new();
+        for point in &line.points {
+            let interval = point.estimate.interval;
+            let [bottom, middle, top] =
+                [interval.low, interval.mean, interval.high].map(|y| frame.to_pixels((point.x, y * factor)));
+            if interval.low < interval.high {
+                frame.svg.interval(&format!("range {colour}"), bottom, top);
+            }
+            let value = point.estimate.shown(self.unit);
+            let is_open = point.estimate.is_bound || point.is_broken;
+            frame.svg.marker(number, is_open, middle, &format!("{}: {value}", line.name), &point.data);
+            if point.estimate.is_bound {
+                bounds.push((colour.clone(), middle, value));
+            }
+        }
+        bounds
+    }
+
+    fn whole_caption(&self) -> String {
+        let mut caption = self.caption.clone();
+        caption.extend(self.limits.iter().map(|(_, text)| format!(" A red line is the limit {text}.")));
+        if self.lines.iter().flat_map(|line| &line.points).any(|point| point.is_broken) {
+            caption += " An open mark breaks a limit.";
+        }
+        if self.has_bounds() {
+            caption += " An arrow marks a lower bound.";
+        }
+        if self.lines.len() > VARIANTS_MAX {
+            caption += &format!(" The chart has the first {VARIANTS_MAX} of {} lines.", self.lines.len());
+        }
+        caption
+    }
+}
+
+/// Writes the name of each line beside its end. Names that would touch move apart.
+fn add_labels(frame: &mut Frame, lines: &[(&Line, usize)], factor: f64) {
+    let mut labels: Vec<_> = lines
+        .iter()
+        .filter_map(|(line, number)| Some((frame.y(line.points.last()?.y() * factor), line, number)))
+        .collect();
+    labels.sort_by(|left, right| left.0.total_cmp(&right.0));
+    let mut free = 0.0;
+    for (position, (end, line, number)) in labels.iter().enumerate() {
+        let lowest = frame.bottom() - 4.0 - LABEL_HEIGHT * (labels.len() - 1 - position) as f64;
+        let y = end.max(free).min(lowest);
+        frame.svg.text(
+            &format!("tag {}", colour(**number)),
+            Anchor::Start,
+            (frame.right() + 8.0, y + 4.0),
+            &line.name,
+        );
+        free = y + LABEL_HEIGHT;
+    }
+}
+
+/// Adds an arrow above each lower bound, and its value if there is room.
+fn add_bounds(svg: &mut Svg, mut bounds: Vec<(String, (f64, f64), String)>) {
+    // The highest values come first, because nothing is above them.
+    bounds.sort_by(|a, b| a.1.1.total_cmp(&b.1.1));
+    let mut written: Vec<(f64, f64, f64)> = Vec::new();
+    for (colour, (x, y), value) in bounds {
+        let top = y - BESIDE - ARROW;
+        svg.arrow(&format!("range {colour}"), (x, y - BESIDE), (x, top));
+        let half = text_width(&value) / 2.0;
+        let touches = |&(at, line, other): &(f64, f64, f64)| {
+            (x - at).abs() < half + other && (top - line).abs() < ARROW_DISTANCE_MIN
+        };
+        if !written.iter().any(touches) {
+            svg.text("tick", Anchor::Middle, (x, top - 3.0), &value);
+            written.push((x, top, half));
+        }
+    }
+}

@@ -1,0 +1,194 @@
+//! The parameters of a study: keys of the scenario that have a list of values.
+
+use rumormill_protocol::units;
+use rumormill_scenario::Rate;
+
+use crate::{
+    chart::frame::{bits, bytes, percent, time},
+    header::capitalised,
+};
+
+const NODES: &str = "cluster.nodes";
+const RATE: &str = "workload.writes_per_second";
+
+/// Keys whose names say too little or too much.
+const NOUNS: [(&str, &str); 14] = [
+    (RATE, "writes per second"),
+    ("cluster.state_bytes", "state per node"),
+    ("cluster.value_bytes", "size of a value"),
+    ("network.loss", "packet loss"),
+    ("network.rate", "upload rate"),
+    ("workload.write_bytes", "size of a write"),
+    ("fault.nodes", "nodes with the fault"),
+    ("fault.loss", "packet loss of the fault"),
+    ("fault.at", "time of the fault"),
+    ("fault.for", "length of the fault"),
+    ("node.d", "mesh size D"),
+    ("node.suspicion_mult", "suspicion factor"),
+    ("node.retransmit_mult", "retransmission factor"),
+    ("node.full_interval", "interval of exchanges"),
+];
+
+/// Keys whose values are shares from 0 to 1.
+const SHARES: [&str; 6] = ["loss", "duplicate", "reorder", "deletes", "shared", "gossip_factor"];
+
+/// A key with at least two values.
+#[derive(Clone, Debug)]
+pub struct Parameter {
+    /// The path in a scenario, such as `cluster.nodes`.
+    pub key: String,
+    /// The values as the names of cells have them. Numbers ascend.
+    pub values: Vec<String>,
+}
+
+/// A value that is a number.
+pub(crate) struct Quantity<'a> {
+    /// In the base unit: bytes, seconds, bits per second, or a share from 0 to 1.
+    pub(crate) number: f64,
+    show: fn(f64) -> String,
+    /// The rest of a relative value, such as `%` or `/node`. Empty for other values.
+    pub(crate) suffix: &'a str,
+}
+
+impl<'a> Quantity<'a> {
+    /// Reads a value of a key. `None` if it is no number.
+    pub(crate) fn read(key: &str, value: &'a str) -> Option<Self> {
+        let (digits, suffix) = value.split_at(value.find(['%', '/']).unwrap_or(value.len()));
+        if let Some(number) = digits.parse().ok().filter(|number: &f64| number.is_finite()) {
+            let show = match last(key) {
+                name if SHARES.contains(&name) => percent,
+                name if name.ends_with("bytes") => bytes,
+                _ => short_number,
+            };
+            Some(Self { number, show, suffix })
+        } else if let Ok(duration) = humantime::parse_duration(value) {
+            Some(Self { number: duration.as_secs_f64(), show: time, suffix: "" })
+        } else {
+            Some(Self { number: value.parse::<Rate>().ok()?.bits_per_second? as f64, show: bits, suffix: "" })
+        }
+    }
+
+    /// Another number with the unit of this one.
+    fn label(&self, number: f64) -> String {
+        (self.show)(number) + self.suffix
+    }
+}
+
+impl Parameter {
+    /// The parameters in the names of cells, such as `cluster.nodes=100, node.fanout=3`.
+    pub fn of_cells<'a>(cells: impl IntoIterator<Item = &'a str>) -> Vec<Self> {
+        let mut all: Vec<Self> = Vec::new();
+        for (key, value) in cells.into_iter().flat_map(settings) {
+            match all.iter_mut().find(|known| known.key == key) {
+                Some(known) if known.values.iter().any(|other| other == value) => {}
+                Some(known) => known.values.push(value.to_owned()),
+                None => all.push(Self { key: key.to_owned(), values: vec![value.to_owned()] }),
+            }
+        }
+        all.retain(|parameter| parameter.values.len() > 1);
+        for Self { key, values } in all.iter_mut().filter(|parameter| parameter.is_numeric()) {
+            let number = |value: &str| Quantity::read(key, value).map_or(0.0, |quantity| quantity.number);
+            values.sort_by(|left, right| number(left).total_cmp(&number(right)));
+        }
+        all
+    }
+
+    /// The parameter for the horizontal axis: the first one with the most numbers.
+    pub fn axis(all: &[Self]) -> Option<&Self> {
+        all.iter()
+            .rev()
+            .filter(|parameter| parameter.is_numeric())
+            .max_by_key(|parameter| parameter.values.len())
+    }
+
+    /// Whether all values are numbers with the same unit.
+    pub(crate) fn is_numeric(&self) -> bool {
+        let suffix = |value| Quantity::read(&self.key, value).map(|quantity| quantity.suffix);
+        let first = suffix(&self.values[0]);
+        first.is_some() && self.values.iter().all(|value| suffix(value) == first)
+    }
+
+    /// Whether the values are sizes, which differ by factors.
+    pub(crate) fn is_size(&self) -> bool {
+        ["nodes", "keys_per_node"].contains(&last(&self.key)) || self.key.ends_with("bytes")
+    }
+
+    /// The value in the name of a cell. Empty if it has none.
+    pub fn value_in<'a>(&self, cell: &'a str) -> &'a str {
+        settings(cell).find(|(key, _)| *key == self.key).map_or("", |(_, value)| value)
+    }
+
+    /// The key with its value in a cell, such as `node.fanout=3`.
+    pub fn setting_in(&self, cell: &str) -> String {
+        format!("{}={}", self.key, self.value_in(cell))
+    }
+
+    /// Whether the key is a setting of the protocol.
+    pub fn is_of_nodes(&self) -> bool {
+        self.key.starts_with("node.")
+    }
+
+    /// The position of a value on an axis.
+    pub fn number(&self, value: &str) -> Option<f64> {
+        Quantity::read(&self.key, value).map(|quantity| quantity.number)
+    }
+
+    /// The name in a sentence, such as `packet loss`.
+    pub(crate) fn noun(&self) -> String {
+        let known = NOUNS.iter().find(|(key, _)| *key == self.key);
+        known.map_or_else(|| last(&self.key).replace('_', " "), |(_, noun)| (*noun).to_owned())
+    }
+
+    /// The name of an axis.
+    pub(crate) fn title(&self) -> String {
+        let is_of_cluster = self.key == RATE && !self.values[0].contains('/');
+        capitalised(&self.noun()) + if is_of_cluster { " in the cluster" } else { "" }
+    }
+
+    /// A value with its unit, such as `5 %`.
+    pub fn label(&self, value: &str) -> String {
+        Quantity::read(&self.key, value)
+            .map_or_else(|| value.to_owned(), |quantity| quantity.label(quantity.number))
+    }
+
+    /// A position on the axis with its unit.
+    pub(crate) fn label_at(&self, number: f64) -> String {
+        Quantity::read(&self.key, &self.values[0]).map(|first| first.label(number)).unwrap_or_default()
+    }
+
+    /// A value with the name of the key, such as `100 nodes` or `packet loss 5 %`.
+    pub fn phrase(&self, value: &str) -> String {
+        self.named(&self.label(value))
+    }
+
+    /// Adds the name of the key to a label, or to a range of labels.
+    pub(crate) fn named(&self, label: &str) -> String {
+        match self.key.as_str() {
+            "protocol" => label.to_owned(),
+            NODES => format!("{label} nodes"),
+            RATE if label.contains('/') => format!("rate {label}"),
+            RATE => format!("{label} write{}/s", if label == "1" { "" } else { "s" }),
+            _ => format!("{} {label}", self.noun()),
+        }
+    }
+}
+
+/// Splits the name of a cell into keys and values. The values contain no comma.
+pub(crate) fn settings(cell: &str) -> impl Iterator<Item = (&str, &str)> {
+    cell.split(", ").filter_map(|pair| pair.split_once('='))
+}
+
+/// The last part of a key, for column headings.
+pub fn last(key: &str) -> &str {
+    key.rsplit('.').next().unwrap_or(key)
+}
+
+/// A number with this many significant digits.
+pub(crate) fn rounded(number: f64, digits: usize) -> f64 {
+    format!("{number:.*e}", digits - 1).parse().unwrap_or(number)
+}
+
+/// A number without trailing zeros: `0.0167`, `2.5`, `10,000`.
+pub(crate) fn short_number(number: f64) -> String {
+    if number >= 1_000.0 { units::count(number.round() as u64) } else { rounded(number, 4).to_string() }
+}
