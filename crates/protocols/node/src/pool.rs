@@ -8,7 +8,7 @@ use rumormill_protocol::{Dot, Entry, Time, WarmBoot};
 
 use crate::{
     membership::overlay::{RingIndex, Rings},
-    replication::store::{BootState, WriterLog},
+    replication::store::{BootState, WriterLog, are_equal},
 };
 
 /// The smallest number of logs at which the pool removes those that no node holds.
@@ -58,7 +58,9 @@ impl Pool {
         };
         let mut logs = lock(&self.logs);
         match logs.by_last.get(&last).and_then(Weak::upgrade) {
-            Some(known) if are_equal(&known, &entries) => return known,
+            Some(known) if known.len() == entries.len() && known.iter().zip(&entries).all(are_equal) => {
+                return known;
+            }
             // A node that received only a part of the writes has its own log in memory.
             Some(_) => return Arc::new(WriterLog::new(entries)),
             None => {}
@@ -102,18 +104,6 @@ impl Logs {
             self.held.push_back(Arc::clone(log));
         }
     }
-}
-
-/// Compares two logs. Most of their values are the same in memory, and `==` would still read them.
-fn are_equal(first: &[Entry], second: &[Entry]) -> bool {
-    let is_copy = |left: &Entry, right: &Entry| {
-        left.dot == right.dot
-            && Arc::ptr_eq(&left.key, &right.key)
-            && Arc::ptr_eq(&left.value, &right.value)
-            && left.tag == right.tag
-    };
-    first.len() == second.len()
-        && first.iter().zip(second).all(|(left, right)| is_copy(left, right) || left == right)
 }
 
 /// Locks a table, even if another thread panicked while it held the lock. No statement leaves a table incomplete.

@@ -1,6 +1,7 @@
 //! The replicated state: for each writer, a log of the writes that no later write has replaced.
 
 mod boot;
+mod journal;
 mod page_estimate;
 mod siblings;
 mod snapshot;
@@ -14,8 +15,8 @@ use std::{collections::BTreeMap, sync::Arc};
 use rumormill_protocol::{Dot, Entry, Key, NodeId, Tag, Value, is_shared};
 
 pub(crate) use self::{
-    boot::BootState, page_estimate::PageEstimate, siblings::MAX_CONTEXT, snapshot::Snapshot,
-    writer_log::WriterLog,
+    boot::BootState, journal::are_equal, page_estimate::PageEstimate, siblings::MAX_CONTEXT,
+    snapshot::Snapshot, writer_log::WriterLog,
 };
 use self::{
     siblings::{ApplyResult, SharedKeys, StateAfter, loses_context},
@@ -35,6 +36,9 @@ const MAX_KEYS: usize = 1 << 16;
 
 /// Up to this number of writes in a run, nodes with a pool apply them one by one. Other nodes probably take the same steps.
 const SHARED_STEPS_MAX: usize = 8;
+
+/// The writes to a log of this length go into a journal. The pool holds shorter logs, so only one node copies them.
+const JOURNAL_FROM: usize = 128;
 
 /// The state of a node. All nodes of a process use one copy of the logs of a warm boot. A node has its own copy of a log only after a
 /// change. With a pool, nodes with the same changed log use one copy too.
@@ -65,7 +69,12 @@ impl NodeStore {
 
     /// The size of a writer's values. Sweeps do not count, because they are no data of the user.
     pub(crate) fn value_bytes(&self, writer: NodeId) -> usize {
-        self.log(writer).iter().filter(|entry| !sweep::is_sweep(entry)).map(|entry| entry.value.len()).sum()
+        self.state
+            .view(writer)
+            .iter()
+            .filter(|entry| !sweep::is_sweep(entry))
+            .map(|entry| entry.value.len())
+            .sum()
     }
 
     /// Applies writes of one writer, which arrive in order. Returns for each whether it was new.
@@ -75,7 +84,11 @@ impl NodeStore {
         if writer.index() >= MAX_MEMBERS || run.iter().all(|entry| entry.dot.counter <= before) {
             return vec![false; run.len()];
         }
-        if self.pool.is_some() && run.len() <= SHARED_STEPS_MAX && !run.iter().any(sweep::is_sweep) {
+        let keys =
+            self.state.changed_log(writer).map_or_else(|| self.state.boot_log(writer).len(), |log| log.len());
+        let goes_one_by_one = self.pool.is_some() && run.len() <= SHARED_STEPS_MAX
+            || (JOURNAL_FROM..=MAX_KEYS.saturating_sub(run.len())).contains(&keys);
+        if goes_one_by_one && !run.iter().any(sweep::is_sweep) {
             return run.iter().map(|write| self.apply_shared(write)).collect();
         }
         self.apply_by_copy(writer, run)
@@ -91,8 +104,17 @@ impl NodeStore {
             self.replace(writer, next);
             return true;
         }
-        let is_new = write.dot.counter > self.version(writer)
-            && self.apply_by_copy(writer, std::slice::from_ref(write)) == [true];
+        if write.dot.counter <= self.version(writer) {
+            return false;
+        }
+        let long = old.as_ref().filter(|old| (JOURNAL_FROM..MAX_KEYS).contains(&old.len()));
+        let is_new = match long.and_then(|old| old.appended(write)) {
+            Some(log) => {
+                self.replace(writer, Arc::new(log));
+                true
+            }
+            None => self.apply_by_copy(writer, std::slice::from_ref(write)) == [true],
+        };
         if is_new && let Some((old, next)) = old.zip(self.state.changed_log(writer)) {
             old.set_next(next);
         }
@@ -101,7 +123,7 @@ impl NodeStore {
 
     fn apply_by_copy(&mut self, writer: NodeId, run: &[Entry]) -> Vec<bool> {
         let before = self.version(writer);
-        let mut log = LogBuilder::new(self.log(writer), run.len());
+        let mut log = LogBuilder::new(self.state.view(writer), run.len());
         let mut version = before;
         let mut has_swept = false;
         let mut new = vec![false; run.len()];
@@ -263,11 +285,11 @@ impl NodeStore {
         if is_shared(key) {
             return self.current_siblings(key).iter().any(|dot| self.entry(*dot).is_some_and(has_value));
         }
-        self.log(writer).iter().any(has_value)
+        self.state.view(writer).iter().any(has_value)
     }
 
     /// The writes of a writer that are newer than a version.
-    pub(crate) fn writes_after(&self, writer: NodeId, version: u64) -> &[Entry] {
+    fn writes_after(&self, writer: NodeId, version: u64) -> &[Entry] {
         let log = self.log(writer);
         &log[log.partition_point(|entry| entry.dot.counter <= version)..]
     }
@@ -302,8 +324,11 @@ impl NodeStore {
 
     fn replace(&mut self, writer: NodeId, log: Arc<WriterLog>) {
         if log.version() >> COUNTER_BITS > 0 {
+            // A journal adds only later writes. Any other log can have new ones anywhere.
+            let first_new = if log.follows(self.state.changed_log(writer)) { log.version() } else { 0 };
+            let [_, candidates] = log.view().split_at(first_new);
             let new_shared =
-                log.iter().filter(|entry| is_shared(&entry.key) && self.state.entry(entry.dot).is_none());
+                candidates.filter(|entry| is_shared(&entry.key) && self.state.entry(entry.dot).is_none());
             self.lost_contexts
                 .extend(new_shared.filter(|entry| loses_context(&self.state, entry)).map(|entry| entry.dot));
         }
@@ -401,6 +426,29 @@ mod tests {
     }
 
     proptest! {
+        /// Two nodes with one pool each miss some writes. A plain list drops the earlier write of a key, and appends the new one.
+        #[test]
+        fn logs_with_a_journal_equal_plain_lists(writes in proptest::collection::vec((0u64..170, 0usize..30, 0u64..300), 1..150)) {
+            let writer = NodeId(1);
+            let pool = Arc::new(Pool::default());
+            let first: Vec<_> = (1..=127).map(|key| entry(1, key, &key.to_string())).collect();
+            let mut nodes = [0, 1].map(|_| (NodeStore::new(Some(Arc::clone(&pool))), first.clone()));
+            for (number, (store, plain)) in nodes.iter_mut().enumerate() {
+                store.apply(&first);
+                for (version, &(key, _, counter)) in (128..).zip(&writes).filter(|(_, (_, misses, _))| *misses != number) {
+                    let write = entry(1, version, &key.to_string());
+                    store.apply(std::slice::from_ref(&write));
+                    plain.retain(|earlier| earlier.key != write.key);
+                    plain.push(write);
+                    let log = store.state.changed_log(writer).expect("it has changed");
+                    let [_, later] = log.view().split_at(counter);
+                    prop_assert!(later.eq(plain.iter().filter(|entry| entry.dot.counter >= counter)) && store.log(writer) == plain);
+                    prop_assert_eq!(store.entry(Dot { writer, counter }), plain.iter().find(|entry| entry.dot.counter == counter));
+                    prop_assert_eq!((log.len(), log.bytes(), store.hash()), (plain.len(), writer_log::run_bytes(plain), writes_hash(plain)));
+                }
+            }
+        }
+
         /// Two nodes each receive a random part of a writer's writes, deletes and sweeps. Then they exchange their logs.
         #[test]
         fn nodes_with_different_gaps_end_with_equal_logs(

@@ -135,10 +135,9 @@ impl Backlog {
         while batch.bytes < bytes_max
             && let Some((writer, Pending { first, reason: Reason::Push })) = self.front()
         {
-            let log = store.log(writer);
-            let (earlier, run) = log.split_at(log.partition_point(|entry| entry.dot.counter < first));
-            let after = earlier.last().map_or(0, |entry| entry.dot.counter);
-            if run.last().is_none_or(|last| last.dot.counter - after == run.len() as u64) {
+            let [mut earlier, run] = store.state().view(writer).split_at(first);
+            let after = earlier.next_back().map_or(0, |entry| entry.dot.counter);
+            if run.zip(1..).all(|(entry, number)| entry.dot.counter - after == number) {
                 self.take_front(store, bytes_max.min(batch.bytes + TURN_BYTES), batch);
             } else if batch.entries.is_empty() {
                 // The writes that replace those in the gaps belong in the same message. Only a long backlog is divided, because probes
@@ -157,7 +156,8 @@ impl Backlog {
         let Some(writer) = self.order.pop_front() else { return };
         let Some(pending) = self.pending.remove(&writer) else { return };
         self.repairs -= usize::from(pending.reason == Reason::Repair);
-        for entry in store.writes_after(writer, pending.first.saturating_sub(1)) {
+        let [_, waiting] = store.state().view(writer).split_at(pending.first);
+        for entry in waiting {
             if batch.bytes >= bytes_max {
                 return self.add(entry.dot, pending.reason);
             }

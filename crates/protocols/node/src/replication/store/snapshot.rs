@@ -2,7 +2,7 @@ use std::{borrow::Cow, sync::Arc};
 
 use rumormill_protocol::{Dot, Entry, NodeId, StoredContent};
 
-use super::{BootState, WriterLog};
+use super::{BootState, WriterLog, journal::LogView};
 
 /// The state of a node at one moment: the logs of the warm boot, and those that changed since. A copy shares both, so its cost does not
 /// depend on their size.
@@ -50,8 +50,12 @@ impl Snapshot {
 
     /// A write, unless a later one has replaced it.
     pub(crate) fn entry(&self, dot: Dot) -> Option<&Entry> {
-        let log = self.log(dot.writer);
-        log.binary_search_by_key(&dot.counter, |entry| entry.dot.counter).ok().map(|index| &log[index])
+        self.view(dot.writer).get(dot.counter)
+    }
+
+    /// The same writes as [`log`](Self::log), which can cost a copy.
+    pub(crate) fn view(&self, writer: NodeId) -> LogView<'_> {
+        self.changed_log(writer).map_or_else(|| LogView::new(self.boot_log(writer)), |log| log.view())
     }
 
     /// The counter of a writer's last write.

@@ -7,6 +7,7 @@ use std::{
 
 use rumormill_protocol::{Entry, Key, varint_len};
 
+use super::journal::{Journal, LogView};
 use crate::{
     util::writes_hash,
     wire::{FULL_NAME_BYTES, Names, key_field, name_bytes},
@@ -15,7 +16,9 @@ use crate::{
 /// The writes of one writer that no later write has replaced, ascending. A log never changes, so all nodes can share it.
 #[derive(Debug)]
 pub(crate) struct WriterLog {
-    entries: Box<[Entry]>,
+    storage: Storage,
+    len: usize,
+    version: u64,
     /// The result of [`run_bytes`].
     bytes: usize,
     /// The number of members in the contexts of its writes.
@@ -27,6 +30,14 @@ pub(crate) struct WriterLog {
     next: Mutex<Weak<Self>>,
 }
 
+#[derive(Debug)]
+enum Storage {
+    /// The writes in one piece, and the journal of later versions.
+    Base { entries: Box<[Entry]>, journal: OnceLock<Arc<Journal>> },
+    /// A base after the first `writes` of its journal. `joined` has them in one piece, once somebody has needed that.
+    Appended { base: Arc<WriterLog>, journal: Arc<Journal>, writes: usize, joined: OnceLock<Box<[Entry]>> },
+}
+
 impl WriterLog {
     pub(crate) fn new(entries: Vec<Entry>) -> Self {
         let bytes = run_bytes(&entries);
@@ -35,10 +46,77 @@ impl WriterLog {
             bytes,
             mentions,
             hash: writes_hash(&entries),
-            entries: entries.into(),
+            version: entries.last().map_or(0, |entry| entry.dot.counter),
+            len: entries.len(),
+            storage: Storage::Base { entries: entries.into(), journal: OnceLock::new() },
             fingerprint: OnceLock::new(),
             next: Mutex::default(),
         }
+    }
+
+    /// This log after a later write that is no sweep. `None` if the write needs a copy of the log.
+    pub(crate) fn appended(self: &Arc<Self>, write: &Entry) -> Option<Self> {
+        let (base, journal, writes) = match &self.storage {
+            Storage::Base { entries, journal } => {
+                (self, journal.get_or_init(|| Arc::new(Journal::new(entries))), 0)
+            }
+            Storage::Appended { base, journal, writes, .. } => (base, journal, *writes),
+        };
+        // All nodes make a new base at the same counters. So a node that has skipped a write shares its log again.
+        if write.dot.counter.is_multiple_of(Journal::capacity(base) as u64)
+            || !journal.append(base, writes, write)
+        {
+            return None;
+        }
+        let added = std::slice::from_ref(write);
+        let removed = LogView::with_journal(base, journal, writes + 1)
+            .last_replaced()
+            .map_or(&[][..], std::slice::from_ref);
+        let len = self.len + 1 - removed.len();
+        let count_bytes = varint_len(len as u64) - varint_len(self.len as u64);
+        Some(Self {
+            storage: Storage::Appended {
+                base: Arc::clone(base),
+                journal: Arc::clone(journal),
+                writes: writes + 1,
+                joined: OnceLock::new(),
+            },
+            len,
+            version: write.dot.counter,
+            bytes: self.bytes + count_bytes + entry_bytes(write) - removed.first().map_or(0, entry_bytes),
+            mentions: self.mentions + mentions(added) - mentions(removed),
+            hash: self.hash.wrapping_add(writes_hash(added)).wrapping_sub(writes_hash(removed)),
+            fingerprint: OnceLock::new(),
+            next: Mutex::default(),
+        })
+    }
+
+    /// Whether this log is `earlier` with the next write of their common journal.
+    pub(crate) fn follows(&self, earlier: Option<&Arc<Self>>) -> bool {
+        let Some(Storage::Appended { journal: theirs, writes: before, .. }) = earlier.map(|log| &log.storage)
+        else {
+            return false;
+        };
+        matches!(&self.storage, Storage::Appended { journal, writes, .. } if Arc::ptr_eq(journal, theirs) && *writes == before + 1)
+    }
+
+    pub(crate) fn view(&self) -> LogView<'_> {
+        match &self.storage {
+            Storage::Base { entries, .. } => LogView::new(entries),
+            Storage::Appended { base, journal, writes, .. } => LogView::with_journal(base, journal, *writes),
+        }
+    }
+
+    pub(crate) const fn len(&self) -> usize {
+        self.len
+    }
+
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
+    pub(crate) fn last(&self) -> Option<&Entry> {
+        self.view().iter().next_back()
     }
 
     /// This log after `write`, if it is known.
@@ -64,7 +142,7 @@ impl WriterLog {
 
     /// The length on the wire of the member names in the causal contexts of the entries.
     pub(crate) fn mentioned_bytes(&self, names: Names) -> usize {
-        if self.mentions == 0 { 0 } else { mentioned_bytes(names, &self.entries) }
+        if self.mentions == 0 { 0 } else { mentioned_bytes(names, self) }
     }
 
     /// The share of this log in the hash of a state.
@@ -73,13 +151,13 @@ impl WriterLog {
     }
 
     /// The counter of the last write.
-    pub(crate) fn version(&self) -> u64 {
-        self.entries.last().map_or(0, |entry| entry.dot.counter)
+    pub(crate) const fn version(&self) -> u64 {
+        self.version
     }
 
     /// A hash of all writes.
     pub(crate) fn fingerprint(&self) -> u64 {
-        *self.fingerprint.get_or_init(|| fingerprint(&self.entries))
+        *self.fingerprint.get_or_init(|| fingerprint(self))
     }
 }
 
@@ -96,8 +174,10 @@ pub(crate) struct LogBuilder {
 const INDEXED_FROM: usize = 32;
 
 impl LogBuilder {
-    pub(crate) fn new(log: &[Entry], takes: usize) -> Self {
-        Self::from_entries(log.iter().cloned().map(Some).collect(), takes >= INDEXED_FROM)
+    pub(crate) fn new(log: LogView<'_>, takes: usize) -> Self {
+        let mut entries = Vec::with_capacity(log.end() + takes);
+        entries.extend(log.iter().cloned().map(Some));
+        Self::from_entries(entries, takes >= INDEXED_FROM)
     }
 
     fn from_entries(entries: Vec<Option<Entry>>, indexed: bool) -> Self {
@@ -144,11 +224,15 @@ impl LogBuilder {
     }
 }
 
+/// The first use copies a log with a journal. The path of a single write uses [`WriterLog::view`] instead.
 impl Deref for WriterLog {
     type Target = [Entry];
 
     fn deref(&self) -> &[Entry] {
-        &self.entries
+        match &self.storage {
+            Storage::Base { entries, .. } => entries,
+            Storage::Appended { joined, .. } => joined.get_or_init(|| self.view().iter().cloned().collect()),
+        }
     }
 }
 
