@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_load::{Bottleneck, LoadResult, LoadStep, SustainedLimit, VariantLoad, writes_per_second};
+use rumormill_load::{
+    Bottleneck, Cause, LoadResult, LoadStep, SustainedLimit, VariantLoad, rate, writes_per_second,
+};
 use rumormill_protocol::{printable, text::paragraph, units};
 use rumormill_report::{Header, Table};
 use serde::Serialize;
@@ -13,11 +15,14 @@ use crate::{
     text::{NOT_COMPARABLE, limits, list},
 };
 
-/// The smallest change of a simulated rate that counts. The search narrows a rate only to 10 %.
+/// The smallest change of a simulated edge that counts. The search narrows it only to 10 %.
 const SIMULATED_EFFECT: f64 = 0.15;
 
 /// The smallest change that counts with real nodes. Repeated tests on a quiet machine differ by up to this share.
 const REAL_EFFECT: f64 = 0.25;
+
+/// Two tests are judged if they differ only in these keys. The link and the CPU are a part of a node's capacity.
+const KEYS_OF_NODES: [&str; 4] = ["node.", "network.rate=", "network.down=", "cluster.cpu_per_packet="];
 
 /// Two load tests, with their differences and the answer.
 #[derive(Clone, Debug, PartialEq)]
@@ -115,7 +120,8 @@ impl LoadDiff {
             reasons.push(format!("The old test has {} The new one has {}", old.question(), new.question()));
         }
         for (side, settings) in [("old", &old_settings), ("new", &new_settings)] {
-            let others = settings.iter().filter(|setting| !setting.starts_with("node."));
+            let others =
+                settings.iter().filter(|setting| !KEYS_OF_NODES.iter().any(|key| setting.starts_with(key)));
             reasons.extend(others.map(|setting| format!("Only the {side} test has {setting}.")));
         }
         let names = Sides { old, new }.map(|test| test.variants.iter().map(VariantLoad::label).collect());
@@ -181,26 +187,50 @@ impl RateChange {
         let new = after.sustained_writes_per_second;
         let usual_effect = if after.backend.has_virtual_time() { SIMULATED_EFFECT } else { REAL_EFFECT };
         let min_effect = min_effect.unwrap_or(usual_effect);
-        let is_lower = new < old * (1.0 - min_effect);
+        let is_lower = lies_below(after, before, min_effect);
         // A test that ended at its last rate says nothing about higher ones.
-        let is_regression = is_judged && is_lower && after.limited_by != Bottleneck::None;
+        let is_regression = is_judged
+            && is_lower
+            && after.limited_by != Bottleneck::None
+            && !matches!(after.cause, Some(Cause::Spoiled { .. }));
         let judgement = if !is_judged {
             String::new()
         } else if is_lower && !is_regression {
             "The new test found no limit, so it shows no regression.".to_owned()
         } else if is_regression {
             "This is a regression.".to_owned()
-        } else if new > old * (1.0 + min_effect) {
+        } else if lies_below(before, after, min_effect) && before.limited_by != Bottleneck::None {
             "This is an improvement.".to_owned()
         } else {
-            format!("Only a change of more than {:.0} % counts.", min_effect * 100.0)
+            format!("A change counts only if the whole range moves by more than {:.0} %.", min_effect * 100.0)
         };
         let change = if old > 0.0 { format!(" ({})", units::change(new / old - 1.0)) } else { String::new() };
         let mut summary =
             format!("sustained {}, and now {}{change}. {judgement}", before.sustained(), after.sustained());
+        if let Some((old, new)) = before.breaks_between.zip(after.breaks_between) {
+            summary += &format!(
+                " It broke between {}, and now between {}.",
+                old.map(rate).join(" and "),
+                new.map(rate).join(" and ")
+            );
+        }
         summary.extend(at_common_rate(before, after));
         Self { name: name.to_owned(), old, new, is_regression, summary }
     }
+}
+
+/// Whether the range in which one cluster breaks lies below that of another. The middles must differ by `min_effect`, and neither may lie in
+/// the other range.
+fn lies_below(one: &VariantLoad, other: &VariantLoad, min_effect: f64) -> bool {
+    let [[low, high], [other_low, other_high]] = [one, other].map(|variant| {
+        variant
+            .breaks_between
+            .filter(|_| variant.confirmed)
+            .unwrap_or([variant.sustained_writes_per_second; 2])
+    });
+    let middle = (low * high).sqrt();
+    let other_middle = (other_low * other_high).sqrt();
+    middle < other_middle * (1.0 - min_effect) && middle < other_low && high < other_middle
 }
 
 /// The values of a variant's lists that describe the cluster, the network or the workload.

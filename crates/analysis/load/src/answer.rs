@@ -5,28 +5,24 @@ use rumormill_metrics::Shortcut;
 use rumormill_protocol::{Product, units};
 
 use crate::{
-    bottleneck::Diagnosis,
-    judge::ARRIVED_MIN,
-    result::{Bottleneck, LoadStep, VariantLoad, rate, size, writes_per_second},
-    search::{highest_kept, lowest_broken, mostly_skipped},
+    cause::{Bottleneck, Cause},
+    judge::{ARRIVED_MIN, Breach},
+    result::{LoadStep, VariantLoad, rate, size, writes_per_second},
     stepper::Stepper,
 };
 
 /// A suggested limit is this factor above the measured latency, because higher rates are slower.
 const LATENCY_MARGIN: f64 = 1.5;
 
-/// A larger share of skipped deliveries in the answer gets a note.
-const SKIPPED_NOTE_SHARE: f64 = 0.05;
+/// An overload is small up to this multiple of the lowest broken rate.
+const SMALL_OVERLOAD_FACTOR: f64 = 1.3;
 
 /// The result of a variant. `command` repeats the test, and has no limits.
 pub(crate) fn answer(variant: &Variant, stepper: &Stepper, command: &str) -> VariantLoad {
-    let steps = &stepper.steps;
-    let skipping = mostly_skipped(steps);
-    let best = highest_kept(steps, true).or_else(|| highest_kept(steps, false)).or(skipping);
-    let diagnosis = stepper.diagnosis.as_ref().filter(|_| skipping.is_none());
-    let mut notes = Vec::from_iter(stepper.collapse_note());
-    notes.extend(best.filter(|_| skipping.is_none()).and_then(skipped_note));
-    notes.extend(stepper.disturbance_note());
+    let confirmed = stepper.search.answer();
+    let best = if stepper.is_finished() { confirmed } else { confirmed.or(stepper.search.best_so_far()) };
+    let cause = stepper.cause();
+    let mut notes = Vec::from_iter(stepper.spoiled_note());
     notes.extend(Shortcut::sentence(&stepper.shortcuts));
     notes.extend(
         stepper.invalid_reasons.iter().map(|reason| format!("A kept step is not valid. {}", reason.text)),
@@ -39,75 +35,121 @@ pub(crate) fn answer(variant: &Variant, stepper: &Stepper, command: &str) -> Var
         cell: String::new(),
         limits: Vec::new(),
         backend: variant.backend.name(),
-        sustained_writes_per_second: best.map_or(0.0, |step| step.offered_per_second),
-        confirmed: best.is_some_and(|step| step.long),
-        limited_by: diagnosis.map_or(Bottleneck::None, |diagnosis| diagnosis.bottleneck),
+        sustained_writes_per_second: best.unwrap_or(0.0),
+        breaks_between: stepper
+            .search
+            .edge()
+            .filter(|_| !matches!(cause, None | Some(Cause::Skipped | Cause::Spoiled { .. }))),
+        confirmed: confirmed.is_some(),
+        limited_by: cause.as_ref().map_or(Bottleneck::None, Cause::bottleneck),
+        cause,
         answer: String::new(),
         notes,
-        steps: steps.clone(),
+        steps: stepper.steps.clone(),
+        probes: stepper.probes.clone(),
     };
-    let nodes = units::count(variant.scenario.cluster.nodes as u64);
-    let bytes = size(variant.scenario.workload.write_bytes as u64);
-    let sustains = format!("{nodes} nodes sustain {} of {bytes}.", result.sustained());
-    let broken = lowest_broken(steps).zip(diagnosis);
-    result.answer = if !stepper.is_finished() {
-        unfinished(best)
-    } else if let Some(step) = skipping {
-        format!("{sustains} {}", skips(step))
-    } else if let Some((step, Diagnosis { reason, .. })) = broken {
-        match best {
-            Some(_) => format!("{sustains} At {}, {reason}.", rate(step.offered_per_second)),
-            None => no_rate(stepper, step, reason, command),
+    result.answer = match best {
+        Some(best) if !stepper.is_finished() => {
+            format!(
+                "The test ended early. Until then, the highest kept rate was {}.",
+                writes_per_second(best)
+            )
         }
-    } else {
-        format!("{sustains} This is the last rate of the test: raise --max-rate to find the limit.")
+        None if !stepper.is_finished() => "The test ended early, before a step was kept.".to_owned(),
+        _ => sentences(variant, stepper, &result, command),
     };
     result
 }
 
-fn unfinished(best: Option<&LoadStep>) -> String {
-    match best {
-        Some(step) => format!(
-            "The test ended early. Until then, the highest kept rate was {}.",
-            writes_per_second(step.offered_per_second)
-        ),
-        None => "The test ended early, before a step was kept.".to_owned(),
+/// The answer of a finished test.
+fn sentences(variant: &Variant, stepper: &Stepper, result: &VariantLoad, command: &str) -> String {
+    let scenario = &variant.scenario;
+    let mut sentences = Vec::new();
+    if result.confirmed {
+        let nodes = units::count(scenario.cluster.nodes as u64);
+        sentences.push(format!(
+            "{nodes} nodes sustain {} of {}.",
+            result.sustained(),
+            size(scenario.workload.write_bytes as u64)
+        ));
+        sentences.extend(result.breaks_between.map(|[low, high]| {
+            format!(
+                "{} break between {} and {}.",
+                if result.is_lower_bound() { "Here they" } else { "They" },
+                rate(low),
+                rate(high)
+            )
+        }));
+    } else {
+        sentences.push("No rate keeps the limits.".to_owned());
     }
+    match stepper.lowest_broken().zip(result.cause.as_ref()) {
+        Some((broken, cause)) => {
+            let breach = broken.breaches.iter().min_by_key(|breach| !breach.is_overload());
+            sentences
+                .extend(breach.map(|breach| format!("At {}, {breach}", writes_per_second(broken.step.rate))));
+            sentences.push(cause.to_string());
+            sentences.extend(
+                cliff(result, broken.step.rate)
+                    .filter(|_| result.confirmed && result.breaks_between.is_some()),
+            );
+        }
+        None => sentences
+            .push("This is the last rate of the test: raise --max-rate to find the limit.".to_owned()),
+    }
+    sentences.extend(lost_writes(&result.steps, result.sustained_writes_per_second));
+    sentences.extend(state_size(variant));
+    sentences.extend(longer_limit(stepper, command).filter(|_| !result.confirmed));
+    sentences.join(" ")
 }
 
-fn skips(step: &LoadStep) -> String {
-    format!(
-        "At {}, {:.0} % of the deliveries are skipped, because later writes replace them. So the size of the state sets the cost, and not \
-         the rate. Raise cluster.keys_per_node to test higher rates.",
-        rate(step.offered_per_second),
-        step.skipped_share * 100.0
-    )
+/// The warning about a cluster that does not recover from a small overload. A long queue that still delivers its capacity is no cliff.
+fn cliff(result: &VariantLoad, lowest_broken: f64) -> Option<String> {
+    let small =
+        result.steps.iter().filter(|step| step.offered_per_second <= SMALL_OVERLOAD_FACTOR * lowest_broken);
+    let worst = small
+        .filter(|step| {
+            step.arrived_share < ARRIVED_MIN && step.delivered_per_second < result.sustained_writes_per_second
+        })
+        .min_by(|left, right| left.arrived_share.total_cmp(&right.arrived_share))?;
+    Some(format!(
+        "The edge is a cliff: the cluster did not recover from {}, and only {} of the deliveries arrived.",
+        writes_per_second(worst.offered_per_second),
+        units::percent(worst.arrived_share)
+    ))
 }
 
-fn skipped_note(step: &LoadStep) -> Option<String> {
-    (step.skipped_share > SKIPPED_NOTE_SHARE).then(|| {
-        format!(
-            "At {}, {:.0} % of the deliveries are skipped, so only {} arrive. Raise cluster.keys_per_node to avoid this.",
-            writes_per_second(step.offered_per_second),
-            step.skipped_share * 100.0,
-            writes_per_second(step.delivered_per_second)
-        )
+/// Counts the writes that never arrived, up to the sustained rate. Without such a rate, all steps count.
+fn lost_writes(steps: &[LoadStep], sustained: f64) -> Option<String> {
+    let steps = steps.iter().filter(|step| step.offered_per_second <= sustained || sustained == 0.0);
+    let lost: u64 = steps.clone().map(|step| step.lost_writes).sum();
+    let all: u64 = steps.map(|step| step.writes).sum();
+    let place = if sustained > 0.0 { "Up to the sustained rate" } else { "In all steps" };
+    (lost > 0).then(|| {
+        format!("{place}, {} of {} writes never reached all nodes.", units::count(lost), units::count(all))
     })
 }
 
-/// The answer if even the lowest step is broken. If the cluster keeps up and is only slow, it names the latency that is needed.
-fn no_rate(stepper: &Stepper, lowest: &LoadStep, reason: &str, command: &str) -> String {
-    let start = format!("No rate keeps the limits. At {}", writes_per_second(lowest.offered_per_second));
+/// The size of the state, if the nodes exchange it or its digest again and again.
+fn state_size(variant: &Variant) -> Option<String> {
+    let scenario = &variant.scenario;
+    variant.factory.as_ref()?.footprint(scenario).state_exchange?;
+    let cluster = &scenario.cluster;
+    let bytes = (cluster.keys_per_node * cluster.value_bytes + cluster.constant_bytes) as f64;
+    Some(format!("This holds for a state of {} for each node that owns keys.", units::bytes(bytes)))
+}
+
+/// The command with the latency that is needed, if the cluster keeps up and is only slow.
+fn longer_limit(stepper: &Stepper, command: &str) -> Option<String> {
+    let broken = stepper.lowest_broken()?;
+    let is_slow = |breach: &Breach| matches!(breach, Breach::Limit { is_latency: true, .. });
     let keeping_up =
         stepper.steps.iter().filter(|step| !step.backlog_grows && step.arrived_share >= ARRIVED_MIN);
     let latencies = keeping_up.filter_map(|step| step.convergence_p99).filter(|p99| !p99.is_lower_bound);
-    match latencies.map(|p99| p99.us).max().filter(|_| stepper.is_too_slow) {
-        Some(p99_us) => format!(
-            "No rate keeps the limits. Even without overload, this protocol needs {} until all nodes have a write (p99). \
-             This command allows for that:\n{command} --require 'convergence-p99 <= {}s'",
-            units::duration_us(p99_us),
-            (p99_us as f64 * LATENCY_MARGIN / 1e6).ceil()
-        ),
-        None => format!("{start}, {reason}. {}", lowest.problems.join(" ")),
-    }
+    let p99_us = latencies.map(|p99| p99.us).max().filter(|_| broken.breaches.iter().any(is_slow))?;
+    Some(format!(
+        "Even without overload, all nodes have a write only after {} (p99). This command allows for that:\n{command} --require 'convergence-p99 <= {}s'",
+        units::duration_us(p99_us),
+        (p99_us as f64 * LATENCY_MARGIN / 1e6).ceil()
+    ))
 }

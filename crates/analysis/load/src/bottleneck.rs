@@ -1,105 +1,168 @@
-//! Names the resource that ran out in a broken step.
+//! Finds the cause of a broken step. In virtual time, it repeats the step with more of a resource. In real time, it needs a full one.
 
 use rumormill_metrics::{
     AgentResult, BUSY_WARNING_SHARE, Busiest, LAG_SATURATED_US, LAG_WARNING_US, VariantResult, VerdictStatus,
 };
-use rumormill_protocol::units;
-use rumormill_scenario::BackendKind;
+use rumormill_scenario::{BackendKind, Scenario};
 
-use crate::{judge::ARRIVED_MIN, result::Bottleneck};
+use crate::{
+    cause::{Cause, Resource},
+    judge::Breach,
+    result::{Probe, Relief},
+    search::{NextStep, rounded},
+};
 
-/// A link or a CPU is the bottleneck from this use on. Writes come at random times, so queues grow before the mean use is 100 %.
-const FULL_SHARE: f64 = 0.7;
+/// A resource with this use is full.
+const FULL_SHARE: f64 = 0.9;
 
-/// From this use on, the answer says "full" instead of the number.
-const CALLED_FULL_SHARE: f64 = 0.95;
+/// From this use on, one kept probe proves a resource. Writes come at random times, so queues grow before the mean use is 100 %.
+const BUSY_SHARE: f64 = 0.7;
 
-/// The real network of a host is the bottleneck if it loses more than this share of the packets.
-const LOSSY_SHARE: f64 = 0.02;
+/// Below this use, a resource whose probes disagree has had luck.
+const IDLE_SHARE: f64 = 0.25;
 
-/// The answer compares the busiest node with the mean if it differs by this factor.
-const UNEVEN: f64 = 1.5;
+/// A step at the edge can be kept by luck. So a resource that is not busy must keep this multiple of the rate too.
+const SECOND_PROBE_FACTOR: f64 = 1.4;
 
-/// The bottleneck of a step, with the evidence.
-#[derive(Clone, Debug)]
-pub(crate) struct Diagnosis {
-    pub(crate) bottleneck: Bottleneck,
-    /// The end of a sentence that begins with "At 200, ".
-    pub(crate) reason: String,
+/// A step of real nodes is disturbed if other programs use more than this share of the cores.
+const FOREIGN_SHARE_MAX: f64 = 0.1;
+
+/// A broken step with its metrics.
+pub(crate) struct BrokenStep {
+    pub(crate) step: NextStep,
+    pub(crate) scenario: Scenario,
+    pub(crate) result: VariantResult,
+    pub(crate) breaches: Vec<Breach>,
 }
 
-/// Finds the bottleneck. A full link or CPU of a node comes first, because its queue also makes the machine work harder.
-pub(crate) fn diagnose(result: &VariantResult) -> Diagnosis {
-    node_resource(result)
-        .or_else(|| real_network(result))
-        .or_else(|| machine(result))
-        .or_else(|| generator(result))
-        .unwrap_or_else(|| protocol(result))
+/// The state of the search for a cause.
+pub(crate) enum Diagnosis {
+    Found(Cause),
+    /// The step has to run again with this relief and this rate.
+    Needs(Relief, f64),
 }
 
-fn node_resource(result: &VariantResult) -> Option<Diagnosis> {
-    let utilization = &result.utilization;
-    let resources = [
-        Resource { bottleneck: Bottleneck::Link, name: "uplink", verb: "sends", busiest: utilization.uplink },
-        Resource {
-            bottleneck: Bottleneck::Link,
-            name: "downlink",
-            verb: "receives",
-            busiest: utilization.downlink,
-        },
-        Resource { bottleneck: Bottleneck::Cpu, name: "CPU", verb: "handles", busiest: utilization.cpu },
-    ];
-    let fullest = resources.into_iter().max_by(|left, right| left.share().total_cmp(&right.share()))?;
-    let Busiest { node, share, times_mean } =
-        fullest.busiest.filter(|busiest| busiest.share >= FULL_SHARE)?;
-    let state =
-        if share >= CALLED_FULL_SHARE { "full".to_owned() } else { format!("{:.0} % full", share * 100.0) };
-    let comparison = if times_mean >= UNEVEN {
-        format!(": it {} {times_mean:.1} times the mean", fullest.verb)
-    } else {
-        ", and the other nodes have a similar load".to_owned()
-    };
-    let reason = format!("the {} of n{node} is {state}{comparison}", fullest.name);
-    Some(Diagnosis { bottleneck: fullest.bottleneck, reason })
-}
+impl BrokenStep {
+    /// Begins with the limits that broke. `probes` are the repetitions so far.
+    pub(crate) fn diagnose(&self, probes: &[Probe]) -> Diagnosis {
+        let result = &self.result;
+        let cause = if self.breaches.iter().all(|breach| matches!(breach, Breach::Skipped { .. })) {
+            Cause::Skipped
+        } else if !self.breaches.iter().any(Breach::is_overload) {
+            Cause::Limit
+        } else if is_real(result) {
+            let link = (self.share(Relief::Link) >= FULL_SHARE).then(|| self.cause(Relief::Link));
+            let spoiled = || Some(Cause::Spoiled { reason: spoiled_by(result)? });
+            link.or_else(|| machine(result))
+                .or_else(|| generator(result))
+                .or_else(spoiled)
+                .unwrap_or(Cause::Unknown)
+        } else {
+            return self.by_probes(probes);
+        };
+        Diagnosis::Found(cause)
+    }
 
-/// A resource that each node has.
-struct Resource {
-    bottleneck: Bottleneck,
-    name: &'static str,
-    verb: &'static str,
-    /// `None` if the scenario does not limit it.
-    busiest: Option<Busiest>,
-}
+    fn by_probes(&self, probes: &[Probe]) -> Diagnosis {
+        let mut helpful = Vec::new();
+        let mut is_doubtful = false;
+        for relief in [Relief::Link, Relief::Cpu] {
+            let share = self.share(relief);
+            let kept: Vec<_> =
+                probes.iter().filter(|probe| probe.relief == relief).map(|probe| probe.kept).collect();
+            match kept[..] {
+                [] if relieved(&self.scenario, relief) == self.scenario => {}
+                [] => return Diagnosis::Needs(relief, self.step.rate),
+                [true] if share < BUSY_SHARE => {
+                    return Diagnosis::Needs(relief, rounded(self.step.rate * SECOND_PROBE_FACTOR));
+                }
+                [.., true] => helpful.push(relief),
+                // Twice as much can still be too little.
+                [false] => is_doubtful |= share >= FULL_SHARE,
+                _ => is_doubtful |= share >= IDLE_SHARE,
+            }
+        }
+        let busy: Vec<_> =
+            helpful.iter().copied().filter(|relief| self.share(*relief) >= BUSY_SHARE).collect();
+        Diagnosis::Found(match (&helpful[..], &busy[..]) {
+            ([only], _) | (_, [only]) => self.cause(*only),
+            ([], _) if !is_doubtful => Cause::Protocol,
+            _ => Cause::Unknown,
+        })
+    }
 
-impl Resource {
-    fn share(&self) -> f64 {
-        self.busiest.map_or(0.0, |busiest| busiest.share)
+    /// The busiest resource that a relief enlarges.
+    fn resource(&self, relief: Relief) -> (Resource, Option<Busiest>) {
+        let used = &self.result.utilization;
+        match relief {
+            Relief::Cpu => (Resource::Cpu, used.cpu),
+            Relief::Link if used.downlink.map(|link| link.share) > used.uplink.map(|link| link.share) => {
+                (Resource::Downlink, used.downlink)
+            }
+            Relief::Link => (Resource::Uplink, used.uplink),
+        }
+    }
+
+    fn share(&self, relief: Relief) -> f64 {
+        self.resource(relief).1.map_or(0.0, |busiest| busiest.share)
+    }
+
+    fn cause(&self, relief: Relief) -> Cause {
+        let (resource, busiest) = self.resource(relief);
+        Cause::Resource { resource, busiest, is_tried: !is_real(&self.result) }
     }
 }
 
-fn machine(result: &VariantResult) -> Option<Diagnosis> {
-    if result.backend?.has_virtual_time() {
+/// A scenario with twice as much of a resource. It stays the same if the resource has no limit.
+pub(crate) fn relieved(scenario: &Scenario, relief: Relief) -> Scenario {
+    let mut relieved = scenario.clone();
+    match relief {
+        Relief::Link => relieved.double_link_rates(),
+        Relief::Cpu => relieved.cluster.cpu_per_packet /= 2,
+    }
+    relieved
+}
+
+/// The sentence about a fault of the harness in a step of real nodes. `None` if the load of the nodes explains the verdict.
+pub(crate) fn spoiled_by(result: &VariantResult) -> Option<String> {
+    if !is_real(result) {
         return None;
     }
+    if let Some(share) = result.load.foreign_share.filter(|share| *share > FOREIGN_SHARE_MAX) {
+        return Some(format!("Other programs used {:.0} % of the cores.", share * 100.0));
+    }
+    let mut loads = hosts(result).iter().map(|agent| &agent.load).chain([&result.load]);
+    let is_busy = loads.any(|load| load.machine_busy_share.is_some_and(|share| share > BUSY_WARNING_SHARE));
+    let verdict = &result.verdict;
+    let reason = verdict
+        .reasons
+        .first()
+        .filter(|_| verdict.machine_delay_us.is_none())
+        .map(|reason| reason.text.clone());
+    reason.or_else(|| Some(generator(result)?.to_string())).filter(|_| !is_busy)
+}
+
+fn is_real(result: &VariantResult) -> bool {
+    result.backend.is_some_and(|backend| !backend.has_virtual_time())
+}
+
+fn machine(result: &VariantResult) -> Option<Cause> {
     let host = hosts(result).iter().max_by(|left, right| strain(left).total_cmp(&strain(right)));
-    let (name, load, lag_us) = match host {
-        Some(agent) => (format!("the host {}", agent.name), &agent.load, agent.scheduler_lag_us.p99),
-        None => ("this machine".to_owned(), &result.load, result.scheduler_lag_us.p99),
-    };
-    let busy = load.machine_busy_share.unwrap_or(0.0);
-    let is_strained = busy > BUSY_WARNING_SHARE || lag_us > LAG_WARNING_US;
+    let (load, lag_us) = host.map_or((&result.load, result.scheduler_lag_us.p99), |agent| {
+        (&agent.load, agent.scheduler_lag_us.p99)
+    });
+    let busy_share = load.machine_busy_share.unwrap_or(0.0);
+    let is_strained = busy_share > BUSY_WARNING_SHARE || lag_us > LAG_WARNING_US;
     // Late writes also make a fleet saturated. On idle hosts, the coordinator or its connection is the reason.
     let is_fed_late = hosts(result).iter().any(|agent| agent.actions_late_us.p99 > LAG_SATURATED_US);
     let is_saturated = result.verdict.status == VerdictStatus::Saturated
         && result.verdict.machine_delay_us.is_none()
         && !is_fed_late;
-    let reason = format!(
-        "{name} is the limit: its cores are busy {:.0} % of the time, and nodes wake up {} late (p99)",
-        busy * 100.0,
-        units::duration_us(lag_us)
-    );
-    (is_saturated || is_strained).then_some(Diagnosis { bottleneck: Bottleneck::Machine, reason })
+    (is_saturated || is_strained).then(|| Cause::Machine {
+        host: host.map(|agent| agent.name.clone()),
+        busy_share,
+        lag_us,
+    })
 }
 
 /// The agents, if they have their own hosts.
@@ -114,40 +177,8 @@ fn strain(agent: &AgentResult) -> f64 {
     busy + agent.scheduler_lag_us.p99 as f64 / LAG_WARNING_US as f64
 }
 
-fn real_network(result: &VariantResult) -> Option<Diagnosis> {
-    let losses = hosts(result).iter().filter_map(|agent| {
-        let loss = agent.loss?;
-        Some((agent, loss.incoming.share.max(loss.outgoing.share)))
-    });
-    let (agent, share) = losses.max_by(|(_, left), (_, right)| left.total_cmp(right))?;
-    let reason = format!(
-        "the network of {} is the limit: it loses {} of the packets",
-        agent.name,
-        units::percent(share)
-    );
-    (share > LOSSY_SHARE).then_some(Diagnosis { bottleneck: Bottleneck::Link, reason })
-}
-
-fn generator(result: &VariantResult) -> Option<Diagnosis> {
+fn generator(result: &VariantResult) -> Option<Cause> {
     let throughput = result.throughput.unwrap_or_default();
-    let late = throughput.late_writes + throughput.dropped_writes;
-    let reason =
-        format!("the generator is the limit: it could not offer {} writes on time", units::count(late));
     (throughput.dropped_writes > 0 || throughput.has_many_late_writes(result.measured_seconds))
-        .then_some(Diagnosis { bottleneck: Bottleneck::Generator, reason })
-}
-
-fn protocol(result: &VariantResult) -> Diagnosis {
-    let throughput = result.throughput.unwrap_or_default();
-    let symptom = if result.transport.messages_dropped > 0 {
-        format!("its queues drop {} messages", units::count(result.transport.messages_dropped))
-    } else if throughput.backlog_grows {
-        "its backlog grows".to_owned()
-    } else if throughput.arrived_share < ARRIVED_MIN {
-        format!("it delivers only {} of the writes", units::percent(throughput.arrived_share))
-    } else {
-        format!("its p99 is {}", units::duration_us(result.convergence.t100_us.including_missing().p99))
-    };
-    let reason = format!("the protocol is the limit: {symptom}, although no link or CPU is full on average");
-    Diagnosis { bottleneck: Bottleneck::Protocol, reason }
+        .then_some(Cause::Generator { late_writes: throughput.late_writes + throughput.dropped_writes })
 }

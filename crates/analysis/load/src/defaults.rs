@@ -1,7 +1,9 @@
 //! The values that a load test uses if its scenario has none.
 
+use std::time::Duration;
+
 use rumormill_protocol::units;
-use rumormill_scenario::{Scenario, ScenarioBuilder, ScenarioError, TYPICAL_CPU_PER_PACKET};
+use rumormill_scenario::{RUMORMILL, Scenario, ScenarioBuilder, ScenarioError, TYPICAL_CPU_PER_PACKET};
 
 /// The size of a value in bytes.
 const WRITE_BYTES: usize = 1_000;
@@ -9,8 +11,11 @@ const WRITE_BYTES: usize = 1_000;
 /// The number of keys in the whole cluster. With fewer keys, more writes replace each other on their way.
 const KEYS: usize = 4_096;
 
+/// The size of the whole state of our own real nodes, in bytes. They reach much higher rates, so they need more keys.
+const REAL_STATE_BYTES: usize = 64_000_000;
+
 /// The number of keys if nodes exchange their whole state. A larger state would fill the default uplink without any writes.
-const FULL_STATE_KEYS: usize = 800;
+const FULL_STATE_KEYS: usize = 400;
 
 /// The bounds for the keys of one node.
 const KEYS_PER_NODE_MIN: usize = 8;
@@ -20,8 +25,8 @@ const KEYS_PER_NODE_MAX: usize = 1_024;
 pub(crate) const FIRST_RATE: f64 = 10.0;
 
 /// The long step in virtual time, and with real nodes, whose users have to wait for it.
-const SIMULATED_LONG_STEP: &str = "30s";
-const REAL_LONG_STEP: &str = "15s";
+const SIMULATED_LONG_STEP: Duration = Duration::from_secs(30);
+pub(crate) const REAL_LONG_STEP: Duration = Duration::from_secs(15);
 
 /// The uplink of simulated nodes. A faster one needs more writes until it is full, and so a longer simulation.
 const SIMULATED_UPLINK: &str = "10mbit";
@@ -46,7 +51,16 @@ pub fn add_defaults(
     if !builder.has_state_size() {
         let has_full_state =
             has_full_state || builder.get("node.state").and_then(toml::Value::as_str) == Some("full");
-        let cluster_keys = if has_full_state { FULL_STATE_KEYS } else { KEYS };
+        let cluster_keys = if has_full_state {
+            FULL_STATE_KEYS
+        } else if !is_simulated
+            && !has_limited_resource(&scenario)
+            && builder.protocol_names().iter().all(|name| name == RUMORMILL)
+        {
+            KEYS.max(REAL_STATE_BYTES / scenario.cluster.value_bytes.max(WRITE_BYTES))
+        } else {
+            KEYS
+        };
         let writers = scenario.writers.nodes().len();
         let keys = cluster_keys.div_ceil(writers).clamp(KEYS_PER_NODE_MIN, KEYS_PER_NODE_MAX);
         if writers < scenario.cluster.nodes && builder.get("cluster.owners").is_none() {
@@ -63,8 +77,8 @@ pub fn add_defaults(
         && !crate::plan::has_events(&scenario)
     {
         builder.set(&format!(
-            "phases.measure={}",
-            if is_simulated { SIMULATED_LONG_STEP } else { REAL_LONG_STEP }
+            "phases.measure={}s",
+            if is_simulated { SIMULATED_LONG_STEP } else { REAL_LONG_STEP }.as_secs()
         ))?;
     }
     if !is_simulated || has_limited_resource(&scenario) {

@@ -114,7 +114,8 @@ fn file_names(result: &LoadResult) -> Vec<String> {
     let mut names = NAMES.map(str::to_owned).to_vec();
     for variant in &result.variants {
         // The last boot can have ended before its first step.
-        let boots = variant.steps.last().map_or(0, |step| step.boot.min(BOOTS_MAX)) + 1;
+        let boots =
+            variant.steps.last().map_or(0, |step| step.boot.min(BOOTS_MAX)) + variant.probes.len() as u32 + 1;
         names.extend((1..=boots).map(|number| boot_name(&variant.label(), number)));
     }
     names

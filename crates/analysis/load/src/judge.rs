@@ -1,10 +1,12 @@
 //! Decides whether a step is kept.
 
-use rumormill_metrics::{Limit, Summary, VariantResult};
-use rumormill_protocol::units;
+use std::fmt;
+
+use rumormill_metrics::{Limit, Summary, Throughput, VariantResult};
+use rumormill_protocol::{Unit, units};
 
 use crate::{
-    result::{LoadStep, StepTime},
+    result::{LoadStep, StepTime, writes_per_second},
     search::NextStep,
 };
 
@@ -14,19 +16,61 @@ pub(crate) const ARRIVED_MIN: f64 = 0.99;
 /// The largest share of a kept step's writes that the generator may give up.
 const DROPPED_MAX: f64 = 0.01;
 
+/// The largest share of a kept step's deliveries that later writes may replace.
+const SKIPPED_MAX: f64 = 0.05;
+
+/// A reason why a step is broken.
+#[derive(Clone, Debug)]
+pub(crate) enum Breach {
+    Limit { sentence: String, is_latency: bool },
+    Backlog { delivered_per_second: f64 },
+    Missing { arrived_share: f64 },
+    NotOffered { writes: u64 },
+    Skipped { share: f64 },
+}
+
+impl Breach {
+    /// Whether the cluster or the harness was too slow.
+    pub(crate) const fn is_overload(&self) -> bool {
+        !matches!(self, Self::Limit { is_latency: false, .. } | Self::Skipped { .. })
+    }
+}
+
+/// The end of a sentence that begins with "At 200 writes/s, ".
+impl fmt::Display for Breach {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Limit { sentence, .. } => out.write_str(sentence),
+            Self::Backlog { delivered_per_second } => {
+                write!(out, "the backlog grows, and {} arrive.", writes_per_second(*delivered_per_second))
+            }
+            Self::Missing { arrived_share } => {
+                write!(out, "only {} of the deliveries arrive.", units::percent(*arrived_share))
+            }
+            Self::NotOffered { writes } => {
+                write!(out, "{} writes could not be made on time.", units::count(*writes))
+            }
+            Self::Skipped { share } => {
+                write!(out, "{} of the deliveries are skipped.", units::percent(*share))
+            }
+        }
+    }
+}
+
 /// The row of a finished step, in the boot with this number.
-pub(crate) fn judge(trial: NextStep, boot: u32, result: &VariantResult, limits: &[Limit]) -> LoadStep {
+pub(crate) fn row(trial: NextStep, boot: u32, result: &VariantResult, breaches: &[Breach]) -> LoadStep {
     let throughput = result.throughput.unwrap_or_default();
     let utilization = &result.utilization;
     let convergence = &result.convergence.t100_us;
-    let problems = problems(trial, result, limits);
     let links = [utilization.uplink, utilization.downlink];
     let is_real = result.backend.is_some_and(|backend| !backend.has_virtual_time());
     LoadStep {
         offered_per_second: trial.rate,
         delivered_per_second: throughput.delivered_per_second,
-        kept: problems.is_empty(),
-        problems,
+        kept: breaches.is_empty(),
+        problems: breaches.iter().map(Breach::to_string).collect(),
+        writes: result.convergence.writes,
+        lost_writes: result.convergence.unconverged_writes,
         long: trial.is_long(),
         seconds: result.measured_seconds,
         boot,
@@ -47,29 +91,25 @@ pub(crate) fn judge(trial: NextStep, boot: u32, result: &VariantResult, limits: 
     }
 }
 
-/// The reasons why a step is broken, each as a sentence.
-fn problems(trial: NextStep, result: &VariantResult, limits: &[Limit]) -> Vec<String> {
+/// The reasons why a step is broken. Empty if it is kept.
+pub(crate) fn breaches(trial: NextStep, result: &VariantResult, limits: &[Limit]) -> Vec<Breach> {
     let throughput = result.throughput.unwrap_or_default();
-    let mut problems = Vec::new();
-    for limit in limits {
-        // Only the long step has faults, and so only it has metrics such as detection.
-        if trial.is_long() || limit.metric().get(result).is_some() {
-            problems.extend(limit.problem_with(result));
-        }
+    let Throughput { delivered_per_second, arrived_share, skipped_share, .. } = throughput;
+    let mut breaches = Vec::new();
+    // Only the long step has faults, and so only it has metrics such as detection.
+    for limit in limits.iter().filter(|limit| trial.is_long() || limit.metric().get(result).is_some()) {
+        let is_latency = limit.metric().unit == Unit::Micros && limit.metric().get(result).is_some();
+        breaches.extend(limit.problem_with(result).map(|sentence| Breach::Limit { sentence, is_latency }));
     }
-    if throughput.backlog_grows {
-        problems.push("The backlog grows.".to_owned());
-    }
-    if throughput.arrived_share < ARRIVED_MIN {
-        problems
-            .push(format!("Only {} of the deliveries arrived.", units::percent(throughput.arrived_share)));
-    }
-    let scheduled = trial.rate * result.measured_seconds;
-    let unmade = throughput.dropped_writes + result.convergence.unmade_writes;
-    if unmade as f64 > scheduled * DROPPED_MAX {
-        problems.push(format!("{} writes could not be offered on time.", units::count(unmade)));
-    }
-    problems
+    breaches.extend(throughput.backlog_grows.then_some(Breach::Backlog { delivered_per_second }));
+    breaches.extend((arrived_share < ARRIVED_MIN).then_some(Breach::Missing { arrived_share }));
+    let writes = throughput.dropped_writes + result.convergence.unmade_writes;
+    breaches.extend(
+        (writes as f64 > trial.rate * result.measured_seconds * DROPPED_MAX)
+            .then_some(Breach::NotOffered { writes }),
+    );
+    breaches.extend((skipped_share > SKIPPED_MAX).then_some(Breach::Skipped { share: skipped_share }));
+    breaches
 }
 
 /// A percentile of all writes, also of those that never reached all nodes. `None` without writes.

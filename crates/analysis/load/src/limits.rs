@@ -3,10 +3,10 @@
 use std::fmt;
 
 use rumormill_harness::Error;
-use rumormill_metrics::Limit;
-use rumormill_protocol::{parse_number, parse_share};
+use rumormill_metrics::{Family, Limit};
+use rumormill_protocol::{Unit, parse_number, parse_share};
 
-/// The limit of a step, unless the user gives one.
+/// The limit of a step, unless the user limits the time of writes.
 const DEFAULT_LIMIT: &str = "convergence-p99 <= 1s";
 
 /// The name of the answer in a limit.
@@ -38,7 +38,11 @@ impl LoadLimits {
                     .push(limit.map_err(|error| Error::BadInput(format!("--require \"{text}\" {error}")))?);
             }
         }
-        if limits.step.is_empty() {
+        if !limits
+            .step
+            .iter()
+            .any(|limit| limit.metric().family == Family::Convergence && limit.metric().unit == Unit::Micros)
+        {
             limits.step.push(Limit::parse(DEFAULT_LIMIT, false).expect("the default is valid"));
         }
         Ok(limits)

@@ -3,13 +3,14 @@
 use std::sync::{Arc, Mutex};
 
 use rumormill_harness::{Error, Experiment, Progress, Registry, Variant, environment};
-use rumormill_metrics::Limit;
+use rumormill_metrics::{Family, Limit};
+use rumormill_protocol::Unit;
 use rumormill_report::Conditions;
 use rumormill_scenario::{Scenario, WRITES_PER_SECOND_MAX, changed};
 
 use crate::{
     answer::answer,
-    plan::{BootScenario, StepPlan},
+    plan::{BootScenario, StepPlan, changes_cluster},
     result::{LoadResult, rate},
     search::RateSearch,
     stepper::Stepper,
@@ -21,7 +22,7 @@ const WITHOUT_EFFECT: [&str; 4] =
 
 /// A typical answer in writes per second, and the time of all steps as a number of long steps at this rate.
 const TYPICAL_RATE: f64 = 400.0;
-const TYPICAL_LONG_STEPS: f64 = 4.0;
+const TYPICAL_LONG_STEPS: f64 = 7.0;
 
 /// A load test. The rate of its scenario is the first rate, and the measured phase is the long step.
 pub struct LoadTest {
@@ -66,7 +67,7 @@ impl LoadTest {
     pub fn wall_seconds(&self) -> f64 {
         let mut typical = self.experiment.clone();
         for variant in &mut typical.variants {
-            variant.scenario.workload.writes_per_second = self.search().max_rate.min(TYPICAL_RATE);
+            variant.scenario.workload.writes_per_second = self.last_rate().min(TYPICAL_RATE);
         }
         TYPICAL_LONG_STEPS * typical.wall_seconds().iter().sum::<f64>()
     }
@@ -74,10 +75,15 @@ impl LoadTest {
     /// Checks the test before anything starts.
     ///
     /// # Errors
-    /// If the rates contradict each other, the scenario has stages, or a variant cannot write.
+    /// If the rates contradict each other, the scenario has stages, a limit needs a fault, or a variant cannot write.
     pub fn check(&self) -> Result<(), Error> {
         let scenario = &self.experiment.scenario;
-        let RateSearch { first_rate, max_rate } = self.search();
+        let first_rate = scenario.workload.writes_per_second;
+        let max_rate = self.last_rate();
+        let needs_fault = |limit: &&Limit| {
+            limit.metric().unit == Unit::Micros
+                && matches!(limit.metric().family, Family::Detection | Family::Faults | Family::Churn)
+        };
         let problem = if !scenario.stages.is_empty() {
             "the scenario has [[stage]] tables, but load chooses its own rates: remove them, or use run"
                 .to_owned()
@@ -87,6 +93,12 @@ impl LoadTest {
                 rate(max_rate),
                 rate(first_rate),
                 rate(WRITES_PER_SECOND_MAX)
+            )
+        } else if let Some(limit) =
+            self.limits.iter().find(needs_fault).filter(|_| !changes_cluster(scenario))
+        {
+            format!(
+                "--require \"{limit}\" limits the time after a fault, but the scenario has no fault: add --preset crash, or leave it out"
             )
         } else if scenario.workload.hot_keys > 0 {
             "workload.hot_keys limits the number of writes, so load cannot raise the rate: leave it out, or use run".to_owned()
@@ -105,9 +117,14 @@ impl LoadTest {
         let mut outcome =
             LoadOutcome { result: self.empty_result(registry), boots: Vec::new(), failure: None };
         for variant in &self.experiment.variants {
-            let plan = StepPlan { scenario: variant.scenario.clone() };
-            let stepper =
-                Arc::new(Mutex::new(Stepper::new(variant.name, plan, self.search(), self.limits.clone())));
+            let is_simulated = variant.backend.name().has_virtual_time();
+            let plan = StepPlan { scenario: variant.scenario.clone(), is_simulated };
+            let search = RateSearch::new(
+                self.experiment.scenario.workload.writes_per_second,
+                self.last_rate(),
+                is_simulated,
+            );
+            let stepper = Arc::new(Mutex::new(Stepper::new(variant.name, plan, search, self.limits.clone())));
             let ended = step_through(variant, &stepper, progress);
             let stepper = stepper.lock().expect("no thread panics with this lock");
             let mut tested = answer(variant, &stepper, &self.command);
@@ -141,9 +158,8 @@ impl LoadTest {
         )
     }
 
-    fn search(&self) -> RateSearch {
-        let first_rate = self.experiment.scenario.workload.writes_per_second;
-        RateSearch { first_rate, max_rate: self.max_rate.unwrap_or(WRITES_PER_SECOND_MAX) }
+    fn last_rate(&self) -> f64 {
+        self.max_rate.unwrap_or(WRITES_PER_SECOND_MAX)
     }
 
     fn empty_result(&self, registry: &Registry) -> LoadResult {
@@ -175,15 +191,15 @@ impl LoadTest {
     }
 }
 
-/// Boots the cluster of a variant until its search has ended. One boot is enough, unless the cluster does not recover, has faults or
-/// accumulates writes.
+/// Boots the cluster of a variant as often as its steps need.
 fn step_through(
     variant: &Variant,
     stepper: &Arc<Mutex<Stepper>>,
     progress: &mut dyn Progress,
 ) -> Result<(), Error> {
-    let stepped = Variant { steps: Some(Arc::clone(stepper) as _), ..variant.clone() };
-    while !progress.interrupted() && !stepper.lock().expect("no thread panics with this lock").is_finished() {
+    let next_cluster = || stepper.lock().expect("no thread panics with this lock").next_cluster();
+    while let Some(scenario) = next_cluster().filter(|_| !progress.interrupted()) {
+        let stepped = Variant { scenario, steps: Some(Arc::clone(stepper) as _), ..variant.clone() };
         progress.begin(variant.name, 1, 1);
         let last = stepped.measure(progress)?;
         if !progress.interrupted() {

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use rumormill_protocol::mix;
 use rumormill_scenario::{FaultPlan, Scenario, WriteStage};
 
 use crate::{
-    defaults::FIRST_RATE,
+    defaults::{FIRST_RATE, REAL_LONG_STEP},
     search::{NextStep, StepLength},
 };
 
@@ -20,44 +21,86 @@ const MEASURE_MIN: Duration = Duration::from_secs(3);
 const WRITES_MIN: f64 = 10.0;
 const LATENCIES_MIN: u32 = 3;
 
-/// The time that a cluster gets to recover from a step, unless its writes are slow or the scenario has faults.
+/// A long step lasts until it has this many writes, but at most for this time, unless the scenario asks for more.
+const LONG_WRITES: f64 = 1_000.0;
+const LONG_MAX: Duration = Duration::from_secs(120);
+
+/// A small simulated cluster takes little time. So its long steps go on for this many deliveries, and its medium steps for a third.
+const LONG_DELIVERIES: f64 = 90_000.0;
+
+/// The time that a real cluster gets to recover from a step, unless its writes are slow or the scenario has faults.
 const RECOVERY: Duration = Duration::from_secs(6);
 
 /// The scenarios of the steps of one variant.
 pub(crate) struct StepPlan {
     /// The scenario of the long step, with the first rate.
     pub(crate) scenario: Scenario,
+    pub(crate) is_simulated: bool,
+}
+
+/// A few slow writes before a step with this rate. The first writes of a protocol with a tree flood all links, which would break a fast step.
+pub(crate) fn priming(cluster: &Scenario, rate: f64) -> Scenario {
+    let mut step = without_events(cluster);
+    step.workload.writes_per_second = rate.min(FIRST_RATE);
+    step.phases.measure = step.phases.warm_up.max(WARM_UP_MIN);
+    step.phases.warm_up = Duration::ZERO;
+    step
 }
 
 impl StepPlan {
-    /// A few slow writes after a boot. The first writes of a protocol with a tree flood all links, which would break a fast step.
-    pub(crate) fn priming(&self) -> Scenario {
-        let mut step = without_events(&self.scenario);
-        step.workload.writes_per_second = step.workload.writes_per_second.min(FIRST_RATE);
-        step.phases.measure = step.phases.warm_up.max(WARM_UP_MIN);
-        step.phases.warm_up = Duration::ZERO;
-        step
+    /// The cluster of a step. In virtual time, each repetition of a step has its own seed.
+    pub(crate) fn cluster(&self, trial: NextStep) -> Scenario {
+        let repetition = if self.is_simulated { trial.repetition } else { 0 };
+        // With some seeds, more nodes would leave than there are. The writes still differ then.
+        let mut cluster = self.scenario.repetition(repetition).unwrap_or_else(|_| self.scenario.clone());
+        if self.is_simulated {
+            cluster.workload.writes_per_second = trial.rate;
+        }
+        cluster
     }
 
-    /// The step with this number, counted from 1. `latency` is the time that a write needs to reach all nodes if the cluster keeps up.
-    pub(crate) fn step(&self, number: usize, trial: NextStep, latency: Duration) -> Scenario {
+    /// The scenario of a step. `latency` is the time that a write needs to reach all nodes if the cluster keeps up.
+    pub(crate) fn step(&self, trial: NextStep, latency: Duration) -> Scenario {
         let latency = Duration::from_secs_f64(latency.as_secs_f64().ceil()).clamp(WARM_UP_MIN, WARM_UP_MAX);
-        let mut step = if trial.is_long() { self.scenario.clone() } else { without_events(&self.scenario) };
+        let cluster = self.cluster(trial);
+        let mut step = if trial.is_long() { cluster } else { without_events(&cluster) };
         // Each step has other writes.
-        step.run.seed = step.run.seed.wrapping_add((number as u64) << 32);
+        step.run.seed =
+            mix(step.run.seed ^ trial.rate.to_bits() ^ (trial.repetition << 2 | trial.length as u64));
         step.workload.writes_per_second = trial.rate;
         step.phases.warm_up = latency.max(step.phases.head_start);
-        if !trial.is_long() {
-            let for_writes = Duration::from_secs_f64((WRITES_MIN / trial.rate).ceil().min(1e6));
-            let long = step.phases.measure;
-            let least =
-                if trial.length == StepLength::Medium { MEASURE_MIN.max(long / 3) } else { MEASURE_MIN };
-            step.phases.measure = least.max(for_writes).max(latency * LATENCIES_MIN).min(long);
-        }
-        if !has_events(&step) {
+        step.phases.measure = self.measured_time(trial, latency);
+        if !has_events(&step) && !self.is_simulated {
             step.phases.cool_down = RECOVERY.max(latency * LATENCIES_MIN).min(step.phases.cool_down);
         }
         step
+    }
+
+    /// The longest time of any step.
+    pub(crate) fn step_duration_max(&self) -> Duration {
+        let phases = &self.scenario.phases;
+        WARM_UP_MAX.max(phases.head_start) + phases.measure.max(LONG_MAX) + phases.cool_down
+    }
+
+    fn measured_time(&self, trial: NextStep, latency: Duration) -> Duration {
+        let asked = self.scenario.phases.measure;
+        let time_for =
+            |writes: f64| Duration::from_secs_f64((writes / trial.rate).ceil().min(LONG_MAX.as_secs_f64()));
+        let is_cheap = self.is_simulated && !self.scenario.node.traits.accumulates_writes;
+        let cheap_writes =
+            if is_cheap { LONG_DELIVERIES / self.scenario.cluster.nodes.max(10) as f64 } else { 0.0 };
+        // A user who shortens the step of real nodes does not want to wait.
+        let long = if !self.is_simulated && asked < REAL_LONG_STEP {
+            asked
+        } else {
+            asked.max(time_for(LONG_WRITES.max(cheap_writes)))
+        };
+        let least = match trial.length {
+            StepLength::Long => return long,
+            StepLength::Medium => Duration::from_secs(asked.as_secs() / 3).max(time_for(cheap_writes / 3.0)),
+            StepLength::Short => time_for(cheap_writes / 30.0),
+        };
+        least.max(MEASURE_MIN).max(time_for(WRITES_MIN)).max(latency * LATENCIES_MIN).min(long)
     }
 }
 

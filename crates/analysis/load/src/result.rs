@@ -13,6 +13,8 @@ use rumormill_report::{Conditions, Export, Header, PAGE, chart::slide};
 use rumormill_scenario::BackendKind;
 use serde::{Deserialize, Serialize};
 
+use crate::cause::{Bottleneck, Cause};
+
 /// The result of a load test, which is the content of `load.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LoadResult {
@@ -56,42 +58,54 @@ pub struct VariantLoad {
     pub limits: Vec<LimitResult>,
     /// Backend in which the nodes ran.
     pub backend: BackendKind,
-    /// The highest rate that kept the limits. 0 if no rate did.
+    /// A rate that holds, a little below the edge. 0 if no rate does.
     pub sustained_writes_per_second: f64,
-    /// Whether a long step kept the limits at this rate.
+    /// The edge in writes per second. No step broke up to the first rate, and only short steps were kept above the second. Missing if the test
+    /// found no limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub breaks_between: Option<[f64; 2]>,
+    /// Whether long steps kept the limits at the sustained rate: one in real time, and three seeds in virtual time.
     pub confirmed: bool,
-    /// The resource that ran out at the next higher rate.
+    /// The kind of `cause`.
     pub limited_by: Bottleneck,
+    /// The reason why the lowest broken step broke, with its evidence.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<Cause>,
     /// The answer in words.
     pub answer: String,
-    /// Further findings, such as a cluster that did not recover.
+    /// Further findings, such as a spoiled step.
     pub notes: Vec<String>,
     /// The steps in the order of time.
     pub steps: Vec<LoadStep>,
+    /// The runs that prove the cause in virtual time.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub probes: Vec<Probe>,
 }
 
-/// The resource that limits the rate of writes.
+/// A repetition of the lowest broken step with more of a resource.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Probe {
+    /// The resource.
+    pub relief: Relief,
+    /// The scheduled writes per second in the whole cluster.
+    pub offered_per_second: f64,
+    /// Whether the cluster kept up, and kept the limits of latency.
+    pub kept: bool,
+}
+
+/// Twice as much of a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Bottleneck {
-    /// The uplink or the downlink of a node.
+pub enum Relief {
+    /// All links have twice their rate.
     Link,
-    /// The CPU of a simulated node.
+    /// A packet needs half its CPU time.
     Cpu,
-    /// A rule of the protocol, such as an interval, a queue or the size of a packet.
-    Protocol,
-    /// The machine that runs the real nodes. The cluster itself may sustain more.
-    Machine,
-    /// The generator of the writes. The cluster itself may sustain more.
-    Generator,
-    /// The test found no limit.
-    None,
 }
 
-impl Bottleneck {
-    /// Whether the cluster may sustain more than the test found.
-    pub const fn gives_lower_bound(self) -> bool {
-        matches!(self, Self::Machine | Self::Generator | Self::None)
+impl fmt::Display for Relief {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(if *self == Self::Link { "twice the link" } else { "half the CPU time" })
     }
 }
 
@@ -106,6 +120,12 @@ pub struct LoadStep {
     pub kept: bool,
     /// The reasons why the step is broken. Empty if it is kept.
     pub problems: Vec<String>,
+    /// The writes of the measured phase.
+    #[serde(default)]
+    pub writes: u64,
+    /// The writes that some node still lacked after the cool-down.
+    #[serde(default)]
+    pub lost_writes: u64,
     /// Whether this is a long step, which confirms an answer and has the faults of the scenario.
     pub long: bool,
     /// Duration of the measured phase.
@@ -128,7 +148,7 @@ pub struct LoadStep {
     pub cpu_share: Option<f64>,
     /// Deliveries for each second of CPU time. Only real nodes have it.
     pub deliveries_per_cpu_second: Option<f64>,
-    /// Whether writes took longer and longer.
+    /// Whether writes arrived more slowly than they were offered.
     pub backlog_grows: bool,
     /// Time from the last write until all writes had arrived, in microseconds. Missing if some never did.
     pub recovery_us: Option<u64>,
@@ -217,12 +237,18 @@ impl VariantLoad {
         self.sustained_writes_per_second > 0.0 && self.limits.iter().all(|limit| limit.kept)
     }
 
+    /// Whether the cluster may sustain more than the test found.
+    pub const fn is_lower_bound(&self) -> bool {
+        matches!(self.limited_by, Bottleneck::Machine | Bottleneck::Generator | Bottleneck::None)
+            || matches!(self.cause, Some(Cause::Spoiled { .. }))
+    }
+
     /// The name with the cell. It is unique in a result.
     pub fn label(&self) -> String {
         if self.cell.is_empty() { self.name.clone() } else { format!("{}, {}", self.name, self.cell) }
     }
 
-    /// One step for each rate, the lowest rate first. A long step replaces the short one with its rate.
+    /// One step for each rate, the lowest rate first. It is the last one with this rate.
     pub fn steps_by_rate(&self) -> Vec<&LoadStep> {
         let mut steps: Vec<_> = self.steps.iter().rev().collect();
         steps.sort_by(|left, right| left.offered_per_second.total_cmp(&right.offered_per_second));
@@ -233,7 +259,7 @@ impl VariantLoad {
     /// The sustained rate in words, such as `at least 1,200 writes/s`.
     pub fn sustained(&self) -> String {
         let rate = self.sustained_writes_per_second;
-        let is_bound = rate > 0.0 && self.limited_by.gives_lower_bound();
+        let is_bound = rate > 0.0 && self.is_lower_bound();
         format!("{}{}", if is_bound { "at least " } else { "" }, writes_per_second(rate))
     }
 }
@@ -243,7 +269,8 @@ pub fn rate(per_second: f64) -> String {
     if per_second >= 100.0 {
         units::count(per_second.round() as u64)
     } else {
-        ((per_second * 10.0).round() / 10.0).to_string()
+        let scale = if per_second < 1.0 { 100.0 } else { 10.0 };
+        ((per_second * scale).round() / scale).to_string()
     }
 }
 

@@ -1,12 +1,22 @@
-//! Chooses the rate of the next step from the steps so far.
+//! Chooses the next step from the steps so far.
 //!
-//! Short steps raise the rate until one is broken. Steps of medium length then halve the gap, and a long step confirms the result. If it is
-//! broken, long steps continue the search, because the shorter ones have been too optimistic.
+//! Short steps raise the rate until one is broken. Steps of medium length then narrow the gap to the edge. Long steps confirm a rate below
+//! the edge, because a cluster at its edge breaks sooner or later.
 
 use crate::result::LoadStep;
 
-/// The search ends if the lowest broken rate is at most this factor above the highest kept one.
+/// The edge is found if the lowest broken rate is at most this factor above the highest kept one.
 const PRECISION: f64 = 1.1;
+
+/// The answer as a share of the highest kept rate. The speed of a real machine changes over minutes, so it needs more room.
+const SIMULATED_MARGIN: f64 = 0.9;
+const REAL_MARGIN: f64 = 0.8;
+
+/// The number of seeds that confirm an answer in virtual time.
+const SEEDS: usize = 3;
+
+/// A broken step is no bad luck if another one lies at most this factor above it.
+const WITNESS_FACTOR: f64 = 1.25;
 
 /// The search gives up at this rate, in writes per second.
 const RATE_MIN: f64 = 1.0;
@@ -24,15 +34,14 @@ const AIMED_USE: f64 = 1.15;
 /// A short step does not show whether a resource with this use or more holds out.
 const DOUBTFUL_USE: f64 = 0.9;
 
-/// The search ends if more than this share of a kept step's deliveries were skipped.
-pub(crate) const SKIPPED_MAX: f64 = 0.5;
-
 /// The next step.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct NextStep {
     /// Writes per second.
     pub(crate) rate: f64,
     pub(crate) length: StepLength,
+    /// The number of earlier steps with this rate and length. It chooses the seed.
+    pub(crate) repetition: u64,
 }
 
 /// The duration of a step depends on its purpose.
@@ -46,104 +55,147 @@ pub(crate) enum StepLength {
     Long,
 }
 
-/// The range of a search, in writes per second.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct RateSearch {
-    pub(crate) first_rate: f64,
-    pub(crate) max_rate: f64,
-}
-
-impl RateSearch {
-    /// The step after these ones. `None` if the search has ended.
-    pub(crate) fn next(self, steps: &[LoadStep]) -> Option<NextStep> {
-        if mostly_skipped(steps).is_some() {
-            return None;
-        }
-        let broken = lowest_broken(steps).map(|step| step.offered_per_second);
-        if let Some(confirmed) = highest_kept(steps, true) {
-            return between(confirmed.offered_per_second, broken?).map(NextStep::long);
-        }
-        let failed_confirmations = steps.iter().filter(|step| step.long).count() as i32;
-        if failed_confirmations > 0 {
-            // The first two failures lower the rate by the precision, which needs no further step. Then the distance doubles.
-            let factor = PRECISION.powi(1 << (failed_confirmations - 2).clamp(0, 8));
-            return below(broken?, factor).map(NextStep::long);
-        }
-        match broken {
-            Some(broken) => narrow(steps, broken),
-            None => Some(self.rise(steps.last())),
-        }
-    }
-
-    /// The step after the last one, while all are kept.
-    fn rise(self, last: Option<&LoadStep>) -> NextStep {
-        let rate = match last {
-            None => self.first_rate,
-            Some(last) if last.offered_per_second >= self.max_rate => return NextStep::long(self.max_rate),
-            Some(last) => {
-                let factor = busiest_use(last)
-                    .map_or(RISE_USUAL, |share| (AIMED_USE / share).clamp(RISE_MIN, RISE_MAX));
-                rounded(last.offered_per_second * factor).min(self.max_rate)
-            }
-        };
-        NextStep { rate, length: StepLength::Short }
-    }
-}
-
-/// The next step below the lowest broken rate, before any long step. `None` if no rate is kept.
-fn narrow(steps: &[LoadStep], broken: f64) -> Option<NextStep> {
-    let short_steps = steps.iter().take_while(|step| step.kept).count();
-    let mut trusted = Vec::new();
-    for (index, step) in steps.iter().enumerate() {
-        let is_doubtful = index < short_steps && busiest_use(step).is_some_and(|share| share >= DOUBTFUL_USE);
-        if step.kept && step.offered_per_second < broken && !is_doubtful {
-            trusted.push(step.offered_per_second);
-        }
-    }
-    match trusted.into_iter().reduce(f64::max) {
-        Some(kept) => Some(between(kept, broken).map_or(NextStep::long(kept), NextStep::medium)),
-        None => below(broken, RISE_MAX).map(NextStep::medium),
-    }
-}
-
 impl NextStep {
-    const fn medium(rate: f64) -> Self {
-        Self { rate, length: StepLength::Medium }
-    }
-
-    pub(crate) const fn long(rate: f64) -> Self {
-        Self { rate, length: StepLength::Long }
-    }
-
     pub(crate) fn is_long(self) -> bool {
         self.length == StepLength::Long
     }
 }
 
-/// The broken step with the lowest rate.
-pub(crate) fn lowest_broken(steps: &[LoadStep]) -> Option<&LoadStep> {
-    let broken = steps.iter().filter(|step| !step.kept);
-    broken.min_by(|left, right| left.offered_per_second.total_cmp(&right.offered_per_second))
+/// A finished step.
+#[derive(Clone, Copy, Debug)]
+struct Tried {
+    step: NextStep,
+    is_kept: bool,
+    /// The use of the busiest link or CPU, from 0 to 1. `None` if neither has a limit.
+    busiest_use: Option<f64>,
 }
 
-/// The kept step with the highest rate below all broken ones. A step that mostly skipped its writes does not count.
-pub(crate) fn highest_kept(steps: &[LoadStep], must_be_long: bool) -> Option<&LoadStep> {
-    let broken = lowest_broken(steps).map_or(f64::INFINITY, |step| step.offered_per_second);
-    steps
-        .iter()
-        .filter(|step| step.kept && step.offered_per_second < broken && step.skipped_share <= SKIPPED_MAX)
-        .filter(|step| step.long || !must_be_long)
-        .max_by(|left, right| left.offered_per_second.total_cmp(&right.offered_per_second))
+/// The state of a search. All rates are in writes per second.
+#[derive(Clone, Debug)]
+pub(crate) struct RateSearch {
+    first_rate: f64,
+    max_rate: f64,
+    is_simulated: bool,
+    tried: Vec<Tried>,
 }
 
-/// The step that kept the limits only because most of its writes were skipped.
-pub(crate) fn mostly_skipped(steps: &[LoadStep]) -> Option<&LoadStep> {
-    steps.iter().find(|step| step.kept && step.skipped_share > SKIPPED_MAX)
-}
+impl RateSearch {
+    pub(crate) const fn new(first_rate: f64, max_rate: f64, is_simulated: bool) -> Self {
+        Self { first_rate, max_rate, is_simulated, tried: Vec::new() }
+    }
 
-/// The use of the busiest link or CPU in a step, from 0 to 1. `None` if neither has a limit.
-fn busiest_use(step: &LoadStep) -> Option<f64> {
-    step.link_share.into_iter().chain(step.cpu_share).reduce(f64::max)
+    /// Adds the outcome of a step.
+    pub(crate) fn record(&mut self, step: NextStep, outcome: &LoadStep) {
+        let busiest_use = outcome.link_share.into_iter().chain(outcome.cpu_share).reduce(f64::max);
+        self.tried.push(Tried { step, is_kept: outcome.kept, busiest_use });
+    }
+
+    /// `None` if the search has ended.
+    pub(crate) fn next(&self) -> Option<NextStep> {
+        let (rate, length) = match (self.tried.last(), self.lowest_broken()) {
+            (None, _) => (self.first_rate, StepLength::Short),
+            (Some(last), broken) if last.step.is_long() => (self.confirm(last, broken)?, StepLength::Long),
+            (_, Some(broken)) => self.narrow(broken)?,
+            (Some(last), None) if last.step.rate >= self.max_rate => (self.max_rate, StepLength::Long),
+            (Some(last), None) => {
+                let factor = last
+                    .busiest_use
+                    .map_or(RISE_USUAL, |share| (AIMED_USE / share).clamp(RISE_MIN, RISE_MAX));
+                (rounded(last.step.rate * factor).min(self.max_rate), StepLength::Short)
+            }
+        };
+        Some(NextStep {
+            rate,
+            length,
+            repetition: self.at(rate).filter(|tried| tried.step.length == length).count() as u64,
+        })
+    }
+
+    /// The highest rate that all its long steps have kept.
+    pub(crate) fn answer(&self) -> Option<f64> {
+        let seeds = if self.is_simulated { SEEDS } else { 1 };
+        self.highest_kept(|tried| {
+            self.at(tried.step.rate).filter(|same| same.is_kept && same.step.is_long()).count() >= seeds
+        })
+    }
+
+    /// The highest kept rate below all broken ones, and the lowest broken rate above all kept ones. Short steps keep too much to count.
+    pub(crate) fn edge(&self) -> Option<[f64; 2]> {
+        let is_thorough = |tried: &Tried| tried.step.length != StepLength::Short;
+        let kept = self
+            .tried
+            .iter()
+            .filter(|tried| tried.is_kept && is_thorough(tried))
+            .map(|tried| tried.step.rate)
+            .fold(0.0, f64::max);
+        let high = self
+            .broken()
+            .filter(|rate| *rate >= kept)
+            .reduce(f64::min)
+            .or_else(|| self.broken().reduce(f64::max))?;
+        Some([self.highest_kept(is_thorough).unwrap_or(0.0), high])
+    }
+
+    /// The highest rate of a kept step below all broken ones.
+    pub(crate) fn best_so_far(&self) -> Option<f64> {
+        self.highest_kept(|_| true)
+    }
+
+    pub(crate) fn lowest_broken(&self) -> Option<f64> {
+        self.broken().reduce(f64::min)
+    }
+
+    fn at(&self, rate: f64) -> impl DoubleEndedIterator<Item = &Tried> {
+        self.tried.iter().filter(move |tried| tried.step.rate == rate)
+    }
+
+    /// The rates of the broken steps. A step was only unlucky if a later one has kept its rate.
+    fn broken(&self) -> impl Iterator<Item = f64> {
+        let rates = self.tried.iter().filter(|tried| !tried.is_kept).map(|tried| tried.step.rate);
+        rates.filter(|rate| self.at(*rate).next_back().is_some_and(|last| !last.is_kept))
+    }
+
+    fn highest_kept(&self, counts: impl Fn(&Tried) -> bool) -> Option<f64> {
+        let broken = self.lowest_broken().unwrap_or(f64::INFINITY);
+        self.tried
+            .iter()
+            .filter(|tried| tried.is_kept && tried.step.rate < broken && counts(tried))
+            .map(|tried| tried.step.rate)
+            .reduce(f64::max)
+    }
+
+    const fn margin(&self) -> f64 {
+        if self.is_simulated { SIMULATED_MARGIN } else { REAL_MARGIN }
+    }
+
+    /// The next step below the lowest broken rate, before any long step. `None` if no rate is kept.
+    fn narrow(&self, broken: f64) -> Option<(f64, StepLength)> {
+        let is_short = |tried: &Tried| tried.step.length == StepLength::Short;
+        let kept = self.highest_kept(|tried| {
+            !(is_short(tried) && tried.busiest_use.is_some_and(|share| share >= DOUBTFUL_USE))
+        });
+        let closer = kept.map_or_else(|| below(broken, 1.0 / RISE_MAX), |kept| between(kept, broken));
+        let has_witness = self.broken().filter(|rate| *rate <= WITNESS_FACTOR * broken).count() > 1;
+        let unproven = kept.filter(|kept| self.at(*kept).all(is_short));
+        match closer.or(unproven).or((!has_witness).then_some(broken)) {
+            Some(rate) => Some((rate, StepLength::Medium)),
+            None => Some((rounded(kept? * self.margin()), StepLength::Long)),
+        }
+    }
+
+    /// The rate of the next long step.
+    fn confirm(&self, last: &Tried, broken: Option<f64>) -> Option<f64> {
+        match self.answer() {
+            answer if last.is_kept && answer != Some(last.step.rate) => Some(last.step.rate),
+            // A fast descent can have gone too far.
+            Some(answer) => between(answer, broken? * self.margin() / PRECISION),
+            None => {
+                let failures =
+                    self.tried.iter().filter(|tried| tried.step.is_long() && !tried.is_kept).count();
+                below(broken?, self.margin().powi(1 << failures.saturating_sub(2).min(8)))
+            }
+        }
+    }
 }
 
 /// The rate in the middle of a kept and a broken one. `None` if they are close enough.
@@ -152,14 +204,12 @@ fn between(kept: f64, broken: f64) -> Option<f64> {
     (broken / kept > PRECISION + 1e-9 && kept < middle && middle < broken).then_some(middle)
 }
 
-/// A rate that is at most `factor` below a broken one. `None` if that one is already the lowest rate.
-fn below(broken: f64, factor: f64) -> Option<f64> {
-    let rate = to_two_digits(broken / factor - 1e-9, f64::ceil);
-    let rate = if rate < broken { rate } else { to_two_digits(broken / factor, f64::floor) };
-    (broken > RATE_MIN).then_some(rate.max(RATE_MIN))
+/// At most this share of a broken rate. `None` if that one is already the lowest rate.
+fn below(broken: f64, share: f64) -> Option<f64> {
+    (broken > RATE_MIN).then(|| to_two_digits(broken * share + 1e-9, f64::floor).max(RATE_MIN))
 }
 
-fn rounded(rate: f64) -> f64 {
+pub(crate) fn rounded(rate: f64) -> f64 {
     to_two_digits(rate, f64::round)
 }
 
@@ -174,55 +224,58 @@ fn to_two_digits(rate: f64, round: fn(f64) -> f64) -> f64 {
 mod tests {
     use super::*;
 
-    const SEARCH: RateSearch = RateSearch { first_rate: 10.0, max_rate: 100_000.0 };
-
-    /// Searches a cluster that keeps short steps up to one rate, and long steps up to another.
-    fn steps(search: RateSearch, short_limit: f64, long_limit: f64) -> Vec<LoadStep> {
-        let mut steps = Vec::new();
-        while let Some(trial) = search.next(&steps) {
-            let rate = trial.rate;
-            let is_long = trial.is_long();
-            let kept = rate <= if is_long { long_limit } else { short_limit };
-            steps.push(LoadStep {
-                offered_per_second: rate,
-                kept,
-                long: is_long,
-                link_share: Some((rate / short_limit).min(1.0)),
-                ..LoadStep::default()
-            });
-            assert!(steps.len() < 40, "the search ends: {steps:?}");
+    /// Searches a cluster whose links are full at `capacity`. `keeps` gets the number of each step too.
+    fn search(max_rate: f64, capacity: f64, keeps: impl Fn(usize, NextStep) -> bool) -> RateSearch {
+        let mut search = RateSearch::new(10.0, max_rate, true);
+        while let Some(step) = search.next() {
+            let link_share = Some((step.rate / capacity).min(1.0));
+            search.record(
+                step,
+                &LoadStep { kept: keeps(search.tried.len(), step), link_share, ..LoadStep::default() },
+            );
+            assert!(search.tried.len() < 50, "the search ends: {search:?}");
         }
-        steps
-    }
-
-    fn answer(steps: &[LoadStep]) -> Option<f64> {
-        highest_kept(steps, true).map(|step| step.offered_per_second)
+        search
     }
 
     #[test]
-    fn the_answer_is_within_a_tenth_below_the_limit_of_long_steps() {
+    fn the_answer_lies_below_the_limit_of_long_steps_and_the_edge_contains_it() {
         for limit in (0..200).map(|power| 1.05f64.powi(power)) {
             for optimism in [1.0, 1.2, 3.0, 50.0] {
-                let found = answer(&steps(SEARCH, limit * optimism, limit)).expect("a rate is kept");
+                let found = search(1e7, limit * optimism, |_, step| {
+                    step.rate <= limit * if step.is_long() { 1.0 } else { optimism }
+                });
+                let answer = found.answer().expect("a rate is kept");
+                assert!(answer <= limit && 1.4 * answer > limit, "{answer} for {limit}, {optimism}");
+                let [low, high] = found.edge().expect("a rate is broken");
                 assert!(
-                    found <= limit && found * PRECISION + 1e-9 >= limit,
-                    "{found} for {limit}, {optimism}"
+                    answer <= low && low <= limit * optimism && limit < high,
+                    "{low} to {high} for {limit}"
                 );
             }
         }
     }
 
     #[test]
-    fn an_honest_cluster_needs_one_long_step() {
-        assert_eq!(steps(SEARCH, 777.0, 777.0).iter().filter(|step| step.long).count(), 1);
+    fn three_seeds_confirm_the_answer_and_the_worst_one_decides() {
+        let found =
+            search(1e5, 800.0, |_, step| step.rate <= if step.repetition == 2 { 600.0 } else { 777.0 });
+        assert!(found.answer().is_some_and(|answer| (500.0..=600.0).contains(&answer)), "{found:?}");
+    }
+
+    #[test]
+    fn one_unlucky_step_does_not_end_the_search() {
+        for unlucky in 0..15 {
+            let found = search(1e5, 800.0, |number, step| step.rate <= 777.0 && number != unlucky);
+            assert!(found.answer().is_some_and(|answer| answer > 550.0), "{found:?}");
+        }
     }
 
     #[test]
     fn the_search_stays_in_its_range() {
-        let all_kept = steps(RateSearch { max_rate: 123.0, ..SEARCH }, 1e9, 1e9);
-        assert_eq!(answer(&all_kept), Some(123.0));
-        let all_broken = steps(SEARCH, 0.0, 0.0);
-        assert_eq!(answer(&all_broken), None);
-        assert_eq!(lowest_broken(&all_broken).map(|step| step.offered_per_second), Some(RATE_MIN));
+        let all_kept = search(123.0, 1e9, |_, _| true);
+        assert_eq!((all_kept.answer(), all_kept.edge()), (Some(123.0), None));
+        let all_broken = search(1e5, 1.0, |_, _| false);
+        assert_eq!((all_broken.answer(), all_broken.lowest_broken()), (None, Some(RATE_MIN)));
     }
 }

@@ -1,44 +1,42 @@
 //! Leads the cluster of one variant from step to step.
+//!
+//! In virtual time, each step has a new cluster, so no step depends on those before it. Real nodes stay while they recover.
 
 use std::time::Duration;
 
 use rumormill_harness::{Progress, Steps};
-use rumormill_metrics::{Family, Limit, Remark, Shortcut, VariantResult, VerdictStatus};
+use rumormill_metrics::{Limit, Remark, Shortcut, VariantResult, VerdictStatus};
 use rumormill_scenario::Scenario;
 
 use crate::{
-    bottleneck::{Diagnosis, diagnose},
-    judge::{judge, percentile},
-    plan::{BootScenario, StepPlan, changes_cluster},
-    result::{LoadStep, rate, writes_per_second},
+    bottleneck::{BrokenStep, Diagnosis, relieved, spoiled_by},
+    cause::Cause,
+    judge::{Breach, breaches, percentile, row},
+    plan::{BootScenario, StepPlan, changes_cluster, priming},
+    result::{LoadStep, Probe, Relief, writes_per_second},
     search::{NextStep, RateSearch},
 };
 
 /// More steps than any search needs. The number only bounds the life of programs.
 const STEPS_MAX: u32 = 64;
 
-/// A step of real nodes is disturbed if other programs use more than this share of the cores.
-const FOREIGN_SHARE_MAX: f64 = 0.1;
-
-/// A test repeats at most this many steps that were broken and disturbed. On a busy machine, all steps are disturbed.
-const REPEATS_MAX: usize = 2;
+/// A test repeats at most this many spoiled steps. On a busy machine, all steps are spoiled.
+const REPEATS_MAX: usize = 4;
 
 /// The state of the load test of one variant. It outlives the boots of the cluster.
 pub(crate) struct Stepper {
     name: &'static str,
     plan: StepPlan,
-    search: RateSearch,
+    pub(crate) search: RateSearch,
     limits: Vec<Limit>,
-    /// The running step. `None` between two boots.
-    running: Option<RunningStep>,
+    /// The running step. `None` for the first writes after a boot.
+    running: Option<Trial>,
     /// The time that a write needs to reach all nodes if the cluster keeps up.
     latency: Duration,
     /// The finished steps in the order of time.
     pub(crate) steps: Vec<LoadStep>,
-    /// The bottleneck of the broken step with the lowest rate.
-    pub(crate) diagnosis: Option<Diagnosis>,
-    /// Whether that step broke a limit of the time that writes need.
-    pub(crate) is_too_slow: bool,
+    broken_steps: Vec<BrokenStep>,
+    pub(crate) probes: Vec<Probe>,
     /// The steps of each boot.
     pub(crate) boots: Vec<BootScenario>,
     /// The reasons why kept steps are invalid, such as an incomplete boot.
@@ -47,17 +45,14 @@ pub(crate) struct Stepper {
     pub(crate) value_warnings: Vec<Remark>,
     /// The shortcuts of real nodes in the step with the most of them.
     pub(crate) shortcuts: Vec<Shortcut>,
-    /// The rates after which the cluster did not recover.
-    collapses: Vec<f64>,
-    /// The largest share of the cores that other programs used in a disturbed step.
-    foreign_share: f64,
-    /// The number of steps that were broken and disturbed.
-    disturbed_steps: usize,
+    /// The reason of each broken step that the harness has spoiled.
+    spoilers: Vec<String>,
 }
 
-struct RunningStep {
-    /// `None` for the priming after a boot.
-    trial: Option<NextStep>,
+/// A step of the search, or a probe.
+struct Trial {
+    step: NextStep,
+    relief: Option<Relief>,
     scenario: Scenario,
 }
 
@@ -76,123 +71,127 @@ impl Stepper {
             running: None,
             latency: Duration::ZERO,
             steps: Vec::new(),
-            diagnosis: None,
-            is_too_slow: false,
+            broken_steps: Vec::new(),
+            probes: Vec::new(),
             boots: Vec::new(),
             invalid_reasons: Vec::new(),
             value_warnings: Vec::new(),
             shortcuts: Vec::new(),
-            collapses: Vec::new(),
-            foreign_share: 0.0,
-            disturbed_steps: 0,
+            spoilers: Vec::new(),
         }
     }
 
-    /// Whether the search has ended.
+    /// Whether the search has ended, and its cause is known.
     pub(crate) fn is_finished(&self) -> bool {
-        self.search.next(&self.steps).is_none()
+        self.next_trial().is_none()
     }
 
-    /// The finding that the cluster did not recover, if there is one.
-    pub(crate) fn collapse_note(&self) -> Option<String> {
-        let mut rates = self.collapses.clone();
-        rates.sort_by(f64::total_cmp);
-        rates.dedup();
-        let rates: Vec<_> = rates.into_iter().map(rate).collect();
-        (!rates.is_empty()).then(|| {
-            format!(
-                "The cluster did not recover from {} writes/s: some writes never reached all nodes. The test booted it again.",
-                rumormill_protocol::text::list(&rates)
-            )
-        })
+    /// The cluster that the next step needs. `None` if the test has ended.
+    pub(crate) fn next_cluster(&self) -> Option<Scenario> {
+        let Trial { step, relief, .. } = self.next_trial()?;
+        let cluster = self.plan.cluster(step);
+        Some(relief.map(|relief| relieved(&cluster, relief)).unwrap_or(cluster))
     }
 
-    /// The warning that other programs have lowered the answer, if they may have.
-    pub(crate) fn disturbance_note(&self) -> Option<String> {
-        (self.disturbed_steps > REPEATS_MAX).then(|| {
-            format!(
-                "Other programs used up to {:.0} % of the cores during broken steps, so the answer can be too low. Stop them, and repeat the test.",
-                self.foreign_share * 100.0
-            )
-        })
+    /// The last broken step at the lowest broken rate.
+    pub(crate) fn lowest_broken(&self) -> Option<&BrokenStep> {
+        let rate = self.search.lowest_broken()?;
+        self.broken_steps.iter().rfind(|broken| broken.step.rate == rate)
     }
 
-    /// Keeps the warnings about values and the reasons of an invalid result, if the last step is kept. Overload alone explains the reasons
-    /// of a broken step.
-    pub(crate) fn note_verdict(&mut self, result: &VariantResult) {
-        let is_kept = self.steps.last().is_some_and(|step| step.kept);
-        if is_kept {
-            self.value_warnings =
-                result.verdict.warnings.iter().filter(|warning| warning.is_about_values()).cloned().collect();
+    /// The reason why that step broke. `None` while probes are missing.
+    pub(crate) fn cause(&self) -> Option<Cause> {
+        if let Diagnosis::Found(cause) = self.lowest_broken()?.diagnose(&self.probes) {
+            Some(cause)
+        } else {
+            None
         }
-        if !is_kept || result.verdict.status != VerdictStatus::Invalid {
+    }
+
+    /// The sentences about spoiled steps, if there were any.
+    pub(crate) fn spoiled_note(&self) -> Option<String> {
+        let reason = self.spoilers.last()?;
+        Some(match self.spoilers.len() {
+            1 => format!("One step was spoiled, and was repeated. {reason}"),
+            steps @ ..=REPEATS_MAX => format!("{steps} steps were spoiled, and were repeated. {reason}"),
+            steps => format!("{steps} steps were spoiled, so the answer can be too low. {reason}"),
+        })
+    }
+
+    /// Keeps the warnings about values and the reasons of an invalid result, if the last step is kept.
+    pub(crate) fn note_verdict(&mut self, result: &VariantResult) {
+        if !self.probes.is_empty() || !self.steps.last().is_some_and(|step| step.kept) {
             return;
         }
-        for reason in &result.verdict.reasons {
+        self.value_warnings =
+            result.verdict.warnings.iter().filter(|warning| warning.is_about_values()).cloned().collect();
+        for reason in
+            result.verdict.reasons.iter().filter(|_| result.verdict.status == VerdictStatus::Invalid)
+        {
             if !self.invalid_reasons.contains(reason) {
                 self.invalid_reasons.push(reason.clone());
             }
         }
     }
 
-    /// Notes whether other programs disturbed a broken step. Returns whether the step gets another try.
-    fn grant_repeat(&mut self, result: &VariantResult) -> bool {
-        let is_real = result.backend.is_some_and(|backend| !backend.has_virtual_time());
-        let Some(share) = result.load.foreign_share.filter(|share| is_real && *share > FOREIGN_SHARE_MAX)
-        else {
-            return false;
-        };
-        self.foreign_share = self.foreign_share.max(share);
-        self.disturbed_steps += 1;
-        self.disturbed_steps <= REPEATS_MAX
-    }
-
-    fn begin(
-        &mut self,
-        trial: Option<NextStep>,
-        scenario: Scenario,
-        progress: &mut dyn Progress,
-    ) -> Scenario {
-        let label = match trial {
-            None => format!("{}, first writes", self.name),
-            Some(trial) if trial.is_long() => {
-                format!("{} confirms {}", self.name, writes_per_second(trial.rate))
-            }
-            Some(trial) => format!("{} at {}", self.name, writes_per_second(trial.rate)),
-        };
-        progress.begin(&label, 1, 1);
-        self.running = Some(RunningStep { trial, scenario: scenario.clone() });
-        scenario
+    fn next_trial(&self) -> Option<Trial> {
+        if let Some(step) = self.search.next() {
+            return Some(Trial { step, relief: None, scenario: self.plan.step(step, self.latency) });
+        }
+        let broken = self.lowest_broken()?;
+        let Diagnosis::Needs(relief, rate) = broken.diagnose(&self.probes) else { return None };
+        let mut scenario = relieved(&broken.scenario, relief);
+        scenario.workload.writes_per_second = rate;
+        Some(Trial { step: NextStep { rate, ..broken.step }, relief: Some(relief), scenario })
     }
 
     /// Records a finished step. Returns whether the cluster can take another one.
-    fn record(&mut self, trial: NextStep, result: &VariantResult, progress: &mut dyn Progress) -> bool {
-        let step = judge(trial, self.boots.len() as u32, result, &self.limits);
-        tracing::info!(variant = self.name, problems = ?step.problems, "{}", step.summary());
-        progress.say(&format!("{} at {}", self.name, step.summary()));
-        let has_recovered = step.kept || step.recovery_us.is_some();
-        if !step.kept && self.grant_repeat(result) {
-            progress.say("Other programs used the cores during this step, so it does not count.");
-            return has_recovered;
+    fn record(
+        &mut self,
+        Trial { step, relief, scenario }: Trial,
+        result: &VariantResult,
+        progress: &mut dyn Progress,
+    ) -> bool {
+        let breaches = breaches(step, result, &self.limits);
+        let row = row(step, self.boots.len() as u32, result, &breaches);
+        tracing::info!(variant = self.name, problems = ?row.problems, "{}", row.summary());
+        progress.say(&format!("{} at {}", self.label(relief), row.summary()));
+        if let Some(relief) = relief {
+            // No resource helps against a limit that is no latency.
+            self.probes.push(Probe {
+                relief,
+                offered_per_second: step.rate,
+                kept: !breaches.iter().any(Breach::is_overload),
+            });
+            return false;
         }
-        if step.kept {
+        let stays = (row.kept || row.recovery_us.is_some())
+            && !(self.plan.is_simulated
+                || changes_cluster(&scenario)
+                || scenario.node.traits.accumulates_writes);
+        if let Some(reason) = spoiled_by(result).filter(|_| !row.kept) {
+            progress.say(&format!("This step is spoiled. {reason}"));
+            self.spoilers.push(reason);
+            if self.spoilers.len() <= REPEATS_MAX {
+                return stays && result.verdict.status != VerdictStatus::Invalid;
+            }
+        }
+        if !row.kept {
+            self.broken_steps.push(BrokenStep { step, scenario, result: result.clone(), breaches });
+        } else if !self.plan.is_simulated {
             self.note_latency(result);
-        } else {
-            // The search only tries rates below the lowest broken one.
-            self.diagnosis = Some(diagnose(result));
-            let mut write_limits =
-                self.limits.iter().filter(|limit| limit.metric().family == Family::Convergence);
-            self.is_too_slow = write_limits.any(|limit| limit.problem_with(result).is_some());
         }
-        self.steps.push(step);
+        self.search.record(step, &row);
+        self.steps.push(row);
         if result.shortcuts.len() > self.shortcuts.len() {
             self.shortcuts.clone_from(&result.shortcuts);
         }
         self.note_verdict(result);
-        if !has_recovered && !self.is_finished() {
-            self.collapses.push(trial.rate);
-        }
-        has_recovered
+        stays
+    }
+
+    fn label(&self, relief: Option<Relief>) -> String {
+        relief.map_or_else(|| self.name.to_owned(), |relief| format!("{} with {relief}", self.name))
     }
 
     fn note_latency(&mut self, result: &VariantResult) {
@@ -200,39 +199,49 @@ impl Stepper {
             self.latency = Duration::from_micros(p99.us);
         }
     }
+
+    /// The first writes after a boot.
+    fn priming(&self) -> Scenario {
+        let cluster = self.next_cluster().unwrap_or_else(|| self.plan.scenario.clone());
+        priming(&cluster, self.next_trial().map_or(f64::INFINITY, |trial| trial.step.rate))
+    }
 }
 
 impl Steps for Stepper {
     fn first(&mut self, progress: &mut dyn Progress) -> Scenario {
-        self.boots.push(BootScenario::new(&self.plan.scenario));
-        self.begin(None, self.plan.priming(), progress)
+        let priming = self.priming();
+        self.boots.push(BootScenario::new(&priming));
+        self.running = None;
+        progress.begin(&format!("{}, first writes", self.name), 1, 1);
+        priming
     }
 
     fn next(&mut self, finished: &VariantResult, progress: &mut dyn Progress) -> Option<Scenario> {
-        let RunningStep { trial, scenario } = self.running.take()?;
         if progress.interrupted() {
             return None;
         }
+        let trial = self.running.take();
+        let scenario = trial.as_ref().map_or_else(|| self.priming(), |trial| trial.scenario.clone());
         let recovery_us = finished.throughput.and_then(|throughput| throughput.recovery_us);
-        let pause = recovery_us.map_or(scenario.phases.cool_down, Duration::from_micros);
-        self.boots.last_mut()?.add(&scenario, pause);
+        self.boots
+            .last_mut()?
+            .add(&scenario, recovery_us.map_or(scenario.phases.cool_down, Duration::from_micros));
         match trial {
-            None if self.steps.is_empty() => self.note_latency(finished),
+            Some(trial) => self.record(trial, finished, progress).then_some(())?,
+            None if self.steps.is_empty() || self.plan.is_simulated => self.note_latency(finished),
             None => {}
-            Some(trial) => {
-                let has_recovered = self.record(trial, finished, progress);
-                if !has_recovered || changes_cluster(&scenario) || scenario.node.traits.accumulates_writes {
-                    return None;
-                }
-            }
         }
-        let trial = self.search.next(&self.steps)?;
-        let scenario = self.plan.step(self.steps.len() + 1, trial, self.latency);
-        Some(self.begin(Some(trial), scenario, progress))
+        let trial = self.next_trial()?;
+        let verb = if trial.step.is_long() && trial.relief.is_none() { "confirms" } else { "at" };
+        progress.begin(
+            &format!("{} {verb} {}", self.label(trial.relief), writes_per_second(trial.step.rate)),
+            1,
+            1,
+        );
+        Some(self.running.insert(trial).scenario.clone())
     }
 
     fn duration_max(&self) -> Duration {
-        let phases = &self.plan.step(0, NextStep::long(1.0), Duration::from_secs(3_600)).phases;
-        (phases.warm_up + phases.measure + phases.cool_down) * STEPS_MAX
+        self.plan.step_duration_max() * STEPS_MAX
     }
 }

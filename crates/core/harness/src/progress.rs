@@ -351,6 +351,8 @@ impl<'a> Ticker<'a> {
             links_up: links_up as u64,
             known_pairs,
             lag_p99_us,
+            delivered_writes: recent.map_or(0.0, |recent| recent.delivered_writes),
+            convergence_p99_us: recent.and_then(|recent| recent.convergence_p99_us),
         });
         self.progress.tick(&LiveStatus {
             at: now,

@@ -8,6 +8,8 @@ use crate::{CensoredHistogram, Histogram, Percentiles, Summary, metrics};
 pub struct Histograms {
     /// By the path of the row.
     by_path: BTreeMap<&'static str, Histogram>,
+    /// For each stage, the times until all nodes had its writes.
+    pub stages: Vec<Histogram>,
 }
 
 impl Histograms {

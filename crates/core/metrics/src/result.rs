@@ -26,7 +26,7 @@ pub use self::{
 use crate::{
     Bandwidth, BootResult, Churn, Conflicts, ConsensusResult, ContentResult, Convergence, Detection,
     Difference, ElectionResult, EpidemicResult, FaultReport, Gap, LimitResult, LoadReport, MembershipResult,
-    Metric, QueueDepths, Shards, Throughput, Utilization, WorkloadResult, statistics::Interval,
+    Metric, QueueDepths, Shards, StageResult, Throughput, Utilization, WorkloadResult, statistics::Interval,
 };
 
 /// Version of the field names. It increases if a field is renamed, removed or gets another unit.
@@ -151,6 +151,9 @@ pub struct VariantResult {
     /// Whether the cluster kept up with the writes. Missing without writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub throughput: Option<Throughput>,
+    /// The metrics of each `[[stage]]`. Missing without stages.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stages: Vec<StageResult>,
     /// How many reads are stale. Missing without writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub staleness: Option<Staleness>,

@@ -20,7 +20,8 @@ pub struct TimeSeries {
     looks_each: u64,
     /// Snapshots since the last sample.
     looks: u64,
-    lag_p99_us: u64,
+    /// The snapshots since the last sample, merged.
+    pending: Option<Sample>,
     measured_from: Option<Duration>,
     ip: IpVersion,
 }
@@ -45,6 +46,20 @@ pub struct Sample {
     /// The scheduler lag since the last sample, in µs. This is the largest 99th percentile of the snapshots
     /// in between.
     pub lag_p99_us: u64,
+    /// The deliveries since the last sample, each divided by the receivers of its write.
+    pub delivered_writes: f64,
+    /// The time until all nodes had a write, over the writes that reached their last node since the last sample, in µs. This is the largest
+    /// 99th percentile of the snapshots in between.
+    pub convergence_p99_us: Option<u64>,
+}
+
+impl Sample {
+    /// Takes the place of the sample before. Its counters only grow, so they need nothing.
+    fn merge(&mut self, before: &Self) {
+        self.lag_p99_us = self.lag_p99_us.max(before.lag_p99_us);
+        self.delivered_writes += before.delivered_writes;
+        self.convergence_p99_us = self.convergence_p99_us.max(before.convergence_p99_us);
+    }
 }
 
 impl TimeSeries {
@@ -56,13 +71,14 @@ impl TimeSeries {
     /// Adds a snapshot of the cluster.
     pub fn look(&mut self, mut sample: Sample) {
         self.looks += 1;
-        self.lag_p99_us = self.lag_p99_us.max(sample.lag_p99_us);
+        if let Some(before) = self.pending.take() {
+            sample.merge(&before);
+        }
         if self.looks < self.looks_each {
+            self.pending = Some(sample);
             return;
         }
-        sample.lag_p99_us = self.lag_p99_us;
         self.looks = 0;
-        self.lag_p99_us = 0;
         self.samples.push(sample);
         if self.samples.len() == SAMPLES_MAX {
             self.thin();
@@ -74,11 +90,11 @@ impl TimeSeries {
         self.measured_from = Some(at);
     }
 
-    /// Removes every other sample. Counters only grow, so only the lag has to be merged.
+    /// Removes every other sample.
     fn thin(&mut self) {
         self.looks_each = self.looks_each.max(1) * 2;
-        for pair in self.samples.chunks_exact_mut(2) {
-            pair[1].lag_p99_us = pair[1].lag_p99_us.max(pair[0].lag_p99_us);
+        for [before, sample] in self.samples.as_chunks_mut().0 {
+            sample.merge(before);
         }
         let mut index = 0;
         self.samples.retain(|_| {
@@ -123,6 +139,10 @@ pub struct Span {
     pub known_pairs: u64,
     /// 99th percentile of the scheduler lag, in µs.
     pub lag_p99_us: u64,
+    /// Writes per second that arrived at their receivers.
+    pub delivered_per_second: f64,
+    /// 99th percentile of the time until all nodes had a write, over the writes that reached their last node in the span, in µs.
+    pub convergence_p99_us: Option<u64>,
 }
 
 impl Span {
@@ -130,7 +150,7 @@ impl Span {
         let began = before.map_or(Duration::ZERO, |before| before.at);
         let sent = before.map_or_else(|| sample.sent.clone(), |before| sample.sent.since(&before.sent));
         let seconds = sample.at.saturating_sub(began).as_secs_f64();
-        let rate = |bytes: f64| if seconds > 0.0 { bytes / seconds } else { 0.0 };
+        let rate = |amount: f64| if seconds > 0.0 { amount / seconds } else { 0.0 };
         Self {
             time_seconds: sample.at.as_secs_f64() - measured_from.as_secs_f64(),
             run_seconds: sample.at.as_secs_f64(),
@@ -145,6 +165,8 @@ impl Span {
             links_up: sample.links_up,
             known_pairs: sample.known_pairs,
             lag_p99_us: sample.lag_p99_us,
+            delivered_per_second: rate(sample.delivered_writes),
+            convergence_p99_us: sample.convergence_p99_us,
         }
     }
 }
@@ -164,6 +186,8 @@ mod tests {
             links_up: 3,
             known_pairs: 9,
             lag_p99_us: second,
+            delivered_writes: 0.0,
+            convergence_p99_us: None,
         }
     }
 

@@ -2,6 +2,7 @@
 
 mod backlog;
 mod collector;
+mod outstanding;
 
 use rumormill_protocol::Unit::{Count, Micros, Plain, Share};
 use serde::{Deserialize, Serialize};
@@ -44,7 +45,7 @@ pub struct Throughput {
     pub skipped_share: f64,
     /// Share of the pairs of a write and a receiver that had arrived or were skipped at the end of the run.
     pub arrived_share: f64,
-    /// Whether the latency of writes rose steadily.
+    /// Whether the latency of writes or the number of writes on their way rose steadily, until the end of the phase.
     pub backlog_grows: bool,
     /// Seconds of latency that writes gained per second. It is noise unless `backlog_grows` is true.
     pub backlog_growth: f64,

@@ -19,6 +19,7 @@ use crate::{
         MARK, PLUS_MINUS, format_margin, format_metric, is_comparison, key_metrics, plus_minus, sections,
     },
     notes::{Detail, notes},
+    stages,
     strategies::{explanations, warm_ups},
     study::{self, Study, limits::checklist},
     table::Table,
@@ -50,6 +51,7 @@ pub fn comparison(result: &RunResult, records: &[Record], detail: Detail) -> Str
         parts.extend([header.around(&(table + &legend)), zones::text(result)]);
         parts.extend(result.variants.first().map(|only| histograms(only, records.first())));
     }
+    parts.splice(1..1, stages::table(result).map(|table| table.render() + &lines(stages::LEGEND)));
     if detail == Detail::Full {
         parts.push(setup(result) + &strategies(result));
     }

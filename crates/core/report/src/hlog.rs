@@ -2,7 +2,8 @@
 //!
 //! A log has one interval per stored distribution of a variant. It is tagged with the path of the metric, and uses
 //! HdrHistogram's V2 compressed encoding. The log stores the complete distributions of a run. Times are in
-//! microseconds, and bandwidth is in bytes per second. An interval begins at 0 and is as long as the measured phase. A metric takes at most 40 kB.
+//! microseconds, and bandwidth is in bytes per second. An interval begins at 0 and is as long as the measured phase.
+//! Each stage has a further interval. A metric takes at most 40 kB.
 
 use std::time::Duration;
 
@@ -13,11 +14,15 @@ use hdrhistogram::serialization::{
 };
 use rumormill_metrics::{Histogram, Histograms, VariantResult};
 use rumormill_protocol::is_hidden;
+use rumormill_scenario::WriteStage;
 
 use crate::error::FileProblem;
 
 /// Maximum length of an encoded histogram, in characters. Longer ones are rejected.
 const ENCODED_MAX: usize = 1 << 20;
+
+/// The tag of the intervals of stages. Each has the times until all nodes had the writes of its stage.
+const STAGE_TAG: &str = "stages.convergence_us";
 
 /// The log of a variant. `None` if there are no distributions.
 pub(crate) fn write(variant: &VariantResult, histograms: &Histograms) -> Option<Vec<u8>> {
@@ -32,13 +37,14 @@ pub(crate) fn write(variant: &VariantResult, histograms: &Histograms) -> Option<
     let mut writer = head.begin_log_with(&mut log, &mut serializer).expect("writing to memory cannot fail");
     // A result file may contain a number that is too large for `Duration`.
     let lasted = Duration::try_from_secs_f64(variant.measured_seconds).unwrap_or_default();
-    for (metric, histogram) in histograms.iter() {
-        let written = writer.write_histogram(
-            &histogram.with_full_range(),
-            Duration::ZERO,
-            lasted,
-            Tag::new(metric.path()),
-        );
+    let whole =
+        histograms.iter().map(|(metric, histogram)| (metric.path(), [Duration::ZERO, lasted], histogram));
+    let stages = variant.stages.iter().zip(&histograms.stages);
+    let stages = stages.map(|(stage, histogram)| {
+        (STAGE_TAG, [stage.from_us, stage.lasts_us].map(Duration::from_micros), histogram)
+    });
+    for (tag, [start, length], histogram) in whole.chain(stages) {
+        let written = writer.write_histogram(&histogram.with_full_range(), start, length, Tag::new(tag));
         written.expect("writing to memory cannot fail, and the encoding has room for all counts");
     }
     Some(log)
@@ -53,9 +59,15 @@ pub(crate) fn read(log: &[u8]) -> Result<Histograms, FileProblem> {
             continue;
         };
         let tag = interval.tag().map(|tag| tag.as_str().to_owned()).unwrap_or_default();
-        let Some(metric) = Histograms::rows().find(|metric| metric.path() == tag) else { continue };
-        let histogram = decode(&mut deserializer, interval.encoded_histogram());
-        histograms.keep(metric, histogram.ok_or(FileProblem::NoHistogram(tag))?);
+        let mut histogram = || {
+            decode(&mut deserializer, interval.encoded_histogram())
+                .ok_or_else(|| FileProblem::NoHistogram(tag.clone()))
+        };
+        if let Some(metric) = Histograms::rows().find(|metric| metric.path() == tag) {
+            histograms.keep(metric, histogram()?);
+        } else if tag == STAGE_TAG && histograms.stages.len() < WriteStage::COUNT_MAX {
+            histograms.stages.push(histogram()?);
+        }
     }
     Ok(histograms)
 }

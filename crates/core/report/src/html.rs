@@ -24,6 +24,7 @@ use crate::{
     epidemic,
     metrics::{MARK, key_metrics, sections},
     notes::omissions,
+    stages,
     story::story,
     strategies::explanations,
     study::{Study, limits},
@@ -63,6 +64,9 @@ pub(crate) fn write(result: &RunResult, json: &str, records: &[Record]) -> Strin
         (checklist(&limits::checklist(&study)))
         (large_charts(&chart::main_charts(&study)))
         @if study.has_variants() { (matrix::table(&study)) }
+        @if let Some(table) = stages::table(result) {
+            (section("Stages", "stages", html! { (table.html()) p.note { (stages::LEGEND) } }))
+        }
         (histograms(variants, records))
         (answer_section(result, records))
         (verdict::warnings(result))

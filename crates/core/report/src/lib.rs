@@ -43,6 +43,7 @@ mod prometheus;
 mod purposes;
 mod runs;
 mod series;
+mod stages;
 mod story;
 mod strategies;
 mod study;

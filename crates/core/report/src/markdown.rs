@@ -8,6 +8,7 @@ use crate::{
     markup::escape,
     metrics::{format_cell, key_metrics, sections},
     notes::{consequence, merged_sentences, omissions},
+    stages,
     strategies::explanations,
     table::Table,
 };
@@ -39,6 +40,7 @@ pub(crate) fn write(result: &RunResult) -> String {
         text.push('\n');
     }
     text += &table("", &key_metrics(variants), variants);
+    text.extend(stages::table(result).map(|table| format!("\n{}", table.markdown(""))));
     for (name, explanation) in explanations(result) {
         text += &format!("\n- {} {explanation}.\n", escape(name));
     }

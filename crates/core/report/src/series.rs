@@ -15,8 +15,7 @@ use crate::{
     error::FileProblem,
 };
 
-const HEAD: &str =
-    "variant,time_s,run_s,wall_s,phase,live_nodes,known_pairs,links,lag_p99_us,faults,wire_bytes_per_s";
+const HEAD: &str = "variant,time_s,run_s,wall_s,phase,live_nodes,known_pairs,links,lag_p99_us,faults,wire_bytes_per_s,delivered_writes_per_s,convergence_p99_us";
 const WIRE: &str = "wire_bytes_per_s";
 /// Maximum number of active faults that a line names. If there are more, it contains only their number.
 const FAULTS_NAMED_MAX: usize = 8;
@@ -47,6 +46,8 @@ pub(crate) fn write(result: &RunResult, records: &[Record]) -> Option<String> {
                 span.lag_p99_us.to_string(),
                 field(&under_way(&variant.faults, time)),
                 format_number(span.wire_bytes_per_second),
+                format_number(span.delivered_per_second),
+                span.convergence_p99_us.map(|us| us.to_string()).unwrap_or_default(),
             ];
             for cause in &causes {
                 let rate = span.by_cause_bytes_per_second.iter().find(|(name, _)| name == cause);
@@ -123,6 +124,8 @@ pub(crate) fn read(text: &str, result: &RunResult, records: &mut [Record]) -> Re
             links_up: row.parse_integer("links")?,
             known_pairs: row.parse_integer("known_pairs")?,
             lag_p99_us: row.parse_integer("lag_p99_us")?,
+            delivered_per_second: row.parse_float("delivered_writes_per_s").unwrap_or(0.0),
+            convergence_p99_us: row.parse_integer("convergence_p99_us").ok(),
         };
         if let Some(record) = find_record(row.text("variant")?, result, records) {
             record.spans.push(span);

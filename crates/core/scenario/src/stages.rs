@@ -35,6 +35,9 @@ settings! {
 }
 
 impl WriteStage {
+    /// The maximum number of stages in a scenario.
+    pub const COUNT_MAX: usize = STAGES_MAX;
+
     /// A stage with a constant rate.
     pub const fn constant(duration: Duration, writes_per_second: f64) -> Self {
         Self { duration, writes_per_second, ramp: false }

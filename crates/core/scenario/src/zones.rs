@@ -6,7 +6,7 @@ use humantime::parse_duration;
 use rumormill_protocol::{Declared, NodeId, ZONES_MAX};
 use toml::{Table, Value};
 
-use crate::{NetworkSettings, Scenario, ScenarioError, Victims, values, victims::UnknownZone};
+use crate::{NetworkSettings, Rate, Scenario, ScenarioError, Victims, values, victims::UnknownZone};
 
 /// The sum of all percentages can differ from 100 % by this much, because a third has no exact percentage.
 const ROUNDING: f64 = 0.05;
@@ -131,6 +131,21 @@ impl Scenario {
             let pair_value = pair.and_then(|pair| pair.set.get(setting.name));
             pair_value.and_then(|pair_value| values::read(&setting.range, pair_value)).unwrap_or(common)
         })
+    }
+
+    /// Doubles each limited rate: those of the network, of groups, and between zones.
+    pub fn double_link_rates(&mut self) {
+        let doubled =
+            |rate: Rate| Rate { bits_per_second: rate.bits_per_second.map(|bits| bits.saturating_mul(2)) };
+        let of_groups = self.groups.iter_mut().flat_map(|group| [&mut group.up, &mut group.down]).flatten();
+        for rate in of_groups.chain([&mut self.network.rate, &mut self.network.down]) {
+            *rate = doubled(*rate);
+        }
+        for value in self.between.iter_mut().filter_map(|pair| pair.set.get_mut("rate")) {
+            if let Some(rate) = value.as_str().and_then(|text| text.parse().ok()) {
+                *value = doubled(rate).to_string().into();
+            }
+        }
     }
 
     /// Whether each pair of zones has its own latency, so that `network.latency` has no effect.

@@ -43,7 +43,11 @@ pub(crate) fn finished_result(
         return Err(cannot_resume(&file, problem));
     }
     // The earlier command may have had other limits.
+    let earlier: Vec<_> = result.variants.iter().map(|variant| variant.limits.clone()).collect();
     plan.judge_limits(&mut result);
+    if !result.variants.iter().map(|variant| &variant.limits).eq(&earlier) {
+        directory.within(run)?.write(RESULT, result::json(&result)?.as_bytes())?;
+    }
     Ok(result.is_finished().then_some(result))
 }
 

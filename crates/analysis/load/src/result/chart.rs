@@ -16,13 +16,11 @@ impl LoadResult {
         let others: Vec<_> = self.parameters().into_iter().filter(|other| other.key != axis.key).collect();
         Line::group(self.answered_variants().filter_map(|variant| {
             let rate = variant.sustained_writes_per_second;
-            let next = variant
-                .steps_by_rate()
-                .into_iter()
-                .map(|step| step.offered_per_second)
-                .find(|next| *next > rate);
-            let estimate =
-                Estimate::single(rate, next.unwrap_or(rate), variant.limited_by.gives_lower_bound());
+            let estimate = Estimate::single(
+                rate,
+                variant.breaks_between.map_or(rate, |[_, high]| high),
+                variant.is_lower_bound(),
+            );
             Some((
                 self.name_among(variant, &others),
                 Point::new(axis.number(axis.value_in(&variant.cell))?, estimate),
@@ -37,20 +35,23 @@ impl LoadResult {
         let chart =
             LineChart::over(axis, "Sustained writes per second".to_owned(), Unit::Plain, self.lines(axis));
         vec![
-            LineChart { caption: "A thin line reaches up to the lowest broken rate.".to_owned(), ..chart }
-                .drawing(),
+            LineChart {
+                caption: "A thin line reaches up to the rate that breaks the cluster.".to_owned(),
+                ..chart
+            }
+            .drawing(),
         ]
     }
 
     /// The chart of latency, and that of bandwidth.
     pub(super) fn step_charts(&self) -> Vec<Drawing<'_>> {
-        let slow = self.step_lines(|step| Some((step.delivered_per_second, step.convergence_p99?.us as f64)));
+        let slow = self.step_lines(|step| Some((step.offered_per_second, step.convergence_p99?.us as f64)));
         let latency = LineChart {
             kind: "load-latency",
             companions: self
-                .step_lines(|step| Some((step.delivered_per_second, step.convergence_p50?.us as f64))),
+                .step_lines(|step| Some((step.offered_per_second, step.convergence_p50?.us as f64))),
             ..LineChart::new(
-                "delivered writes per second",
+                "offered writes per second",
                 "Convergence: p99 (marks) and p50 (thin line)".to_owned(),
                 Unit::Micros,
                 slow,

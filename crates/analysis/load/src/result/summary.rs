@@ -7,7 +7,7 @@ use rumormill_report::{
     summary,
 };
 
-use super::{LoadResult, LoadStep, StepTime, VariantLoad, writes_per_second};
+use super::{LoadResult, LoadStep, StepTime, VariantLoad, rate, writes_per_second};
 
 /// The search narrows a rate to this share.
 const RESOLUTION_SHARE: f64 = 0.1;
@@ -15,21 +15,22 @@ const RESOLUTION_SHARE: f64 = 0.1;
 impl LoadResult {
     /// The finding with its conditions.
     pub fn header(&self) -> Header {
+        let conditions = format!("{}, limit: {}", self.conditions, self.limits.join(" and "));
         let answer = match &self.variants[..] {
-            [only] => only.answer.split_inclusive(". ").next().unwrap_or_default().to_owned(),
+            [only] => return Header { finding: split_answer(only).0, remarks: String::new(), conditions },
             _ if !self.finished => "The test ended early.".to_owned(),
             _ => Choice::answer(&self.choices())
                 .or_else(|| self.curve())
                 .or_else(|| self.extremes())
                 .unwrap_or_default(),
         };
-        Header::new(&answer, format!("{}, limit: {}", self.conditions, self.limits.join(" and ")))
+        Header::new(&answer, conditions)
     }
 
     /// The answer of each variant, without the finding.
     pub(super) fn answers(&self) -> Vec<String> {
         match &self.variants[..] {
-            [only] => Vec::from_iter(only.answer.split_once(". ").map(|(_, rest)| rest.to_owned())),
+            [only] => vec![split_answer(only).1],
             several => several.iter().map(|variant| self.sentence_about(variant, &variant.answer)).collect(),
         }
     }
@@ -113,7 +114,9 @@ impl LoadResult {
     /// A row for each variant and cell, with the values at its sustained rate.
     pub(super) fn table(&self) -> Table {
         let mut table = Table::new(
-            ["sustained", "ratio to the highest", "p99", "bandwidth", "bottleneck"].map(str::to_owned).into(),
+            ["sustained", "breaks between", "ratio to the highest", "p99", "bandwidth", "bottleneck"]
+                .map(str::to_owned)
+                .into(),
         );
         let highest =
             self.variants.iter().map(|variant| variant.sustained_writes_per_second).fold(0.0, f64::max);
@@ -121,6 +124,7 @@ impl LoadResult {
             let step = sustained_step(variant);
             let cells = [
                 Some(variant.sustained()),
+                variant.breaks_between.map(|ends| ends.map(rate).join(" and ")),
                 step.map(|step| units::significant(step.offered_per_second / highest)),
                 step.and_then(|step| step.convergence_p99).map(|time| time.to_string()),
                 step.map(|step| units::bytes_per_second(step.bandwidth_bytes_per_second)),
@@ -171,6 +175,16 @@ impl LoadResult {
         }
         summary::table(&["sustained", "bandwidth", "convergence", "convergence-p99", "skipped"], &rows)
     }
+}
+
+/// The sentences with the rate and its edge, and the rest of the answer.
+fn split_answer(variant: &VariantLoad) -> (String, String) {
+    let mut sentences = variant.answer.split_inclusive(". ");
+    let finding: String = sentences
+        .by_ref()
+        .take(if variant.confirmed && variant.breaks_between.is_some() { 2 } else { 1 })
+        .collect();
+    (finding.trim_end().to_owned(), sentences.collect())
 }
 
 /// The variant with the lowest bandwidth at the highest rate that all have kept. Without such a rate, it is the first rate.

@@ -11,7 +11,7 @@ struct Column {
     cell: fn(&LoadStep) -> Option<String>,
 }
 
-const COLUMNS: [Column; 10] = [
+const COLUMNS: [Column; 11] = [
     Column { title: "offered", cell: |step| Some(rate(step.offered_per_second)) },
     Column { title: "delivered", cell: |step| Some(rate(step.delivered_per_second)) },
     Column { title: "p50", cell: |step| step.convergence_p50.map(|time| time.to_string()) },
@@ -21,6 +21,7 @@ const COLUMNS: [Column; 10] = [
         cell: |step| Some(units::bytes_per_second(step.bandwidth_bytes_per_second)),
     },
     Column { title: "skipped", cell: |step| Some(percent(step.skipped_share)) },
+    Column { title: "lost", cell: |step| (step.lost_writes > 0).then(|| units::count(step.lost_writes)) },
     Column { title: "link", cell: |step| step.link_share.map(percent) },
     Column { title: "CPU", cell: |step| step.cpu_share.map(percent) },
     Column { title: "per CPU-s", cell: |step| step.deliveries_per_cpu_second.map(rate) },
@@ -31,7 +32,7 @@ const COLUMNS: [Column; 10] = [
 ];
 
 /// The columns of `steps.csv` after the name of the variant. They are the keys of a step in `load.json`.
-const CSV_COLUMNS: [&str; 15] = [
+const CSV_COLUMNS: [&str; 17] = [
     "offered_per_second",
     "delivered_per_second",
     "kept",
@@ -47,6 +48,8 @@ const CSV_COLUMNS: [&str; 15] = [
     "cpu_share",
     "deliveries_per_cpu_second",
     "backlog_grows",
+    "writes",
+    "lost_writes",
 ];
 
 impl LoadResult {
@@ -91,11 +94,14 @@ impl LoadResult {
     /// Explains the columns.
     pub(super) fn legend(&self) -> String {
         let mut legend = format!(
-            "A step is kept if {}, its backlog is steady, and 99 % of its deliveries arrive. Rates are writes per second. p50 and p99 are \
+            "A step is kept if {}, its backlog is steady, 99 % of its deliveries arrive, and at most 5 % are skipped. Rates are writes per second. p50 and p99 are \
              times until all nodes have a write. Bandwidth is sent per node. A write is skipped if a later one replaces it on its way. \
-             The backlog grows if each write takes longer than the one before, and the cluster has recovered when all writes have arrived.",
+             The backlog grows if writes arrive more slowly than they are offered. The cluster has recovered when all writes have arrived.",
             printable(&self.limits.join(", "))
         );
+        if self.any_step_has(|step| (step.lost_writes > 0).then_some(())) {
+            legend += " Lost writes never reached all nodes.";
+        }
         if self.any_step_has(|step| step.link_share) {
             legend += " Link is the busiest link.";
         }
@@ -145,7 +151,7 @@ impl LoadStep {
     /// Whether the step is kept, in a few words.
     fn outcome(&self) -> String {
         match (self.kept, self.recovery_us) {
-            (true, _) if self.long => format!("kept, confirmed for {:.0} s", self.seconds),
+            (true, _) if self.long => format!("kept for {:.0} s, long step", self.seconds),
             (true, _) => format!("kept for {:.0} s", self.seconds),
             (false, Some(us)) => {
                 format!("broken in {:.0} s, recovers after {:.1} s", self.seconds, us as f64 / 1e6)

@@ -213,7 +213,8 @@ fn cells(variant: &VariantLoad) -> Vec<String> {
         Bottleneck::Link => "a link",
         Bottleneck::Cpu => "a node's CPU",
         Bottleneck::Protocol => "the protocol",
-        Bottleneck::Machine | Bottleneck::Generator | Bottleneck::None => "-",
+        Bottleneck::Unknown => "unknown",
+        Bottleneck::Limit | Bottleneck::Machine | Bottleneck::Generator | Bottleneck::None => "-",
     };
     let values = [
         Some(if rate > 0.0 { variant.sustained() } else { "below 1 write/s".to_owned() }),

@@ -48,13 +48,14 @@ Examples:
   rumormill load --preset crash --on sim          the faults of a scenario happen in the long step
   rumormill diff runs/before runs/after           compares two load tests
 
-The test raises the rate of writes in steps until one is broken, and narrows the limit to 10 %. A long step confirms the
-answer. A step is broken if it breaks a limit of --require, if its backlog grows, or if less than 99 % of its deliveries
-arrive. A delivery is one value that arrives at one receiver. Without options, values are 1 kB of random bytes.
+The test raises the rate of writes in steps until one is broken, and narrows the limit to 10 %. Long steps confirm a rate
+below this edge, with three seeds in virtual time. A step is broken if it breaks a limit, or if its writes arrive more
+slowly than they are offered. A delivery is one value that arrives at one receiver.
+Without options, values are 1 kB of random bytes.
 Simulated nodes have network.rate=10mbit and cluster.cpu_per_packet=25us, unless you limit a link or the CPU yourself.
 The default protocol is rumormill, which is the gossip node of this program.
 
-The answer names the bottleneck: a link, the CPU of a node, the protocol, this machine, or the generator of the writes.
+The answer names the bottleneck if the test can prove it: a link, a CPU, the protocol, your own limit, or the harness.
 The directory of the result has the charts in report.html and load.svg, and all steps in load.json and steps.csv.
 
 For a rate that you choose, such as a ramp, a spike or a soak test, give run a scenario with [[stage]] tables.
@@ -69,7 +70,7 @@ const NOT_REPEATED: [&str; 5] = ["--require", "--junit", "--out", "--output", "-
 #[derive(Debug, Args)]
 #[command(
     mut_arg("rate", |arg| arg.help("First rate, in writes per second in the whole cluster, or such as 0.1/node [default: 10]")),
-    mut_arg("duration", |arg| arg.help("Length of the long step that confirms the answer [default: 15s, simulated 30s]")),
+    mut_arg("duration", |arg| arg.help("Least length of the long step that confirms the answer [default: 15s, simulated 30s]")),
     mut_arg("require", |arg| arg.help(
         "Limit that each step must keep, or a limit of the answer such as 'sustained >= 200'; may be repeated \
          [default: 'convergence-p99 <= 1s']"

@@ -18,6 +18,8 @@ const SMALL: &str = "--on sim --nodes 20 --require convergence-p99<=5s";
 const TINY: &str =
     "--on sim --nodes 5 --duration 5s --set network.rate=1mbit --set cluster.keys_per_node=200";
 
+const SLOW_LINK: &str = "--on sim --nodes 10 --set network.rate=500kbit";
+
 fn json(output: &Output) -> Value {
     serde_json::from_slice(&output.stdout)
         .unwrap_or_else(|_| panic!("{}", String::from_utf8_lossy(&output.stderr)))
@@ -39,6 +41,10 @@ fn steps(variant: &Value) -> &[Value] {
     variant["steps"].as_array().expect("a list")
 }
 
+fn answer(variant: &Value) -> &str {
+    variant["answer"].as_str().expect("a text")
+}
+
 fn home() -> tempfile::TempDir {
     tempfile::tempdir().expect("a temporary directory")
 }
@@ -51,7 +57,7 @@ fn a_central_server_sustains_its_uplink_divided_by_the_bytes_of_a_write() {
     let share = number(&variant["sustained_writes_per_second"]) / limit;
     assert!((0.75..=1.05).contains(&share), "{share}: {variant:#}");
     assert_eq!(variant["limited_by"], "link");
-    assert!(variant["answer"].as_str().expect("a text").contains("the uplink of n0 is"), "{variant:#}");
+    assert!(answer(&variant).contains("the uplink of n0 is"), "{variant:#}");
     let long = steps(&variant).iter().rfind(|step| step["kept"] == true).expect("a kept step");
     assert_eq!(long["long"], true);
     assert!(
@@ -130,7 +136,7 @@ fn a_slow_protocol_gets_a_command_with_the_latency_that_it_needs() {
     let home = home();
     let variant = load(home.path(), "--on sim --nodes 10 --variants digest --duration 10s --max-rate 20", 1);
     assert_eq!(variant["sustained_writes_per_second"], 0.0);
-    let answer = variant["answer"].as_str().expect("a text");
+    let answer = answer(&variant);
     let (_, limit) = answer.split_once("--max-rate 20 --require ").expect("a command");
     let limit = limit.replace(['\'', ' '], "");
     let variant = load(
@@ -147,15 +153,15 @@ fn a_slow_protocol_gets_a_command_with_the_latency_that_it_needs() {
 #[test]
 fn writes_that_replace_each_other_are_no_throughput() {
     let options =
-        "--on sim --nodes 10 --variants digest --require convergence-p99<=30s --set cluster.keys_per_node=2";
+        "--on sim --nodes 10 --variants digest --require convergence-p99<=30s --set cluster.keys_per_node=20";
     let variant = load(home().path(), options, 0);
     assert_eq!(variant["limited_by"], "none");
+    assert!(answer(&variant).contains("Raise cluster.keys_per_node"), "{variant:#}");
+    let mut kept = steps(&variant).iter().filter(|step| step["kept"] == true);
     assert!(
-        variant["answer"].as_str().expect("a text").contains("the size of the state sets the cost"),
+        kept.all(|step| number(&step["skipped_share"]) <= 0.05) && answer(&variant).contains("at least"),
         "{variant:#}"
     );
-    let last = steps(&variant).last().expect("a step");
-    assert!(number(&last["delivered_per_second"]) < 0.6 * number(&last["offered_per_second"]), "{last:#}");
 }
 
 #[test]
@@ -166,16 +172,104 @@ fn faults_happen_only_in_the_long_step_and_the_scenario_of_the_boot_repeats_them
     let options = "crash.toml --on sim --nodes 6 --max-rate 40 --require detection-max<=30s --require convergence-p50<=1s";
     let variant = load(home.path(), options, 0);
     assert_eq!(variant["confirmed"], true);
-    let repeated = json(&output(home.path(), "run out/rumormill-boot-1.toml --json --quiet"));
-    let repeated = &repeated["variants"][0];
-    let fault_at = number(&repeated["faults"][0]["at_us"]) / 1e6;
-    let short_seconds: f64 = steps(&variant)
-        .iter()
-        .filter(|step| step["long"] == false)
-        .map(|step| number(&step["seconds"]))
-        .sum();
-    assert!(fault_at > short_seconds + 2.0, "{fault_at} s, after short steps of {short_seconds} s");
-    assert!(number(&repeated["convergence"]["writes"]) > 40.0 * 10.0);
+    for step in steps(&variant) {
+        let repeated = json(&output(
+            home.path(),
+            &format!("run out/rumormill-boot-{}.toml --json --quiet", step["boot"]),
+        ));
+        assert_eq!(step["long"], repeated["variants"][0]["faults"][0].is_object(), "{step:#}");
+    }
+}
+
+/// Four nodes that each send at most 5 writes per second, or lose each 120th write.
+#[test]
+fn a_queue_is_the_limit_of_the_protocol_and_lost_writes_are_counted() {
+    let home = home();
+    let planted = |options: &str| {
+        let options = format!(
+            "load -n 4 --json --quiet --value-size 64B --set network.rate=10mbit --require convergence-p99<=30s {options}"
+        );
+        let manifest = env!("CARGO_MANIFEST_DIR");
+        let mut test = command(home.path(), &options);
+        test.args(["--library", &format!("python3 -B {manifest}/tests/suite/queue.py")]);
+        json(
+            &test
+                .env("PYTHONPATH", format!("{manifest}/../../../examples/library"))
+                .output()
+                .expect("it runs"),
+        )["variants"][0]
+            .clone()
+    };
+    let queue = planted("--set node.per_second=5");
+    assert!((17.0..=20.0).contains(&number(&queue["sustained_writes_per_second"])), "{queue:#}");
+    assert!(queue["limited_by"] == "protocol" && !answer(&queue).contains("cliff"), "{queue:#}");
+    let lossy = planted("--set node.loses_each=120 --max-rate 10");
+    assert!(answer(&lossy).contains("writes never reached all nodes"), "{lossy:#}");
+}
+
+#[test]
+fn the_answer_holds_for_minutes_and_only_a_slower_link_is_a_regression() {
+    let home = home();
+    let variant = load(home.path(), SLOW_LINK, 0);
+    for (factor, exit_code) in [(1.0, 0), (1.4, 1)] {
+        let rate = factor * number(&variant["sustained_writes_per_second"]);
+        let long = output(
+            home.path(),
+            &format!("run out/scenario.toml --rate {rate} -d 5m --seed 11 --require convergence-p99<=1s"),
+        );
+        assert_eq!(long.status.code(), Some(exit_code), "{rate}");
+    }
+    fs::rename(home.path().join("out"), home.path().join("old")).expect("writable");
+    for (options, exit_code) in [(format!("{SLOW_LINK} --seed 6"), 0), (SLOW_LINK.replace("500", "350"), 1)] {
+        load(home.path(), &options, 0);
+        assert_eq!(output(home.path(), "diff old out").status.code(), Some(exit_code), "{options}");
+    }
+}
+
+#[test]
+fn the_cause_begins_with_the_limit_that_broke() {
+    for (options, exit_code, limited_by, words) in [
+        (format!("{SLOW_LINK} --require bandwidth<=1MB/s"), 0, "link", "convergence-p99 <= 1s"),
+        (format!("{SLOW_LINK} --require bandwidth<=10kB/s"), 0, "limit", "Your own limit"),
+        (
+            "--on sim -n 10 --set network.rate=4mbit --value-size 60kB --rate 1".to_owned(),
+            1,
+            "link",
+            "Twice the link",
+        ),
+        (
+            "--on sim -n 5 --variants full --max-rate 1 --rate 1 --require convergence-p99<=15s".to_owned(),
+            0,
+            "none",
+            "a state of 80.0 kB",
+        ),
+    ] {
+        let variant = load(home().path(), &options, exit_code);
+        assert!(
+            variant["limited_by"] == limited_by && answer(&variant).contains(words),
+            "{options}: {}",
+            answer(&variant)
+        );
+    }
+}
+
+/// The server sends 8 copies of each write, which are about 15 writes/s with its link. So it needs at least 4 s for the rest of the spike.
+#[test]
+fn each_stage_has_its_rates_and_a_spike_its_recovery() {
+    let stages = [(10, 2), (3, 40), (30, 2)]
+        .map(|(seconds, rate)| format!("{{duration='{seconds}s',writes_per_second={rate}}}"))
+        .join(",");
+    let cluster = "--on sim -n 10 --protocol central --rate 2 --value-size 1kB --values random --set network.rate=1mbit";
+    let result = json(&output(
+        home().path(),
+        &format!("run --json {cluster} --set cluster.keys_per_node=400 --set stage=[{stages}]"),
+    ));
+    let variant = &result["variants"][0];
+    let spike = &variant["stages"][1];
+    assert_eq!(spike["offered_per_second"], 40.0);
+    assert!((12.0..20.0).contains(&number(&spike["delivered_per_second"])), "{spike:#}");
+    assert!((4e6..12e6).contains(&number(&spike["recovery_us"])), "{spike:#}");
+    assert_eq!(variant["throughput"]["backlog_grows"], false);
 }
 
 #[test]
@@ -249,6 +343,7 @@ fn bad_input_names_the_way_out() {
     let home = home();
     for (options, expected) in [
         ("--max-rate 5", "--max-rate is 5"),
+        ("--require detection-max<=10s", "has no fault"),
         ("--repetitions 3", "--seed"),
         ("--require sustained<=5", "'sustained >= 200'"),
         ("--set stage=[{duration='5s',writes_per_second=1}]", "use run"),

@@ -18,6 +18,7 @@ use crate::{
     membership::MembershipCollector,
     queues::QueuesCollector,
     shards::ShardsCollector,
+    stages::StagesCollector,
     throughput::ThroughputCollector,
     traffic::checks_per_period,
     truth::GroundTruth,
@@ -39,6 +40,7 @@ pub(super) struct Collectors {
     pub(super) detection: DetectionCollector,
     staleness: StalenessCollector,
     throughput: ThroughputCollector,
+    stages: StagesCollector,
     workload: WorkloadCollector,
     pub(super) convergence: ConvergenceCollector,
     /// These are stored beside the result.
@@ -63,6 +65,7 @@ impl Collectors {
             detection: DetectionCollector::default(),
             staleness: StalenessCollector::new(truth.measured.clone()),
             throughput: ThroughputCollector::default(),
+            stages: StagesCollector::new(scenario, start),
             workload: WorkloadCollector::default(),
             convergence: ConvergenceCollector::new(truth),
             opinions: Opinions::default(),
@@ -83,6 +86,7 @@ impl Collectors {
         self.detection.observe(at, observation, truth);
         self.staleness.observe(at, observation, truth);
         self.throughput.observe(at, observation, truth);
+        self.stages.observe(at, observation, truth);
         self.workload.observe(at, observation, truth);
         self.convergence.observe(at, observation, truth);
         self.opinions.observe(at, observation, truth);
@@ -102,6 +106,7 @@ impl Collectors {
             && self.detection.is_settled(truth)
             && self.staleness.is_settled(truth)
             && self.throughput.is_settled(truth)
+            && self.stages.is_settled(truth)
             && self.workload.is_settled(truth)
             && self.convergence.is_settled(truth)
     }
@@ -128,6 +133,7 @@ impl Collectors {
             queues: self.queues.finish(end, details),
             staleness: self.staleness.finish(end, details),
             throughput: self.throughput.finish(end, details),
+            stages: self.stages.finish(end, details),
             bandwidth: bandwidth::finish(end, &faults, convergence.writes, write_bytes, details),
             workload,
             wire_parts: bandwidth::wire_parts(end),

@@ -1,4 +1,4 @@
-//! Counts the latest writes for a live view.
+//! Counts the latest writes for the live view and the time series.
 
 use rumormill_protocol::{Dot, NodeId, Time, TopicSet, Topics};
 
@@ -7,7 +7,7 @@ use crate::{
     truth::{GroundTruth, WriteProgress},
 };
 
-/// The writes of a short time. The values are estimates, which only a live view should use.
+/// The writes of a short time. With faults, the values are estimates.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Recent {
     /// Writes that the generator handed to nodes.

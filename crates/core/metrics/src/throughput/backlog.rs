@@ -47,6 +47,11 @@ struct Third {
 }
 
 impl Backlog {
+    /// Whether the latency rises at all, even if chance can explain it.
+    pub(super) fn is_rising(self) -> bool {
+        self.growth >= GROWTH_MIN
+    }
+
     pub(super) fn new(mut writes: Vec<WriteLatency>) -> Self {
         let length = writes.len() / 3;
         if length < THIRD_WRITES_MIN {

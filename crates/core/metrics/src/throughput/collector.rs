@@ -1,10 +1,12 @@
 use std::{ops::Range, time::Duration};
 
 use rumormill_protocol::{Time, Unreported};
+use rumormill_scenario::FaultKind;
 
 use super::{
     Throughput,
     backlog::{Backlog, WriteLatency},
+    outstanding::Outstanding,
 };
 use crate::{
     collector::{Collector, Details, End, Observation},
@@ -44,6 +46,8 @@ struct ThroughputTotals {
     last_arrival: Time,
     /// Deliveries during the measured phase, also of writes of the warm-up.
     deliveries_in_phase: u64,
+    /// Includes the warm-up.
+    outstanding: Outstanding,
     /// The times until half of the receivers had a write, and until all had it. They include the warm-up.
     median_latencies: WriteSample<WriteLatency>,
     last_latencies: WriteSample<WriteLatency>,
@@ -79,6 +83,12 @@ impl Collector for ThroughputCollector {
         let arrived = totals.deliveries + totals.skipped_pairs;
         let arrived_share = ratio(arrived as f64, awaited);
         let backlog = totals.backlog(measured.start, arrived_share < ARRIVED_SHARE_MIN);
+        // Faults keep writes away from nodes, and a cluster with a long latency needs time to fill. Neither is a backlog.
+        let is_comparable = end.scenario.plan.faults.iter().all(|fault| fault.kind == FaultKind::Crash)
+            && end.at >= measured.end;
+        let is_slower_or_lossy = backlog.is_rising() || arrived_share < ARRIVED_SHARE_MIN;
+        let falls_behind =
+            is_comparable && is_slower_or_lossy && totals.outstanding.falls_behind(awaited, receivers);
         let never_taken =
             writes.pending().filter(|request| is_late(request, end.at, end.truth)).count() as u64;
         let has_recovered = arrived == totals.awaited_pairs && writes.pending().next().is_none();
@@ -91,7 +101,7 @@ impl Collector for ThroughputCollector {
             deliveries: totals.deliveries,
             skipped_share: ratio(totals.skipped_pairs as f64, awaited),
             arrived_share,
-            backlog_grows: backlog.grows,
+            backlog_grows: (backlog.grows || falls_behind) && !totals.outstanding.is_absorbed(),
             backlog_growth: backlog.growth,
             recovery_us: has_recovered.then(|| micros(totals.last_arrival - measured.end)),
             deliveries_per_cpu_second: (end.capabilities.clock.is_some() && cpu_seconds > 0.0)
@@ -113,6 +123,7 @@ impl ThroughputTotals {
             awaited += 1;
             let Some(at) = pair.received_at else { continue };
             times.push(at);
+            self.outstanding.change(-1, at, measured);
             if pair.is_skipped {
                 skipped += 1;
             }
@@ -120,6 +131,7 @@ impl ThroughputTotals {
                 self.deliveries_in_phase += 1;
             }
         }
+        self.outstanding.change(awaited as i64, reach.intended_at, measured);
         let last = times.iter().copied().max().unwrap_or_default();
         if reach.counts() {
             self.writes += 1;

@@ -7,6 +7,9 @@ use rumormill_protocol::units::{count, seconds, significant};
 const COLLAPSED_SHARE: f64 = 0.9;
 const FULL_SHARE: f64 = 0.95;
 
+/// A smaller growth of the latency, in seconds per second, does not explain a backlog.
+const GROWTH_SHOWN_MIN: f64 = 0.01;
+
 /// A sentence for each variant that did not keep up. `None` if all did.
 pub(super) fn overload(result: &RunResult) -> Option<String> {
     let mut sentences = Vec::new();
@@ -33,6 +36,8 @@ fn sentence(subject: &str, variant: &VariantResult) -> Option<String> {
     }
     let sign = if throughput.dropped_writes > 0 {
         format!("the generator gave up {} further writes", count(throughput.dropped_writes))
+    } else if throughput.backlog_grows && throughput.backlog_growth < GROWTH_SHOWN_MIN {
+        "the backlog grew".to_owned()
     } else if throughput.backlog_grows {
         format!("their latency grew by {} each second", seconds(throughput.backlog_growth))
     } else if has_collapsed {

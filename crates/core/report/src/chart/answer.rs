@@ -129,6 +129,7 @@ pub(super) fn downsample(spans: &[Span], most: usize) -> Vec<Span> {
                 thin.wire_bytes_per_second = 0.0;
                 thin.by_cause_bytes_per_second.clear();
                 thin.lag_p99_us = chunk.iter().map(|span| span.lag_p99_us).max()?;
+                thin.convergence_p99_us = chunk.iter().map(|span| span.convergence_p99_us).max()?;
                 for span in chunk {
                     let share = (span.run_seconds - began) / whole;
                     began = span.run_seconds;

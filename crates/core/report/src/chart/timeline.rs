@@ -35,7 +35,21 @@ struct Panel {
     scale: fn(f64, f64) -> Scale,
 }
 
-const PANELS: [Panel; 6] = [
+const PANELS: [Panel; 7] = [
+    Panel {
+        title: "Convergence over time",
+        caption: "Time until all nodes have a write, 99th percentile of the writes that reach their last node in each second.",
+        name: "convergence, p99",
+        points: |(.., spans)| {
+            let spans = downsample(spans, POINTS_MAX);
+            spans
+                .iter()
+                .filter_map(|span| Some((span.time_seconds, span.convergence_p99_us? as f64 / 1e6)))
+                .collect()
+        },
+        label: time,
+        scale: |smallest, largest| Scale::fitting(smallest, largest, 30.0),
+    },
     Panel {
         title: "Wire bytes over time",
         caption: "Sent per live node and second. Shaded: the measured phase. Numbers: faults, listed below.",

@@ -382,12 +382,10 @@ fn a_comparison_names_the_protocols_that_lose_writes_or_miss_dead_nodes() {
     let said = answer(vec![one, cheap]).replace(". ", ".\n") + "\n";
     expect![[r#"
         Deltas need 6.45 times the bandwidth of foca: 2.00 kB/s against 310 B/s per node.
-        real nodes, real time on 2 cores of Some CPU bandwidth ratio convergence missing detection unnoticed delta 2.00 kB/s 6.45 800 ms 0 1.40 s 0 foca 310 B/s 1.00 800 ms 30 1.40 s 1 bandwidth: sent per node.
+        real nodes, real time on 2 cores of Some CPU bandwidth ratio convergence detection delta 2.00 kB/s 6.45 800 ms 1.40 s foca 310 B/s 1.00 800 ms 1.40 s bandwidth: sent per node.
         ratio: to the cheapest variant.
         convergence: all nodes have a write, p50.
-        missing: Writes that some node lacked at the end.
         detection: all know of a death, p50.
-        unnoticed: Dead nodes that some node missed.
         ±: 95 % confidence interval, estimated from one run.
         All nodes know that a node is dead after 1.40 s with delta.
         foca: Some node missed 1 of 1 dead nodes.

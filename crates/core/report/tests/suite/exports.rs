@@ -39,6 +39,8 @@ fn record(variant: &mut VariantResult, samples: usize) -> Record {
     variant.scheduler_lag_us = keep.keep(load::SCHEDULER_LAG, histogram((1..=500).map(|wake| wake * 3)));
     record.spans = (0..samples)
         .map(|second| Span {
+            delivered_per_second: 10.0,
+            convergence_p99_us: Some(5_000),
             time_seconds: second as f64 - 10.0,
             run_seconds: second as f64 + 1.0,
             wall_seconds: second as f64 / 8.0,

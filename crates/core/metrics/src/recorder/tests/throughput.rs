@@ -49,6 +49,12 @@ fn an_overloaded_cluster_delivers_its_capacity() {
 }
 
 #[test]
+fn writes_that_never_arrive_are_a_growing_backlog() {
+    let found = throughput(&steady_load(|at| if at % 50 == 0 && at < 2_000 { at + 5 } else { 1_000_000 }));
+    assert!(found.backlog_grows, "{found:?}");
+}
+
+#[test]
 fn a_latency_of_seconds_is_no_backlog() {
     let found = throughput(&steady_load(|at| at + 6_000));
     assert!(!found.backlog_grows && found.arrived_share == 0.4, "{found:?}");

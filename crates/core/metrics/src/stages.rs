@@ -1,0 +1,191 @@
+//! The metrics of each `[[stage]]`: their block of `result.json` and its collector.
+
+use std::{collections::BTreeMap, ops::Range, time::Duration};
+
+use rumormill_protocol::{IpVersion, Time};
+use rumormill_scenario::Scenario;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    CensoredHistogram, Summary,
+    collector::{Collector, Details, End, Observation},
+    time::micros,
+    truth::{GroundTruth, Reach},
+};
+
+/// After a spike, a write is slow if it takes this many times as long as the slowest write of a quiet second.
+const SLOW_FACTOR: u32 = 3;
+
+/// One stage of the measured phase.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct StageResult {
+    /// The start, as time since the start of the measured phase.
+    pub from_us: u64,
+    /// The duration.
+    pub lasts_us: u64,
+    /// Writes per second that were due in the stage.
+    pub offered_per_second: f64,
+    /// Writes per second that arrived in the stage: each delivery, divided by the receivers of its write.
+    pub delivered_per_second: f64,
+    /// The times until all nodes had the writes of the stage.
+    pub convergence_us: Summary,
+    /// Bytes that a live node sent per second. They are interpolated between samples that lie about one second apart.
+    pub wire_bytes_per_node_per_second: f64,
+    /// Whether the rate falls after this stage, and did not fall before it.
+    pub is_spike: bool,
+    /// The time from the end of a spike until no slow write was on its way. Missing if some write never arrived, and for other stages.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery_us: Option<u64>,
+}
+
+/// Sorts writes and deliveries into the stages.
+#[derive(Clone, Debug)]
+pub(crate) struct StagesCollector {
+    stages: Vec<Stage>,
+    /// The writes by their stage, and by the second of the stage in which they were due.
+    seconds: BTreeMap<(usize, u64), Second>,
+    /// The time of each look, with the bytes that all nodes had sent, and the live nodes.
+    looks: Vec<(Time, u64, usize)>,
+    ip: IpVersion,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Stage {
+    time: Range<Time>,
+    writes: u64,
+    delivered_writes: f64,
+    convergence: CensoredHistogram,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Second {
+    latency_max: Duration,
+    last_arrival: Time,
+    has_missing: bool,
+}
+
+impl StagesCollector {
+    pub(crate) fn new(scenario: &Scenario, mut start: Time) -> Self {
+        let mut stages = Vec::new();
+        for stage in &scenario.stages {
+            stages.push(Stage { time: start..start + stage.duration, ..Stage::default() });
+            start += stage.duration;
+        }
+        Self { stages, seconds: BTreeMap::new(), looks: Vec::new(), ip: scenario.network.ip }
+    }
+
+    fn position(&self, at: Time) -> Option<usize> {
+        let position = self.stages.partition_point(|stage| stage.time.end <= at);
+        self.stages.get(position)?.time.contains(&at).then_some(position)
+    }
+
+    fn add(&mut self, reach: &Reach<'_>, now: Time) {
+        let pairs: Vec<_> = reach.awaited().collect();
+        for at in pairs.iter().filter(|pair| !pair.is_skipped).filter_map(|pair| pair.received_at) {
+            if let Some(position) = self.position(at) {
+                self.stages[position].delivered_writes += 1.0 / pairs.len() as f64;
+            }
+        }
+        let Some(position) = self.position(reach.intended_at) else { return };
+        let stage = &mut self.stages[position];
+        stage.writes += 1;
+        if reach.was_lost_with_writer() || pairs.is_empty() {
+            return;
+        }
+        let arrival =
+            pairs.iter().try_fold(reach.intended_at, |last, pair| Some(last.max(pair.received_at?)));
+        let latency = arrival.unwrap_or(now) - reach.intended_at;
+        match arrival {
+            Some(_) => stage.convergence.record_observed(latency),
+            None => stage.convergence.record_censored(latency),
+        }
+        let second =
+            self.seconds.entry((position, (reach.intended_at - stage.time.start).as_secs())).or_default();
+        second.latency_max = second.latency_max.max(latency);
+        second.last_arrival = second.last_arrival.max(reach.intended_at + latency);
+        second.has_missing |= arrival.is_none();
+    }
+
+    /// The time after a stage until its writes have arrived, and all later ones that its backlog has delayed.
+    fn recovery(&self, position: usize) -> Option<Duration> {
+        let mut latencies: Vec<_> = self.seconds.values().map(|second| second.latency_max).collect();
+        latencies.sort_unstable();
+        let slow = SLOW_FACTOR * *latencies.get(latencies.len() / 10)?;
+        let end = self.stages[position].time.end;
+        let mut recovered = end;
+        for (&(stage, offset), second) in self.seconds.range((position, 0)..) {
+            if self.stages[stage].time.start + Duration::from_secs(offset) > recovered {
+                break;
+            }
+            if second.has_missing {
+                return None;
+            }
+            if stage == position || second.latency_max > slow {
+                recovered = recovered.max(second.last_arrival);
+            }
+        }
+        Some(recovered - end)
+    }
+
+    /// The bytes that a live node sent in this time.
+    fn sent_per_node(&self, time: &Range<Time>) -> f64 {
+        let mut bytes = 0.0;
+        for (&(from, before, _), &(to, after, nodes)) in self.looks.iter().zip(&self.looks[1..]) {
+            let overlap = to.min(time.end).since(from.max(time.start));
+            if !overlap.is_zero() {
+                bytes += after.saturating_sub(before) as f64 * overlap.div_duration_f64(to - from)
+                    / nodes.max(1) as f64;
+            }
+        }
+        bytes
+    }
+}
+
+impl Collector for StagesCollector {
+    /// The stages that began. Empty without stages.
+    type Block = Vec<StageResult>;
+
+    #[inline]
+    fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
+        match *observation {
+            _ if self.stages.is_empty() => {}
+            Observation::WriteFinished(reach) => self.add(reach, at),
+            Observation::Looked(look) => {
+                self.looks.push((at, look.sent.wire_bytes(self.ip), truth.generations.count_up()));
+            }
+            _ => {}
+        }
+    }
+
+    fn finish(&self, end: &End<'_>, details: &mut Details) -> Vec<StageResult> {
+        let Some(first) = self.stages.first() else { return Vec::new() };
+        let GroundTruth { writes, generations, .. } = end.truth;
+        let mut all = self.clone();
+        writes.for_each_since(Time::ZERO, &generations.receivers(), |reach| all.add(reach, end.at));
+        for timed in [&end.traffic.before, &end.traffic.after] {
+            all.looks.push((timed.at, timed.snapshot.total().wire_bytes(self.ip), generations.count_up()));
+        }
+        all.looks.sort_unstable();
+        let rate = |position: usize| end.scenario.stages.get(position).map(|stage| stage.writes_per_second);
+        let mut results = Vec::new();
+        for (position, stage) in all.stages.iter().enumerate().filter(|(_, stage)| stage.time.start < end.at)
+        {
+            let lasts = stage.time.end.min(end.at) - stage.time.start;
+            let is_spike = rate(position + 1).is_some_and(|next| Some(next) < rate(position))
+                && position.checked_sub(1).and_then(rate) <= rate(position);
+            details.histograms.stages.push(stage.convergence.clone().into_observed());
+            results.push(StageResult {
+                from_us: micros(stage.time.start - first.time.start),
+                lasts_us: micros(lasts),
+                offered_per_second: stage.writes as f64 / lasts.as_secs_f64(),
+                delivered_per_second: stage.delivered_writes / lasts.as_secs_f64(),
+                convergence_us: stage.convergence.summary(),
+                wire_bytes_per_node_per_second: all.sent_per_node(&stage.time) / lasts.as_secs_f64(),
+                is_spike,
+                recovery_us: is_spike.then(|| all.recovery(position)).flatten().map(micros),
+            });
+        }
+        results
+    }
+}
