@@ -90,7 +90,10 @@ impl StepPlan {
         let cheap_writes =
             if is_cheap { LONG_DELIVERIES / self.scenario.cluster.nodes.max(10) as f64 } else { 0.0 };
         // A user who shortens the step of real nodes does not want to wait.
-        let long = if !self.is_simulated && asked < REAL_LONG_STEP {
+        let is_shortened = !self.is_simulated && asked < REAL_LONG_STEP;
+        // Joins and leaves are planned only for the asked time.
+        let has_churn = !self.scenario.plan.joins.is_empty() || !self.scenario.plan.leaves.is_empty();
+        let long = if is_shortened || has_churn {
             asked
         } else {
             asked.max(time_for(LONG_WRITES.max(cheap_writes)))

@@ -18,8 +18,8 @@ const SEEDS: usize = 3;
 /// A broken step is no bad luck if another one lies at most this factor above it.
 const WITNESS_FACTOR: f64 = 1.25;
 
-/// The search gives up at this rate, in writes per second.
-const RATE_MIN: f64 = 1.0;
+/// The lowest rate of any test, in writes per second. A step has only six writes then.
+pub(crate) const RATE_MIN: f64 = 0.05;
 
 /// The bounds for the factor between two rising steps. The smaller one needs two further steps to reach the precision.
 const RISE_MIN: f64 = 1.4;
@@ -133,6 +133,9 @@ impl RateSearch {
             .filter(|rate| *rate >= kept)
             .reduce(f64::min)
             .or_else(|| self.broken().reduce(f64::max))?;
+        // Two broken rates outweigh shorter steps that were kept above them, for example without the faults.
+        let lowest = self.lowest_broken()?;
+        let high = self.broken().filter(|rate| *rate > lowest).fold(high, f64::min);
         Some([self.highest_kept(is_thorough).unwrap_or(0.0), high])
     }
 
@@ -174,13 +177,20 @@ impl RateSearch {
         let kept = self.highest_kept(|tried| {
             !(is_short(tried) && tried.busiest_use.is_some_and(|share| share >= DOUBTFUL_USE))
         });
-        let closer = kept.map_or_else(|| below(broken, 1.0 / RISE_MAX), |kept| between(kept, broken));
+        let closer = kept.map_or_else(|| self.below(broken, 1.0 / RISE_MAX), |kept| between(kept, broken));
         let has_witness = self.broken().filter(|rate| *rate <= WITNESS_FACTOR * broken).count() > 1;
         let unproven = kept.filter(|kept| self.at(*kept).all(is_short));
         match closer.or(unproven).or((!has_witness).then_some(broken)) {
             Some(rate) => Some((rate, StepLength::Medium)),
             None => Some((rounded(kept? * self.margin()), StepLength::Long)),
         }
+    }
+
+    /// At most this share of a broken rate. `None` if the search gives up: at 1 write/s, or at a tenth of a low rate that was first or kept.
+    fn below(&self, broken: f64, share: f64) -> Option<f64> {
+        let kept = self.tried.iter().filter(|tried| tried.is_kept).map(|tried| tried.step.rate);
+        let lowest = rounded(kept.fold(self.first_rate, f64::min) / 10.0).clamp(RATE_MIN, 1.0);
+        (broken > lowest).then(|| to_two_digits(broken * share + 1e-9, f64::floor).max(lowest))
     }
 
     /// The rate of the next long step.
@@ -192,7 +202,7 @@ impl RateSearch {
             None => {
                 let failures =
                     self.tried.iter().filter(|tried| tried.step.is_long() && !tried.is_kept).count();
-                below(broken?, self.margin().powi(1 << failures.saturating_sub(2).min(8)))
+                self.below(broken?, self.margin().powi(1 << failures.saturating_sub(2).min(8)))
             }
         }
     }
@@ -202,11 +212,6 @@ impl RateSearch {
 fn between(kept: f64, broken: f64) -> Option<f64> {
     let middle = rounded((kept * broken).sqrt());
     (broken / kept > PRECISION + 1e-9 && kept < middle && middle < broken).then_some(middle)
-}
-
-/// At most this share of a broken rate. `None` if that one is already the lowest rate.
-fn below(broken: f64, share: f64) -> Option<f64> {
-    (broken > RATE_MIN).then(|| to_two_digits(broken * share + 1e-9, f64::floor).max(RATE_MIN))
 }
 
 pub(crate) fn rounded(rate: f64) -> f64 {
@@ -276,6 +281,6 @@ mod tests {
         let all_kept = search(123.0, 1e9, |_, _| true);
         assert_eq!((all_kept.answer(), all_kept.edge()), (Some(123.0), None));
         let all_broken = search(1e5, 1.0, |_, _| false);
-        assert_eq!((all_broken.answer(), all_broken.lowest_broken()), (None, Some(RATE_MIN)));
+        assert_eq!((all_broken.answer(), all_broken.lowest_broken()), (None, Some(1.0)));
     }
 }

@@ -286,7 +286,7 @@ impl Node {
 
     /// The number of a writer's writes that this node keeps. No later write has replaced them. Deletes count.
     pub fn writes_held(&self, writer: NodeId) -> usize {
-        self.replication.store().log(writer).len()
+        self.replication.store().state().view(writer).iter().count()
     }
 
     /// Starts the timers, each at a random phase. Nodes that start together must not act together.

@@ -87,8 +87,10 @@ impl Collector for ThroughputCollector {
         let is_comparable = end.scenario.plan.faults.iter().all(|fault| fault.kind == FaultKind::Crash)
             && end.at >= measured.end;
         let is_slower_or_lossy = backlog.is_rising() || arrived_share < ARRIVED_SHARE_MIN;
-        let falls_behind =
-            is_comparable && is_slower_or_lossy && totals.outstanding.falls_behind(awaited, receivers);
+        let falls_behind = is_comparable
+            && is_slower_or_lossy
+            && (totals.outstanding.falls_behind(awaited, receivers)
+                || totals.outstanding.ends_behind(awaited, receivers));
         let never_taken =
             writes.pending().filter(|request| is_late(request, end.at, end.truth)).count() as u64;
         let has_recovered = arrived == totals.awaited_pairs && writes.pending().next().is_none();

@@ -15,6 +15,9 @@ const BEHIND_WRITES_MIN: f64 = 10.0;
 /// The smallest share of the rise between two neighbouring quarters.
 const STEP_SHARE_MIN: f64 = 0.1;
 
+/// A rise at the end counts if it exceeds the limits above, and the peak of the first half, by this factor.
+const STEEP_FACTOR: f64 = 4.0;
+
 /// A backlog is absorbed if it has fallen to this share of its peak at the end.
 const ABSORBED_SHARE: f64 = 0.5;
 
@@ -54,6 +57,14 @@ impl Outstanding {
         let rise = floors[3] - floors[0];
         rise > (BEHIND_SHARE * 0.75 * offered_pairs).max(BEHIND_WRITES_MIN * receivers)
             && floors.windows(2).all(|pair| pair[1] - pair[0] >= STEP_SHARE_MIN * rise)
+    }
+
+    /// Whether the count rises steeply in the last parts, as after a late stage with too many writes.
+    pub(super) fn ends_behind(&self, offered_pairs: f64, receivers: f64) -> bool {
+        let counts = self.counts();
+        let usual = counts[..POINTS / 2].iter().copied().fold(BEHIND_WRITES_MIN * receivers, f64::max);
+        let rises = counts[POINTS - QUARTER / 3..].is_sorted_by(|earlier, later| earlier < later);
+        rises && counts[POINTS - 1] > (STEEP_FACTOR * usual).max(STEEP_FACTOR * BEHIND_SHARE * offered_pairs)
     }
 
     /// Whether the cluster has worked off most of its largest backlog by the end.

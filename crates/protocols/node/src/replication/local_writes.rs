@@ -112,7 +112,7 @@ impl Replication {
         let Some(entry) = entry else { return cx.emit(refused(Refusal::TooManyKeys)) };
         cx.emit(Event::Wrote { number, dot: entry.dot });
         self.record_local_write(cx, entry.dot);
-        if deletes && generation == 0 && sweep::is_due(self.store.log(me)) {
+        if deletes && generation == 0 && sweep::is_due(self.store.state().view(me).iter()) {
             self.sweep(cx);
         }
     }
@@ -130,7 +130,7 @@ impl Replication {
         self.store.has(me, key)
             || cx.start.generation > 0
                 && !is_shared(key)
-                && self.store.log(me).iter().all(|entry| entry.key != *key)
+                && self.store.state().view(me).iter().all(|entry| entry.key != *key)
     }
 
     fn record_local_write(&mut self, cx: &mut Context, dot: Dot) {

@@ -240,7 +240,7 @@ fn is_there(state: StateAfter<'_>, dot: Dot, key: &str) -> bool {
 
 /// The latest write of a writer to a key.
 fn latest<'a>(state: &'a Snapshot, writer: NodeId, key: &str) -> Option<&'a Entry> {
-    state.log(writer).iter().rev().find(|entry| *entry.key == *key)
+    state.view(writer).iter().rev().find(|entry| *entry.key == *key)
 }
 
 #[cfg(test)]

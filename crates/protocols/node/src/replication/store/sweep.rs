@@ -26,8 +26,8 @@ pub(crate) fn is_sweep(entry: &Entry) -> bool {
 }
 
 /// Whether a log has too many deletes.
-pub(crate) fn is_due(log: &[Entry]) -> bool {
-    log.iter().filter(|entry| entry.tag.deletes() && !is_shared(&entry.key)).count() > MAX_DELETES
+pub(crate) fn is_due<'a>(log: impl Iterator<Item = &'a Entry>) -> bool {
+    log.filter(|entry| entry.tag.deletes() && !is_shared(&entry.key)).count() > MAX_DELETES
 }
 
 /// The value of a sweep of this log: the names of the keys that stay, ascending. Returns `None` if this is too long for a value. The
