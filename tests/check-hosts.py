@@ -13,6 +13,7 @@ that is saturated because the machine was busy is no failure.
 import argparse
 import concurrent.futures
 import csv
+import hashlib
 import json
 import os
 import pathlib
@@ -26,7 +27,11 @@ HOSTS_SH, SLURM_SH = TESTS / "hosts.sh", TESTS / "slurm.sh"
 DEMO = TESTS.parent / "scenarios" / "fleet-demo.toml"
 HOSTS = 4
 # A check is ended if it runs longer than its measured phase and this time.
-CHECK_SECONDS_MAX = 150
+CHECK_SECONDS_MAX = 200
+# Both ends give up a connection that is silent for this time.
+SILENCE_SECONDS = 90
+# TCP needs 13 s to get over an outage of this length.
+OUTAGE_SECONDS = 8
 # Agents without a coordinator must end within this time.
 END_SECONDS_MAX = 10
 NODES_PER_HOST = 6
@@ -205,9 +210,8 @@ def partition(args):
 
 
 def link_down(args):
-    """Turns off a host's network interface. The other nodes must declare its nodes dead, its agent must end, and the result must
-    be invalid."""
-    options = [*SMALL, "--seconds", "20", "--set", "phases.cool_down=5s", "--on-lost-agent", "go-on"]
+    """Turns off a host's network interface. Its agent must end, and the result must name it."""
+    options = [*SMALL, "--seconds", "20", "--set", "phases.cool_down=5s"]
     run = Run(args, ["run", *options, "--on", "fleet", *ssh_options(args.program)])
     run.wait_for(": measure")
     time.sleep(1)
@@ -215,33 +219,31 @@ def link_down(args):
     subprocess.run(["ip", "link", "set", "host2", "down"], check=True, timeout=10)
     down = time.monotonic()
     while programs(args, 2):
-        expect(time.monotonic() < down + END_SECONDS_MAX + 1, "the agent of host 2 does not end")
-        time.sleep(0.1)
+        expect(time.monotonic() < down + SILENCE_SECONDS + END_SECONDS_MAX, "the agent of host 2 does not end")
+        time.sleep(1)
     print(f"the agent of host 2 ended after {time.monotonic() - down:.1f} s")
     code, variant = run.ended()
     expect(code == 3 and variant["verdict"]["status"] == "invalid", f"exit code {code}, {variant['verdict']}")
     lost = [agent["address"] for agent in variant["fleet"]["agents"] if agent["lost"]]
     expect(lost == [addresses()[1]], f"the lost agents are {lost}")
     reasons = variant["verdict"]["reasons"]
-    expect(any(reason["code"] == "lost-nodes" for reason in reasons), f"the reasons are {reasons}")
-    membership = variant["membership"]
-    expect(membership["observers"] == (HOSTS - 1) * NODES_PER_HOST, f"the number of observers is wrong: {membership}")
-    expect(membership["phantom_pairs"] == 0, f"some nodes still consider the lost nodes alive: {membership}")
+    expect(any(reason["code"] == "lost-host" for reason in reasons), f"the reasons are {reasons}")
+    expect(variant["measured_seconds"] < 20, "the result covers a time after the loss")
     agents_are_gone(args)
 
 
 def agent_killed(args):
-    """Kills an agent. The run must end with exit code 5 and name the agent, and no process may be left."""
+    """Kills an agent. The run must end with a result that names its host, and no process may be left."""
     run = Run(args, ["run", *SMALL, "--seconds", "60", "--on", "fleet", *ssh_options(args.program)])
     run.wait_for(": measure")
     victims = programs(args, 3)
     expect(len(victims) == 1, f"host 3 does not run exactly one agent: {victims}")
     os.kill(victims[0], signal.SIGKILL)
     killed = time.monotonic()
-    code, _ = run.ended()
+    code, variant = run.ended()
     print(f"the run ended {time.monotonic() - killed:.1f} s after the agent was killed")
-    expect(code == 5, f"exit code {code}")
-    expect(f"({addresses()[2]})" in run.stderr_lines[-1] and "lost agent" in run.stderr_lines[-1], f"the last message is: {run.stderr_lines[-1]}")
+    expect(code == 3, f"exit code {code}")
+    expect(f"on {addresses()[2]} was lost" in variant["verdict"]["reasons"][0]["text"], f"the verdict is {variant['verdict']}")
     expect(time.monotonic() < killed + 15, "the run took too long to end")
     agents_are_gone(args)
 
@@ -376,8 +378,47 @@ def distance(args):
     expect(has_stalled or [later - earlier for earlier, later in zip(seconds, seconds[1:])] == [1] * 5, f"series.csv has the times {seconds}")
 
 
+def outage(args):
+    """Cuts ssh to one host in each phase. No write may be late or missing."""
+    run = Run(args, ["run", *SMALL, "--rate", "20", "--seconds", "20", "--set", "phases.warm_up=15s", *ssh_options(args.program)])
+    for phase in ("boot", "warm-up", "measure", "cool-down"):
+        run.wait_for(f": {phase}")
+        nft(2, "-f", "-", rules="table ip cut { chain input { type filter hook input priority 0; tcp dport 22 drop; }; }")
+        time.sleep(OUTAGE_SECONDS)
+        nft(2, "delete table ip cut")
+    variant = run.measured()
+    stall_us = max(agent["stall_us_max"] for agent in variant["fleet"]["agents"])
+    late_us = variant["fleet"]["actions_late_us_max"]
+    expect(late_us < stall_us + OUTAGE_SECONDS * 1e6 / 2, f"an action was {late_us} us late")
+    expect(abs(variant["convergence"]["writes"] - 400) <= 1, f"there were {variant['convergence']['writes']} writes")
+    agents_are_gone(args)
+
+
+def jump_host(args):
+    """Starts 20 agents through a jump host with a default sshd. They need 35 s to start, and all hosts lose 0.05 % of their packets. The
+    configuration asks for a remote command and for forwarding, which must have no effect."""
+    config = pathlib.Path("jump_config").resolve()
+    config.write_text(f"""Host {" ".join(addresses()[1:])}
+    ProxyJump {addresses()[0]}
+    Port 1
+    RemoteCommand false
+    ForwardAgent yes
+    RemoteForward 7777 localhost:22
+{pathlib.Path(os.environ["SSH_CONFIG"]).read_text()}""")
+    forwards = '[ -n "$SSH_AUTH_SOCK" ] || ss -ltn | grep -q :7777'
+    program = with_other_second_host(args, f"""sh -c 'if {forwards}; then exit 1; fi; sleep 35; exec {args.program} agent'""")
+    for host in range(1, HOSTS + 1):
+        nft(host, "-f", "-", rules="table ip lossy { chain input { type filter hook input priority 0; numgen random mod 2000 0 drop; }; }")
+    hosts = ",".join(f"root@{addresses()[1 + number % (HOSTS - 1)]}:22" for number in range(20))
+    options = ["--seconds", "5", "--hosts", hosts, "--ssh-config", config, "--agent-program", program]
+    agents = Run(args, ["run", *SMALL, *options], prefix=["ssh-agent"]).measured()["fleet"]["agents"]
+    programs_and_kernels = {(agent["environment"]["program_sha256"], agent["environment"]["kernel"]) for agent in agents}
+    expect(programs_and_kernels == {(hashlib.sha256(args.program.read_bytes()).hexdigest(), os.uname().release)}, f"the hosts have {programs_and_kernels}")
+    agents_are_gone(args)
+
+
 def slow_host(args):
-    """Stops the agent of one host for longer than actions are sent ahead. The verdict must name it, and the others must write on time."""
+    """Stops the agent of one host for some seconds. The verdict must name it, and the others must write on time."""
     run = Run(args, ["run", *SMALL, "--rate", "40", "--seconds", "12", "--set", "phases.cool_down=1s", *ssh_options(args.program)])
     run.wait_for(": measure")
     (agent,) = programs(args, 2)
@@ -406,6 +447,8 @@ CHECKS = {
     "firewall": firewall,
     "loss": loss,
     "distance": distance,
+    "outage": outage,
+    "jump-host": jump_host,
     "slow-host": slow_host,
 }
 
@@ -413,9 +456,9 @@ CHECKS = {
 class Run:
     """A running rumormill and its messages."""
 
-    def __init__(self, args, arguments, out="result"):
+    def __init__(self, args, arguments, out="result", prefix=()):
         self.stderr_lines = []
-        command = [args.program, *arguments, "--out", out, "--overwrite"]
+        command = [*prefix, args.program, *arguments, "--out", out, "--overwrite"]
         self.child = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
 
     def wait_for(self, text):

@@ -1,7 +1,7 @@
 //! Puts the steps of a variant into words.
 
 use rumormill_harness::Variant;
-use rumormill_metrics::Shortcut;
+use rumormill_metrics::{Family, Shortcut};
 use rumormill_protocol::{Product, units};
 
 use crate::{
@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// A suggested limit is this factor above the measured latency, because higher rates are slower.
-const LATENCY_MARGIN: f64 = 1.5;
+const LATENCY_MARGIN: f64 = 2.0;
 
 /// An overload is small up to this multiple of the lowest broken rate.
 const SMALL_OVERLOAD_FACTOR: f64 = 1.3;
@@ -36,10 +36,9 @@ pub(crate) fn answer(variant: &Variant, stepper: &Stepper, command: &str) -> Var
         limits: Vec::new(),
         backend: variant.backend.name(),
         sustained_writes_per_second: best.unwrap_or(0.0),
-        breaks_between: stepper
-            .search
-            .edge()
-            .filter(|_| !matches!(cause, None | Some(Cause::Skipped | Cause::Spoiled { .. }))),
+        breaks_between: stepper.search.edge().filter(|_| {
+            !matches!(cause, None | Some(Cause::Skipped | Cause::Coordinator { .. } | Cause::Spoiled { .. }))
+        }),
         confirmed: confirmed.is_some(),
         limited_by: cause.as_ref().map_or(Bottleneck::None, Cause::bottleneck),
         cause,
@@ -80,6 +79,8 @@ fn sentences(variant: &Variant, stepper: &Stepper, result: &VariantLoad, command
                 rate(high)
             )
         }));
+    } else if result.cause == Some(Cause::Skipped) {
+        sentences.push("The cluster has too few keys for a load test.".to_owned());
     } else {
         sentences.push("No rate keeps the limits.".to_owned());
     }
@@ -89,6 +90,17 @@ fn sentences(variant: &Variant, stepper: &Stepper, result: &VariantLoad, command
             sentences
                 .extend(breach.map(|breach| format!("At {}, {breach}", writes_per_second(broken.step.rate))));
             sentences.push(cause.to_string());
+            if breach.is_some_and(Breach::is_overload) {
+                let own_limits = broken
+                    .breaches
+                    .iter()
+                    .filter(|breach| matches!(breach, Breach::Limit { is_latency: false, .. }));
+                sentences.extend(own_limits.map(|breach| format!("Besides, {breach}")));
+            }
+            if !result.confirmed && matches!(cause, Cause::Resource { .. }) {
+                sentences
+                    .push("This was the lowest rate of the test, and --rate chooses a lower one.".to_owned());
+            }
             sentences.extend(
                 cliff(result, broken.step.rate)
                     .filter(|_| result.confirmed && result.breaks_between.is_some()),
@@ -142,13 +154,21 @@ fn state_size(variant: &Variant) -> Option<String> {
 /// The command with the latency that is needed, if the cluster keeps up and is only slow.
 fn longer_limit(stepper: &Stepper, command: &str) -> Option<String> {
     let broken = stepper.lowest_broken()?;
-    let is_slow = |breach: &Breach| matches!(breach, Breach::Limit { is_latency: true, .. });
-    let keeping_up =
-        stepper.steps.iter().filter(|step| !step.backlog_grows && step.arrived_share >= ARRIVED_MIN);
-    let latencies = keeping_up.filter_map(|step| step.convergence_p99).filter(|p99| !p99.is_lower_bound);
-    let p99_us = latencies.map(|p99| p99.us).max().filter(|_| broken.breaches.iter().any(is_slow))?;
+    if !broken
+        .breaches
+        .iter()
+        .all(|breach| matches!(breach, Breach::Limit { family: Family::Convergence, is_latency: true, .. }))
+    {
+        return None;
+    }
+    let lowest = stepper.steps.iter().filter(|step| step.offered_per_second == broken.step.rate);
+    let p99_us = lowest
+        .filter_map(|step| step.convergence_p99)
+        .filter(|p99| !p99.is_lower_bound)
+        .map(|p99| p99.us)
+        .max()?;
     Some(format!(
-        "Even without overload, all nodes have a write only after {} (p99). This command allows for that:\n{command} --require 'convergence-p99 <= {}s'",
+        "Even at this rate, all nodes have a write only after {} (p99). This command allows for that:\n{command} --require 'convergence-p99 <= {}s'",
         units::duration_us(p99_us),
         (p99_us as f64 * LATENCY_MARGIN / 1e6).ceil()
     ))

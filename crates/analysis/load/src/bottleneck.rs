@@ -21,6 +21,9 @@ const BUSY_SHARE: f64 = 0.7;
 /// Below this use, a resource whose probes disagree has had luck.
 const IDLE_SHARE: f64 = 0.25;
 
+/// A probe that is still broken has helped if its median write needs less than this share of the time.
+const FASTER_SHARE: f64 = 0.6;
+
 /// A step at the edge can be kept by luck. So a resource that is not busy must keep this multiple of the rate too.
 const SECOND_PROBE_FACTOR: f64 = 1.4;
 
@@ -53,10 +56,13 @@ impl BrokenStep {
         } else if is_real(result) {
             let link = (self.share(Relief::Link) >= FULL_SHARE).then(|| self.cause(Relief::Link));
             let spoiled = || Some(Cause::Spoiled { reason: spoiled_by(result)? });
-            link.or_else(|| machine(result))
+            link.or_else(|| coordinator(result))
+                .or_else(|| machine(result))
                 .or_else(|| generator(result))
                 .or_else(spoiled)
                 .unwrap_or(Cause::Unknown)
+        } else if self.breaches.iter().all(|breach| matches!(breach, Breach::NotOffered { .. })) {
+            Cause::Unknown
         } else {
             return self.by_probes(probes);
         };
@@ -64,12 +70,16 @@ impl BrokenStep {
     }
 
     fn by_probes(&self, probes: &[Probe]) -> Diagnosis {
+        let p50_us = self.result.convergence.t100_us.including_missing().p50 as f64;
         let mut helpful = Vec::new();
         let mut is_doubtful = false;
         for relief in [Relief::Link, Relief::Cpu] {
             let share = self.share(relief);
             let kept: Vec<_> =
                 probes.iter().filter(|probe| probe.relief == relief).map(|probe| probe.kept).collect();
+            let is_faster = probes.iter().any(|probe| {
+                probe.relief == relief && (probe.convergence_p50_us as f64) < FASTER_SHARE * p50_us
+            });
             match kept[..] {
                 [] if relieved(&self.scenario, relief) == self.scenario => {}
                 [] => return Diagnosis::Needs(relief, self.step.rate),
@@ -78,8 +88,9 @@ impl BrokenStep {
                 }
                 [.., true] => helpful.push(relief),
                 // Twice as much can still be too little.
-                [false] => is_doubtful |= share >= FULL_SHARE,
-                _ => is_doubtful |= share >= IDLE_SHARE,
+                [false] if is_faster && share >= BUSY_SHARE => helpful.push(relief),
+                [false] => is_doubtful |= is_faster || share >= FULL_SHARE,
+                _ => is_doubtful |= is_faster || share >= IDLE_SHARE,
             }
         }
         let busy: Vec<_> =
@@ -125,7 +136,7 @@ pub(crate) fn relieved(scenario: &Scenario, relief: Relief) -> Scenario {
 
 /// The sentence about a fault of the harness in a step of real nodes. `None` if the load of the nodes explains the verdict.
 pub(crate) fn spoiled_by(result: &VariantResult) -> Option<String> {
-    if !is_real(result) {
+    if !is_real(result) || coordinator(result).is_some() {
         return None;
     }
     if let Some(share) = result.load.foreign_share.filter(|share| *share > FOREIGN_SHARE_MAX) {
@@ -175,6 +186,14 @@ fn hosts(result: &VariantResult) -> &[AgentResult] {
 fn strain(agent: &AgentResult) -> f64 {
     let busy = agent.load.machine_busy_share.unwrap_or(0.0) / BUSY_WARNING_SHARE;
     busy + agent.scheduler_lag_us.p99 as f64 / LAG_WARNING_US as f64
+}
+
+fn coordinator(result: &VariantResult) -> Option<Cause> {
+    let fleet = result.fleet.as_ref()?;
+    // A coordinator that gives up writes has less to record, so it is only nearly full.
+    let is_slow = fleet.has_slow_coordinator()
+        || fleet.coordinator_busy_share >= FULL_SHARE && generator(result).is_some();
+    is_slow.then_some(Cause::Coordinator { busy_share: fleet.coordinator_busy_share })
 }
 
 fn generator(result: &VariantResult) -> Option<Cause> {

@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize};
 /// From this use on, a resource is "full" instead of a number.
 const CALLED_FULL_SHARE: f64 = 0.95;
 
+/// A lower use is not shown. Such a resource is too slow for single writes, and not full.
+const SHOWN_SHARE: f64 = 0.5;
+
 /// The busiest node is compared with the mean if it differs by this factor.
 const UNEVEN: f64 = 1.5;
 
@@ -28,6 +31,8 @@ pub enum Bottleneck {
     Machine,
     /// The generator of the writes. The cluster itself may sustain more.
     Generator,
+    /// The process that records the events of all hosts. The cluster itself may sustain more.
+    Coordinator,
     /// The test could prove none of the others.
     Unknown,
     /// The test found no limit.
@@ -56,7 +61,7 @@ pub enum Cause {
         resource: Resource,
         /// The node that used most of it. Missing if only the links between zones have a rate.
         busiest: Option<Busiest>,
-        /// Whether twice the resource kept the step. Only virtual time can try that.
+        /// Whether twice the resource has helped. Only virtual time can try that.
         is_tried: bool,
     },
     /// Neither faster links nor a faster CPU kept the step.
@@ -79,6 +84,11 @@ pub enum Cause {
         /// The writes that it offered late, or gave up.
         late_writes: u64,
     },
+    /// The coordinator fell behind the events of the hosts.
+    Coordinator {
+        /// The seconds that it needed for each second.
+        busy_share: f64,
+    },
     /// The harness spoiled each try of the step.
     Spoiled {
         /// The sentence of the verdict.
@@ -99,6 +109,7 @@ impl Cause {
             Self::Skipped => Bottleneck::None,
             Self::Machine { .. } => Bottleneck::Machine,
             Self::Generator { .. } => Bottleneck::Generator,
+            Self::Coordinator { .. } => Bottleneck::Coordinator,
             Self::Spoiled { .. } | Self::Unknown => Bottleneck::Unknown,
         }
     }
@@ -110,21 +121,21 @@ impl fmt::Display for Cause {
         match self {
             Self::Resource { resource, busiest, is_tried } => {
                 let (limit, name, verb, relief) = match resource {
-                    Resource::Uplink => ("link", "uplink", "sends", "Twice the link"),
-                    Resource::Downlink => ("link", "downlink", "receives", "Twice the link"),
-                    Resource::Cpu => ("CPU", "CPU", "handles", "Half the CPU time"),
+                    Resource::Uplink => ("link", "uplink", "sends", "A link that is twice as fast"),
+                    Resource::Downlink => ("link", "downlink", "receives", "A link that is twice as fast"),
+                    Resource::Cpu => ("CPU", "CPU", "handles", "A CPU that is twice as fast"),
                 };
                 write!(out, "The {limit} is the limit")?;
-                if let Some(Busiest { node, share, times_mean }) = *busiest {
+                if let Some(Busiest { node, share, times_mean }) = *busiest && share >= SHOWN_SHARE {
                     let level = if share >= CALLED_FULL_SHARE { String::new() } else { format!("{:.0} % ", share * 100.0) };
                     write!(out, ": the {name} of n{node} is {level}full")?;
                     if times_mean >= UNEVEN {
                         write!(out, ", and {verb} {times_mean:.1} times the mean")?;
                     }
                 }
-                if *is_tried { write!(out, ". {relief} keeps this rate.") } else { out.write_str(".") }
+                if *is_tried { write!(out, ". {relief} helps.") } else { out.write_str(".") }
             }
-            Self::Protocol => out.write_str("The protocol is the limit, because faster links and CPUs do not help."),
+            Self::Protocol => out.write_str("The protocol is the limit, because faster links and CPUs do not help. Its times include the latency of the network."),
             Self::Limit => out.write_str("Your own limit ends the test, and the cluster still keeps up."),
             Self::Skipped => out.write_str("Later writes replace earlier ones on their way. Raise cluster.keys_per_node to test higher rates."),
             Self::Machine { host, busy_share, lag_us } => write!(
@@ -137,6 +148,7 @@ impl fmt::Display for Cause {
             Self::Generator { late_writes } => {
                 write!(out, "The generator is the limit: it could not offer {} writes on time.", units::count(*late_writes))
             }
+Self::Coordinator { busy_share } => write!(out, "The coordinator is the limit: it needs {busy_share:.1} s to record each second."),
             Self::Spoiled { reason } => write!(out, "This step is not valid, so it shows no limit of the cluster. {reason}"),
             Self::Unknown => out.write_str("The bottleneck is unknown, because the test could prove none."),
         }

@@ -2,14 +2,13 @@
 
 use std::{
     collections::BTreeSet,
-    fs::File,
     io::Read,
     path::{Path, PathBuf},
 };
 
 use rumormill_harness::{Error, NEW_LOGS};
 use rumormill_report::{PAGE, summary};
-use rumormill_sweep::files::{Existing, RunDirectory, inventory, result::SCENARIO};
+use rumormill_sweep::files::{Existing, RunDirectory, inside, inventory, result::SCENARIO};
 
 use crate::{LoadOutcome, LoadResult};
 
@@ -40,7 +39,7 @@ pub fn read(file: &Path) -> Result<LoadResult, Error> {
     let unreadable =
         |why: String| Error::BadInput(format!("{} is no readable result of load: {why}", file.display()));
     let mut text = String::new();
-    let read = File::open(file).and_then(|file| file.take(BYTES_MAX).read_to_string(&mut text));
+    let read = inside::open_file(file).and_then(|file| file.take(BYTES_MAX).read_to_string(&mut text));
     read.map_err(|error| unreadable(error.to_string()))?;
     serde_json::from_str(&text).map_err(|error| unreadable(error.to_string()))
 }

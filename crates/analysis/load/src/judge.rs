@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use rumormill_metrics::{Limit, Summary, Throughput, VariantResult};
+use rumormill_metrics::{Family, FleetResult, Limit, Summary, Throughput, VariantResult};
 use rumormill_protocol::{Unit, units};
 
 use crate::{
@@ -22,11 +22,12 @@ const SKIPPED_MAX: f64 = 0.05;
 /// A reason why a step is broken.
 #[derive(Clone, Debug)]
 pub(crate) enum Breach {
-    Limit { sentence: String, is_latency: bool },
+    Limit { sentence: String, family: Family, is_latency: bool },
     Backlog { delivered_per_second: f64 },
     Missing { arrived_share: f64 },
     NotOffered { writes: u64 },
     Skipped { share: f64 },
+    Unrecorded,
 }
 
 impl Breach {
@@ -50,6 +51,7 @@ impl fmt::Display for Breach {
             Self::NotOffered { writes } => {
                 write!(out, "{} writes could not be made on time.", units::count(*writes))
             }
+            Self::Unrecorded => out.write_str("the events come faster than they are recorded."),
             Self::Skipped { share } => {
                 write!(out, "{} of the deliveries are skipped.", units::percent(*share))
             }
@@ -99,7 +101,11 @@ pub(crate) fn breaches(trial: NextStep, result: &VariantResult, limits: &[Limit]
     // Only the long step has faults, and so only it has metrics such as detection.
     for limit in limits.iter().filter(|limit| trial.is_long() || limit.metric().get(result).is_some()) {
         let is_latency = limit.metric().unit == Unit::Micros && limit.metric().get(result).is_some();
-        breaches.extend(limit.problem_with(result).map(|sentence| Breach::Limit { sentence, is_latency }));
+        breaches.extend(limit.problem_with(result).map(|sentence| Breach::Limit {
+            sentence,
+            family: limit.metric().family,
+            is_latency,
+        }));
     }
     breaches.extend(throughput.backlog_grows.then_some(Breach::Backlog { delivered_per_second }));
     breaches.extend((arrived_share < ARRIVED_MIN).then_some(Breach::Missing { arrived_share }));
@@ -109,6 +115,9 @@ pub(crate) fn breaches(trial: NextStep, result: &VariantResult, limits: &[Limit]
             .then_some(Breach::NotOffered { writes }),
     );
     breaches.extend((skipped_share > SKIPPED_MAX).then_some(Breach::Skipped { share: skipped_share }));
+    breaches.extend(
+        result.fleet.as_ref().is_some_and(FleetResult::has_slow_coordinator).then_some(Breach::Unrecorded),
+    );
     breaches
 }
 

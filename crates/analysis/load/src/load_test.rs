@@ -12,7 +12,7 @@ use crate::{
     answer::answer,
     plan::{BootScenario, StepPlan, changes_cluster},
     result::{LoadResult, rate},
-    search::RateSearch,
+    search::{RATE_MIN, RateSearch},
     stepper::Stepper,
 };
 
@@ -87,6 +87,8 @@ impl LoadTest {
         let problem = if !scenario.stages.is_empty() {
             "the scenario has [[stage]] tables, but load chooses its own rates: remove them, or use run"
                 .to_owned()
+        } else if first_rate < RATE_MIN {
+            format!("--rate is {first_rate}, so a step has too few writes: give at least {RATE_MIN}")
         } else if !(first_rate..=WRITES_PER_SECOND_MAX).contains(&max_rate) {
             format!(
                 "--max-rate is {}: give a rate from the first rate of {} (--rate) to {}",
@@ -202,6 +204,11 @@ fn step_through(
         let stepped = Variant { scenario, steps: Some(Arc::clone(stepper) as _), ..variant.clone() };
         progress.begin(variant.name, 1, 1);
         let last = stepped.measure(progress)?;
+        if last.variant.has_lost_host() && !progress.interrupted() {
+            let reasons: Vec<_> =
+                last.variant.verdict.reasons.iter().map(|reason| reason.text.trim_end_matches('.')).collect();
+            return Err(Error::Failed(reasons.join(". ")));
+        }
         if !progress.interrupted() {
             // A backend adds its own problems only at the end, such as a program that has crashed.
             stepper.lock().expect("no thread panics with this lock").note_verdict(&last.variant);

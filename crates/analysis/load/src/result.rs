@@ -60,7 +60,7 @@ pub struct VariantLoad {
     pub backend: BackendKind,
     /// A rate that holds, a little below the edge. 0 if no rate does.
     pub sustained_writes_per_second: f64,
-    /// The edge in writes per second. No step broke up to the first rate, and only short steps were kept above the second. Missing if the test
+    /// The edge in writes per second. No step broke up to the first rate, and no long step was kept from the second on. Missing if the test
     /// found no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub breaks_between: Option<[f64; 2]>,
@@ -91,6 +91,8 @@ pub struct Probe {
     pub offered_per_second: f64,
     /// Whether the cluster kept up, and kept the limits of latency.
     pub kept: bool,
+    /// The median time until all nodes had a write.
+    pub convergence_p50_us: u64,
 }
 
 /// Twice as much of a resource.
@@ -239,8 +241,10 @@ impl VariantLoad {
 
     /// Whether the cluster may sustain more than the test found.
     pub const fn is_lower_bound(&self) -> bool {
-        matches!(self.limited_by, Bottleneck::Machine | Bottleneck::Generator | Bottleneck::None)
-            || matches!(self.cause, Some(Cause::Spoiled { .. }))
+        matches!(
+            self.limited_by,
+            Bottleneck::Machine | Bottleneck::Generator | Bottleneck::Coordinator | Bottleneck::None
+        ) || matches!(self.cause, Some(Cause::Spoiled { .. }))
     }
 
     /// The name with the cell. It is unique in a result.

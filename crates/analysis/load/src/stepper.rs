@@ -161,6 +161,7 @@ impl Stepper {
             self.probes.push(Probe {
                 relief,
                 offered_per_second: step.rate,
+                convergence_p50_us: result.convergence.t100_us.including_missing().p50,
                 kept: !breaches.iter().any(Breach::is_overload),
             });
             return false;
@@ -217,7 +218,7 @@ impl Steps for Stepper {
     }
 
     fn next(&mut self, finished: &VariantResult, progress: &mut dyn Progress) -> Option<Scenario> {
-        if progress.interrupted() {
+        if progress.interrupted() || finished.has_lost_host() {
             return None;
         }
         let trial = self.running.take();

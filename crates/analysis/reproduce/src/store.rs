@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use rumormill_harness::Error;
 use rumormill_load::{LoadResult, VariantLoad};
 use rumormill_report::{Index, IndexEntry};
-use rumormill_sweep::files::{Existing, RunDirectory, index, read_text, result::SCENARIO};
+use rumormill_sweep::files::{Existing, RunDirectory, index, inside, read_text_inside, result::SCENARIO};
 use toml::{Table, Value};
 
 /// The keys of a table `[[library]]` that change its runs.
@@ -28,7 +28,12 @@ impl Store {
         let existing = if self.overwrite { Existing::Overwrite } else { Existing::Refuse };
         let mut directories = Vec::new();
         for name in names {
-            let place = self.out.as_ref().map(|home| home.join(name));
+            let place = self
+                .out
+                .as_ref()
+                .map(|home| inside::path(home, name))
+                .transpose()
+                .map_err(Error::bad_input)?;
             let claim = |place: PathBuf| RunDirectory::claim(Some(&place), existing, name);
             directories.push(place.map(claim).transpose()?);
         }
@@ -38,7 +43,7 @@ impl Store {
     /// The metrics of --kept for a result with this scenario file. `None` without --kept.
     pub(crate) fn load_kept(&self, name: &str, scenario: &str) -> Result<Option<Index>, Error> {
         let Some(home) = &self.kept else { return Ok(None) };
-        let place = home.join(name);
+        let place = inside::path(home, name).map_err(Error::bad_input)?;
         let shown = place.display();
         let index = index::read(&place).map_err(|why| Error::BadInput(format!("{shown}: {why}")))?;
         let problem = match index {
@@ -54,7 +59,7 @@ impl Store {
     /// The load test of --kept for a result with this scenario file. `None` without --kept.
     pub(crate) fn kept_load_test(&self, name: &str, scenario: &str) -> Result<Option<LoadResult>, Error> {
         let Some(home) = &self.kept else { return Ok(None) };
-        let place = home.join(name);
+        let place = inside::path(home, name).map_err(Error::bad_input)?;
         let result = rumormill_load::files::read(&place.join(LoadResult::NAME))?;
         if !has_scenario(&place, scenario, &[]) {
             return Err(Error::BadInput(format!(
@@ -112,7 +117,7 @@ impl Store {
     pub(crate) fn kept_text(&self, file: &str) -> Result<Option<String>, Error> {
         let Some(home) = &self.kept else { return Ok(None) };
         let path = home.join(file);
-        let text = read_text(&path);
+        let text = read_text_inside(home, file);
         text.map(Some).map_err(|why| Error::BadInput(format!("--kept: {}: {why}", path.display())))
     }
 }
@@ -125,7 +130,7 @@ pub(crate) fn keep(directory: &RunDirectory, index: &Index, scenario: &str) -> R
 
 /// Whether the metrics in a directory come from the settings of this scenario file. Libraries with the `ignored` protocols can differ.
 fn has_scenario(place: &Path, scenario: &str, ignored: &[String]) -> bool {
-    let measured = read_text(&place.join(SCENARIO)).unwrap_or_default();
+    let measured = read_text_inside(place, SCENARIO).unwrap_or_default();
     settings(&measured, ignored) == settings(scenario, ignored)
 }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use rumormill_harness::{Error, Registry};
 use rumormill_metrics::{RunResult, VariantResult};
 use rumormill_scenario::Scenario;
-use rumormill_sweep::files::{read_text, result::SCENARIO};
+use rumormill_sweep::files::{read_text_inside, result::SCENARIO};
 
 use crate::variants::strategies;
 
@@ -38,7 +38,7 @@ pub(crate) fn scenario(
     }
     let mut builder = registry.builder();
     builder.overlay(
-        &read_text(&directory.join(SCENARIO)).map_err(|error| Error::BadInput(error.to_string()))?,
+        &read_text_inside(directory, SCENARIO).map_err(|error| Error::BadInput(error.to_string()))?,
     )?;
     if let Some(own) = own_setting(result, variant) {
         builder.set(&own)?;

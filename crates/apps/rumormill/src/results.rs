@@ -12,7 +12,7 @@ use rumormill_harness::Error;
 use rumormill_metrics::{Record, RunResult};
 use rumormill_report::{Index, Kept, kept};
 use rumormill_sweep::files::{
-    index,
+    index, inside,
     result::{self, RESULT},
 };
 use serde_json::Value;
@@ -132,7 +132,7 @@ impl StoredRun {
 
 /// Reads a file of the run, if it exists.
 pub(crate) fn read(directory: &Path, name: &str) -> anyhow::Result<Option<Vec<u8>>> {
-    let path = directory.join(name);
+    let path = inside::path(directory, name)?;
     match fs::metadata(&path) {
         Ok(found) if !found.is_file() => bail!("it is not a file"),
         Ok(found) if found.len() > FILE_BYTES_MAX => bail!("it is too large"),

@@ -35,6 +35,9 @@ const FINAL_READ_TIMEOUT: Duration = Duration::from_secs(1);
 /// Lines that wait for a page. A simulation waits if the page is slower.
 const QUEUED_LINES_MAX: usize = 16;
 
+/// The page runs only the scripts of this server, and reaches no other site. A report that it opens inherits this.
+const POLICY: &str = "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; base-uri 'none'; frame-ancestors 'none'";
+
 /// A running server. It ends when it is dropped.
 #[derive(Debug)]
 pub(crate) struct Server {
@@ -121,9 +124,7 @@ async fn guard(request: Request, next: Next) -> Response {
         tracing::info!(path = request.uri().path(), "refused a request from another origin");
         (StatusCode::FORBIDDEN, "only this machine and this page have access\n").into_response()
     };
-    for (name, value) in
-        [(header::CONTENT_SECURITY_POLICY, "frame-ancestors 'none'"), (header::X_FRAME_OPTIONS, "DENY")]
-    {
+    for (name, value) in [(header::CONTENT_SECURITY_POLICY, POLICY), (header::X_FRAME_OPTIONS, "DENY")] {
         response.headers_mut().insert(name, HeaderValue::from_static(value));
     }
     response

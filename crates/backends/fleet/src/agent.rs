@@ -12,7 +12,7 @@ use thiserror::Error;
 use tracing::{debug, info};
 
 use crate::{
-    SILENCE_MAX, frame,
+    frame,
     last_input::LastInput,
     message::{AgentRequest, Reply, Setup},
     spawn,
@@ -33,11 +33,16 @@ use share::AgentServer;
 /// Interval at which an agent checks its connection.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 
+/// The longest time between two reports of events.
+const REPORT_EVERY_NS: u64 = 200_000_000;
+
 /// Settings of an agent.
 #[derive(Clone, Debug)]
 pub struct AgentOptions {
     /// Name, version and commit of this program.
     pub version: String,
+    /// The agent ends after this time without any input.
+    pub silence_max: Duration,
     /// For tests: the clock of the agent is ahead by this time.
     pub clock_ahead: Duration,
 }
@@ -94,7 +99,7 @@ pub enum AgentError {
 /// coordinator.
 ///
 /// # Errors
-/// If the connection ends, or if the coordinator is silent for 7 s. Threads can then still wait for `input` or `output`, so the
+/// If the connection ends, or if the coordinator is silent for too long. Threads can then still wait for `input` or `output`, so the
 /// caller should end the process.
 pub fn serve(
     options: &AgentOptions,
@@ -120,7 +125,7 @@ pub fn serve(
                 return Ok(());
             }
             Ok(request) => agent.handle_request(request),
-            Err(RecvTimeoutError::Timeout) if last_input.silence() < SILENCE_MAX => {}
+            Err(RecvTimeoutError::Timeout) if last_input.silence() < options.silence_max => {}
             Err(error) => {
                 debug!(%error, silence = ?last_input.silence(), "no request arrives");
                 return Err(AgentError::Lost);

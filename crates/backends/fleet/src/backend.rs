@@ -1,17 +1,19 @@
 //! The backends with agents: [`Fleet`] on many hosts, and [`Processes`] on this machine.
 
-use std::{env, fmt, rc::Rc, time::Duration};
+use std::{env, fmt, rc::Rc, sync::Arc, time::Duration};
 
 use rumormill_harness::{
     Backend, Error, MeasuredVariant, Progress, Resources, Variant, cores, raise_descriptor_limit,
+    usable_cores,
 };
 use rumormill_local::{Capacity, PortRange, SpareSockets, check_processes, threads};
 use rumormill_metrics::Reduction;
-use rumormill_scenario::BackendKind;
+use rumormill_protocol::units;
+use rumormill_scenario::{BackendKind, Scenario};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    FleetCluster, FleetSpec, Interface, Launcher, OnLoss,
+    AgentStart, FleetCluster, FleetSpec, Interface, Launcher,
     delivery::OwnProgram,
     launcher::{AgentCommand, PodRun},
     random_number,
@@ -23,6 +25,10 @@ const LOCAL_WAIT: Duration = Duration::from_secs(60);
 /// The file descriptors of the coordinator: for the pipes of each agent, and for everything else.
 const DESCRIPTORS_PER_AGENT: u64 = 3;
 const OWN_DESCRIPTORS: u64 = 24;
+
+/// The time that the one recording thread of a coordinator needs for a write, and for each of its deliveries. Measured on a Xeon with 2 GHz.
+const SECONDS_PER_WRITE: f64 = 10e-6;
+const SECONDS_PER_DELIVERY: f64 = 0.5e-6;
 
 /// The options that each agent applies to its host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,12 +46,10 @@ pub struct HostOptions {
 pub struct Fleet {
     /// Starts the agents.
     pub launcher: Launcher,
-    /// The path of rumormill on the agents' hosts. `None` means the one in their `PATH`. Over ssh, a host that lacks this version then gets a copy.
+    /// The path of rumormill on the agents' hosts. `None` means the one in their `PATH`. Over ssh, a host that lacks this very program then gets a copy.
     pub program: Option<String>,
     /// The options of the hosts.
     pub host: HostOptions,
-    /// The reaction to a lost agent.
-    pub on_loss: OnLoss,
     /// The longest wait for the agents.
     pub wait: Duration,
     /// Name, version and commit of this program, as `--version` prints them. Agents must have the same.
@@ -59,6 +63,18 @@ pub struct Fleet {
 impl Fleet {
     fn is_local(&self) -> bool {
         matches!(self.launcher, Launcher::Local(_))
+    }
+
+    const fn has_logins(&self) -> bool {
+        matches!(self.launcher, Launcher::Ssh { .. })
+    }
+
+    /// Checks that this process can record the deliveries of all hosts.
+    fn check_recording(&self, scenario: &Scenario) -> Result<(), Error> {
+        if self.host.force || scenario.peak_writes_per_second() <= recordable_writes_per_second(scenario) {
+            return Ok(());
+        }
+        Err(Error::BadInput(format!("{}: lower --rate, or add --force to try it", recording_limit(scenario))))
     }
 
     /// The number of threads per agent. 0 lets each agent decide. Processes on this machine share the number
@@ -95,7 +111,7 @@ impl Fleet {
 
     /// This program, if hosts can ask for it.
     fn own_program(&self) -> Result<Option<OwnProgram>, Error> {
-        let is_offered = self.program.is_none() && matches!(self.launcher, Launcher::Ssh { .. });
+        let is_offered = self.program.is_none() && self.has_logins();
         let program = is_offered.then(OwnProgram::read).transpose();
         program.map_err(|error| {
             Error::Failed(format!("cannot read this program for the hosts: {error}. Use --agent-program"))
@@ -103,9 +119,14 @@ impl Fleet {
     }
 
     fn commands(&self, own_program: Option<&OwnProgram>, run: u32) -> Vec<AgentCommand> {
+        let named = self.program.as_deref().unwrap_or("rumormill");
         let program = match own_program {
             Some(own_program) => own_program.command(self.version),
-            None => vec![self.program.as_deref().unwrap_or("rumormill").to_owned()],
+            // The empty line shows that the login has ended, even if the program starts much later.
+            None if self.has_logins() => {
+                ["sh", "-c", r#"echo; exec "$0" "$@""#, named].map(str::to_owned).into()
+            }
+            None => vec![named.to_owned()],
         };
         self.launcher.commands(&program, self.log_filter.as_deref(), run)
     }
@@ -127,25 +148,41 @@ impl Fleet {
             shards: self.shards(nodes, cores()),
             nodes,
             host: (!self.is_local()).then(|| self.host.clone()),
-            on_loss: self.on_loss,
             wait: self.wait,
             is_hopeless: Box::new(move || pods.as_deref().is_some_and(PodRun::is_hopeless)),
             interrupted: progress.interruption(),
             log: self.log,
         };
-        let own_program = self.own_program()?;
+        let own_program = self.own_program()?.map(Arc::new);
         let mut agents = Vec::new();
-        for command in self.commands(own_program.as_ref(), run) {
-            agents.push(
-                command
-                    .start(own_program.clone(), spec.log)
-                    .map_err(|error| Error::Failed(error.to_string()))?,
-            );
+        for command in self.commands(own_program.as_deref(), run) {
+            let program = own_program.clone();
+            let name = command.name.clone();
+            agents.push(AgentStart {
+                name,
+                is_login: self.has_logins(),
+                start: Box::new(move || command.start(program.clone(), spec.log)),
+            });
         }
         let say = &mut |sentence: &str| progress.say(&format!("{}: {sentence}", variant.name));
+        if variant.steps.is_some() && !self.is_local() {
+            say(&recording_limit(&variant.scenario));
+        }
         let cluster = FleetCluster::launch(agents, &spec, say)?;
         variant.drive(Box::new(cluster), progress)
     }
+}
+
+fn recordable_writes_per_second(scenario: &Scenario) -> f64 {
+    usable_cores().min(1.0) / (SECONDS_PER_WRITE + SECONDS_PER_DELIVERY * scenario.cluster.nodes as f64)
+}
+
+fn recording_limit(scenario: &Scenario) -> String {
+    let writes = units::significant(recordable_writes_per_second(scenario));
+    format!(
+        "the coordinator can record about {writes} writes/s of {} nodes",
+        units::count(scenario.cluster.nodes as u64)
+    )
 }
 
 impl fmt::Display for Fleet {
@@ -174,6 +211,7 @@ impl Backend for Fleet {
         let agents = self.launcher.agents();
         check_processes(agents, variant.scenario.cluster.nodes)?;
         self.check_descriptors()?;
+        self.check_recording(&variant.scenario)?;
         let needed = variant.scenario.nodes_ever().div_ceil(agents.max(1)) + SpareSockets::COUNT;
         match self.host.ports.filter(|ports| ports.count() < needed) {
             Some(ports) => Err(Error::BadInput(format!(
@@ -191,13 +229,20 @@ impl Backend for Fleet {
         let Launcher::Kubernetes(pods) = &self.launcher else {
             return self.measure(variant, run, None, progress);
         };
-        let pods = Rc::new(PodRun::begin(pods, run, self.log).map_err(Error::failed)?);
-        self.measure(variant, run, Some(pods.clone()), progress).map_err(|error| match error {
-            Error::Failed(why) => {
-                Error::Failed(pods.explanation().map_or_else(|| why.clone(), |more| format!("{why}. {more}")))
+        let pods =
+            Rc::new(PodRun::begin(pods, run, progress.interruption(), self.log).map_err(Error::failed)?);
+        match self.measure(variant, run, Some(pods.clone()), progress) {
+            Err(Error::Failed(why)) => Err(Error::Failed(
+                pods.explanation().map_or_else(|| why.clone(), |more| format!("{why}. {more}")),
+            )),
+            Ok(measured) if measured.variant.has_lost_host() => {
+                if let Some(sentence) = pods.explanation() {
+                    (self.log)(&sentence);
+                }
+                Ok(measured)
             }
             other => other,
-        })
+        }
     }
 }
 
@@ -220,7 +265,6 @@ impl Processes {
                 launcher,
                 program,
                 host: HostOptions::default(),
-                on_loss: OnLoss::End,
                 wait: LOCAL_WAIT,
                 version,
                 log,

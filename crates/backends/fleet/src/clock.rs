@@ -4,8 +4,14 @@ use rumormill_harness::{Pulse, Stall};
 use rumormill_protocol::Time;
 use serde::{Deserialize, Serialize};
 
-/// Maximum drift between two clocks, in parts per million. Crystals have up to 50 each.
+/// The drift between two clocks that is always assumed, in parts per million. Crystals have up to 50 each.
 const DRIFT_PPM: u64 = 100;
+
+/// Pings prove only a part of a drift, so the bound has this multiple.
+const PROVEN_DRIFT_FACTOR: u64 = 2;
+
+/// A smaller change of the offset is drift, and no stopped clock.
+const JUMP_NS_MIN: u64 = 100_000_000;
 
 /// The longest round trip that can show a stopped clock. Longer ones are too inexact.
 const JUDGED_ROUND_TRIP_NS: u64 = 400_000_000;
@@ -23,6 +29,8 @@ const SAMPLES_MAX: usize = 256;
 #[derive(Debug, Default)]
 pub(crate) struct OffsetEstimator {
     samples: VecDeque<PingSample>,
+    /// The least drift that explains all samples, in parts per million.
+    proven_drift_ppm: u64,
     jumps: Pulse,
 }
 
@@ -56,11 +64,21 @@ impl OffsetEstimator {
         if let Some(known) = self.estimate(at_ns).filter(|_| round_trip_ns <= JUDGED_ROUND_TRIP_NS) {
             let jump_ns = offset_ns.abs_diff(known.offset_ns);
             // The round trips and the drift cannot explain this difference, so a clock has stopped.
-            if jump_ns > known.uncertainty_ns + round_trip_ns.div_ceil(2) {
+            if jump_ns > JUMP_NS_MIN.max(known.uncertainty_ns + round_trip_ns.div_ceil(2)) {
                 let began = Time(self.samples.back().map_or(at_ns, |last| last.at_ns));
                 self.jumps.note(Stall { began, lasted: Duration::from_nanos(jump_ns) });
                 self.samples.clear();
             }
+        }
+        if round_trip_ns <= JUDGED_ROUND_TRIP_NS {
+            let drifts = self.samples.iter().map(|earlier| {
+                let unexplained_ns = offset_ns
+                    .abs_diff(earlier.offset_ns)
+                    .saturating_sub(round_trip_ns.midpoint(earlier.round_trip_ns) + 1);
+                unexplained_ns.saturating_mul(1_000_000) / at_ns.abs_diff(earlier.at_ns).max(1)
+            });
+            // A slow ping proves nothing, so the known drift fades slowly.
+            self.proven_drift_ppm = drifts.fold(self.proven_drift_ppm * 63 / 64, u64::max).min(1_000_000);
         }
         if self.samples.len() == SAMPLES_MAX {
             self.samples.pop_front();
@@ -69,11 +87,12 @@ impl OffsetEstimator {
     }
 
     pub(crate) fn estimate(&self, now_ns: u64) -> Option<OffsetEstimate> {
+        let drift_ppm = DRIFT_PPM + PROVEN_DRIFT_FACTOR * self.proven_drift_ppm;
         let estimates = self.samples.iter().map(|sample| OffsetEstimate {
             offset_ns: sample.offset_ns,
             // Rounded up, because the error must not be underestimated.
             uncertainty_ns: sample.round_trip_ns.div_ceil(2)
-                + now_ns.abs_diff(sample.at_ns) / (1_000_000 / DRIFT_PPM),
+                + now_ns.abs_diff(sample.at_ns).saturating_mul(drift_ppm) / 1_000_000,
             round_trip_ns: sample.round_trip_ns,
         });
         estimates.min_by_key(|estimate| estimate.uncertainty_ns)
@@ -112,6 +131,28 @@ mod tests {
             assert!(truth.abs_diff(estimate.offset_ns) <= estimate.uncertainty_ns, "{ping}: {estimate:?}");
         }
         assert_eq!(clock.len(), SAMPLES_MAX);
+    }
+
+    #[test]
+    fn the_uncertainty_includes_a_fast_drift() {
+        for ppm in [500, 5_000] {
+            let ahead_ns = |ns: u64| ns * ppm / 1_000_000;
+            let mut clock = OffsetEstimator::default();
+            for ping in 0..400 {
+                let sent = ping * 250_000_000;
+                let way = if ping % 8 < 2 { 30_000 } else { 300_000 };
+                clock.add(sent, sent + way + ahead_ns(sent), sent + 2 * way);
+                let now = sent + 240_000_000;
+                let estimate = clock.estimate(now).expect("pings were added");
+                assert!(
+                    ping == 0
+                        || ahead_ns(now).cast_signed().abs_diff(estimate.offset_ns)
+                            <= estimate.uncertainty_ns,
+                    "{ping}: {estimate:?}"
+                );
+            }
+            assert!(clock.stalls().is_empty());
+        }
     }
 
     #[test]

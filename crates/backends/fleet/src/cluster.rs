@@ -8,14 +8,14 @@ use std::{
 
 use rumormill_harness::{
     Action, BootStamps, Capabilities, Cluster, ClusterError, ContentQuery, ContentReport, CounterSnapshot,
-    Inspection, Interrupted, Look, RemoteCluster, TimedEvent,
+    Inspection, Interrupted, Look, OUTAGE_MAX, RemoteCluster, TimedEvent,
 };
 use rumormill_metrics::{ClockOffset, FleetResult, LoadReport};
 use rumormill_protocol::{IpVersion, NodeId, Time};
 use tracing::{debug, info};
 
 use crate::{
-    HostOptions, SILENCE_MAX,
+    HostOptions,
     location::Location,
     message::{Answer, OrderId, Question},
 };
@@ -28,6 +28,7 @@ mod merge;
 mod orders;
 mod reachability;
 mod round;
+mod start;
 
 use link::AgentLink;
 use merge::merge;
@@ -35,16 +36,6 @@ use orders::{LookTimes, Purpose};
 
 /// The longest silence of an agent after the user has interrupted the run. A busy agent still answers pings.
 const SILENCE_MAX_INTERRUPTED: Duration = Duration::from_secs(1);
-
-/// The reaction to a lost agent.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum OnLoss {
-    /// The run ends without a result.
-    #[default]
-    End,
-    /// The run continues. The agent's nodes count as lost, so the result is not valid.
-    GoOn,
-}
 
 /// The settings of a fleet.
 pub struct FleetSpec {
@@ -62,8 +53,6 @@ pub struct FleetSpec {
     pub nodes: usize,
     /// The options of the agents' hosts. `None` if all agents run on this machine. Their nodes then use the loopback interface.
     pub host: Option<HostOptions>,
-    /// The reaction to a lost agent.
-    pub on_loss: OnLoss,
     /// The longest wait for the agents before the run.
     pub wait: Duration,
     /// Whether an agent will never start. The coordinator asks every few seconds while it waits for them.
@@ -84,7 +73,7 @@ struct WaitPolicy {
 impl WaitPolicy {
     fn silence_max(&self) -> Duration {
         match ((self.interrupted)(), self.is_launched) {
-            (false, _) => SILENCE_MAX,
+            (false, _) => OUTAGE_MAX,
             (true, true) => SILENCE_MAX_INTERRUPTED,
             (true, false) => Duration::ZERO,
         }
@@ -109,7 +98,6 @@ pub struct FleetCluster {
     reference_offset_ns: Option<i64>,
     addresses: Vec<SocketAddr>,
     agents: Vec<AgentLink>,
-    on_loss: OnLoss,
     capabilities: Capabilities,
     /// How long a message needs to reach any agent, with a reserve.
     latency: Duration,
@@ -125,8 +113,11 @@ pub struct FleetCluster {
     look_times: LookTimes,
     /// The last look, with its time.
     look: Option<(Time, Look)>,
-    /// The reason why the run cannot continue. The next call that can fail returns it.
-    failed: Option<String>,
+    /// The time for which the coordinator has waited for reports.
+    slept: Duration,
+    /// The start of the measured phase, and the time for which the coordinator had worked until then.
+    recording_began: (Time, Duration),
+    coordinator_busy_share: f64,
     here: Location,
     wait_policy: WaitPolicy,
 }
@@ -134,12 +125,12 @@ pub struct FleetCluster {
 impl FleetCluster {
     fn note_clocks(&mut self) {
         let now = self.own_clock_ns();
-        for link in self.agents.iter_mut().filter(|link| !link.lost) {
+        for link in self.agents.iter_mut().filter(|link| !link.result.lost) {
             if let Some(estimate) = link.estimate(now) {
                 let offset = ClockOffset {
                     at_us: (now / 1_000).cast_signed(),
                     // Our clock starts with the run, but an agent's clock with 1970.
-                    offset_us: (estimate.offset_ns - self.began_ns) / 1_000,
+                    offset_us: estimate.offset_ns.saturating_sub(self.began_ns) / 1_000,
                     uncertainty_us: estimate.uncertainty_ns.div_ceil(1_000),
                     round_trip_us: estimate.round_trip_ns.div_ceil(1_000),
                 };
@@ -157,13 +148,16 @@ impl FleetCluster {
         self.epoch.elapsed().as_nanos() as u64
     }
 
+    fn worked(&self) -> Duration {
+        self.epoch.elapsed().saturating_sub(self.slept)
+    }
+
     fn owner(&self, node: NodeId) -> Option<usize> {
         let after = self.agents.partition_point(|link| link.nodes.start <= node.index());
         after.checked_sub(1).filter(|&number| self.agents[number].nodes.contains(&node.index()))
     }
 
     fn give(&mut self, at: Option<Time>, node: NodeId, action: Action) -> Result<(), ClusterError> {
-        self.failure()?;
         let Some(number) = self.owner(node) else {
             return Err(ClusterError::Fleet(format!("{node} does not belong to this cluster")));
         };
@@ -186,9 +180,11 @@ impl Cluster for FleetCluster {
     }
 
     fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
-        while !self.poll_reports(until)? {}
-        self.now = self.now.max(until);
-        self.pass_orders();
+        while !self.poll_reports(until) {}
+        if !self.has_lost_agent() {
+            self.now = self.now.max(until);
+            self.pass_orders();
+        }
         Ok(())
     }
 
@@ -220,6 +216,7 @@ impl Cluster for FleetCluster {
     }
 
     fn begin_load(&mut self) {
+        self.recording_began = (self.now, self.worked());
         self.note_clocks();
         // The next call reports agents that cannot answer.
         let _ = self.ask(Question::BeginLoad, |link, answer| {
@@ -229,6 +226,9 @@ impl Cluster for FleetCluster {
     }
 
     fn load(&mut self, own: LoadReport) -> LoadReport {
+        let (began, worked) = self.recording_began;
+        self.coordinator_busy_share =
+            self.worked().saturating_sub(worked).as_secs_f64() / (self.now - began).as_secs_f64().max(1.0);
         self.note_clocks();
         let read = |link: &mut AgentLink, answer| {
             let Answer::Load(form) = answer else { return None };
@@ -256,7 +256,6 @@ impl Cluster for FleetCluster {
     fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
         let id = self.await_answers(Question::Snapshot)?;
         let parts = self.take_snapshots(id);
-        self.failure()?;
         for (link, part) in self.agents.iter_mut().zip(&parts) {
             link.note_snapshot(part, self.started_at);
         }
@@ -275,10 +274,10 @@ impl Cluster for FleetCluster {
             Answer::SentBytes(sent) if sent.len() == link.nodes.len() => Some(sent),
             _ => None,
         })?;
-        // A lost agent keeps the bytes of its last snapshot.
+        // After a loss, each agent keeps the bytes of its last snapshot.
         let by_agent = self.agents.iter().zip(answers);
         Ok(by_agent
-            .flat_map(|(link, sent)| sent.unwrap_or_else(|| link.snapshot.last.sent_wire_bytes(ip)))
+            .flat_map(|(link, sent)| sent.unwrap_or_else(|| link.reached.sent_wire_bytes(ip)))
             .collect())
     }
 
@@ -314,7 +313,12 @@ impl Cluster for FleetCluster {
         for link in &mut self.agents {
             link.connection.end();
         }
-        while self.agents.iter_mut().any(|link| !link.lost && link.connection.poll_running(&self.wait_policy))
+        let begun = Instant::now();
+        while begun.elapsed() < OUTAGE_MAX
+            && self
+                .agents
+                .iter_mut()
+                .any(|link| !link.result.lost && link.connection.poll_running(&self.wait_policy))
         {
             thread::sleep(Duration::from_millis(5));
         }

@@ -12,7 +12,10 @@ use serde::{Serialize, de::DeserializeOwned};
 const BYTES_MAX: usize = 64 << 20;
 
 /// Maximum length of a line before the first message. Longer lines are split.
-const LINE_BYTES_MAX: u64 = 4 << 10;
+pub(crate) const LINE_BYTES_MAX: u64 = 4 << 10;
+
+/// Maximum number of lines before the first message.
+const LINES_MAX: usize = 1_000;
 
 /// The beginning of an agent's first line. The agent's version follows.
 const OPENING: &str = "\0rumormill agent: ";
@@ -32,6 +35,15 @@ pub(crate) fn write(stream: &mut impl Write, message: &impl Serialize) -> io::Re
 }
 
 pub(crate) fn read<T: DeserializeOwned>(stream: &mut impl Read) -> io::Result<T> {
+    decode(&read_bytes(stream)?)
+}
+
+pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
+    postcard::from_bytes(bytes).map_err(invalid_data_error)
+}
+
+/// Reads a message without decoding it.
+pub(crate) fn read_bytes(stream: &mut impl Read) -> io::Result<Vec<u8>> {
     let mut length = [0; 4];
     stream.read_exact(&mut length).map_err(|_| eof_error())?;
     let length = u32::from_be_bytes(length) as usize;
@@ -44,7 +56,8 @@ pub(crate) fn read<T: DeserializeOwned>(stream: &mut impl Read) -> io::Result<T>
     if bytes.len() <= length {
         return Err(eof_error());
     }
-    postcard::from_bytes(&bytes[..length]).map_err(invalid_data_error)
+    bytes.pop();
+    Ok(bytes)
 }
 
 /// Writes the line that precedes an agent's messages.
@@ -64,7 +77,7 @@ pub(crate) fn read_marked_line(
     mark: &str,
     log: impl Fn(&str),
 ) -> io::Result<String> {
-    loop {
+    for _ in 0..LINES_MAX {
         let mut line = Vec::new();
         stream.by_ref().take(LINE_BYTES_MAX).read_until(LINE_END, &mut line)?;
         if line.is_empty() {
@@ -79,6 +92,7 @@ pub(crate) fn read_marked_line(
             return Ok(marked.trim_end().to_owned());
         }
     }
+    Err(io::Error::other("its host prints text without end"))
 }
 
 fn eof_error() -> io::Error {
@@ -119,6 +133,7 @@ mod tests {
         write(&mut cut, &"one").expect("a vector takes everything");
         cut.pop();
         assert_eq!(kind(&cut), Err(ErrorKind::UnexpectedEof));
+        assert!(read_opening(&mut io::BufReader::new(io::repeat(b'x')), |_| ()).is_err());
         assert!(read_opening(&mut b"Permission denied\n".as_slice(), |_| ()).is_err());
     }
 }

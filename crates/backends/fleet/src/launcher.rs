@@ -5,9 +5,11 @@ use std::{
     os::unix::process::CommandExt,
     path::PathBuf,
     process::{Command, Stdio},
+    sync::Arc,
 };
 
 use anyhow::anyhow;
+use rumormill_harness::OUTAGE_MAX;
 use rustix::io::Errno;
 use tracing::info;
 
@@ -31,7 +33,7 @@ pub enum Launcher {
     Local(usize),
     /// OpenSSH starts an agent on each host.
     Ssh {
-        /// Destinations that `ssh` accepts.
+        /// Destinations that `ssh` accepts. Each can end with a port, as in `user@host:2222`.
         hosts: Vec<String>,
         /// Replaces the user's configuration file.
         config: Option<PathBuf>,
@@ -86,13 +88,38 @@ impl Launcher {
     }
 }
 
+/// Nobody can answer prompts, an unreachable host must be reported soon, and no ssh may stay in the background.
+const SSH_UNATTENDED: [&str; 5] =
+    ["-T", "-oBatchMode=yes", "-oConnectTimeout=10", "-oControlPersist=no", "-oRemoteCommand=none"];
+
+/// A host gets no way into the user's machine, whatever the configuration says.
+const SSH_NO_FORWARDING: [&str; 4] =
+    ["-oForwardAgent=no", "-oForwardX11=no", "-oClearAllForwardings=yes", "-oTunnel=no"];
+
+/// The seconds between two checks of a silent connection by ssh.
+const SSH_ALIVE_SECONDS: u64 = 10;
+
 fn ssh(agent: &[&str], host: &str, config: Option<&str>) -> AgentCommand {
-    // Nobody can answer prompts. An unreachable host must be reported soon, and no ssh may stay in the background.
-    let options =
-        ["-T", "-oBatchMode=yes", "-oConnectTimeout=10", "-oServerAliveInterval=3", "-oControlPersist=no"];
+    let interval = format!("-oServerAliveInterval={SSH_ALIVE_SECONDS}");
+    let count = format!("-oServerAliveCountMax={}", OUTAGE_MAX.as_secs() / SSH_ALIVE_SECONDS);
+    let (destination, port) = split_port(host);
     let agent = line(agent.iter().copied());
-    let words = ["ssh"].into_iter().chain(config).chain(options).chain(["--", host, &agent]);
+    let mut words = vec!["ssh"];
+    words.extend(config.into_iter().chain(SSH_UNATTENDED).chain(SSH_NO_FORWARDING));
+    words.extend(port.into_iter().flat_map(|port| ["-p", port]));
+    words.extend([&interval, &count, "--", &destination, &agent]);
     command(host.to_owned(), words)
+}
+
+/// Splits `user@host:2222` or `[::1]:2222`. An IPv6 address without brackets and a URL stay as they are.
+fn split_port(host: &str) -> (String, Option<&str>) {
+    match host.rsplit_once(':') {
+        _ if host.contains("://") => (host.to_owned(), None),
+        Some((name, port)) if name.ends_with(']') || !name.contains(':') => {
+            (name.replace(['[', ']'], ""), Some(port))
+        }
+        _ => (host.replace(['[', ']'], ""), None),
+    }
 }
 
 fn srun(agent: &[&str], number: usize, has_job: bool, options: &[String]) -> AgentCommand {
@@ -106,7 +133,7 @@ fn srun(agent: &[&str], number: usize, has_job: bool, options: &[String]) -> Age
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct AgentCommand {
     /// Name of the agent's host for messages.
-    name: String,
+    pub(crate) name: String,
     words: Vec<String>,
 }
 
@@ -119,7 +146,7 @@ impl AgentCommand {
     ///
     /// # Errors
     /// If the command cannot be started.
-    pub(crate) fn start(&self, program: Option<OwnProgram>, log: fn(&str)) -> anyhow::Result<AgentPipe> {
+    pub(crate) fn start(&self, program: Option<Arc<OwnProgram>>, log: fn(&str)) -> anyhow::Result<AgentPipe> {
         let mut command = Command::new(&self.words[0]);
         command.args(&self.words[1..]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         // Ctrl-C must only reach the coordinator, so the command gets its own process group.
@@ -129,7 +156,7 @@ impl AgentCommand {
         let input = child.stdin.take().expect("it is piped");
         let output = child.stdout.take().expect("it is piped");
         let process = Some(AgentProcess::new(child, self.name.clone(), program, log)?);
-        Ok(AgentPipe { name: self.name.clone(), input: Box::new(input), output: Box::new(output), process })
+        Ok(AgentPipe { input: Box::new(input), output: Box::new(output), process })
     }
 }
 
@@ -185,6 +212,17 @@ mod tests {
         for launcher in [Launcher::Local(1), ssh, slurm] {
             let line = launcher.commands(&["rumormill".into()], Some("rumormill=debug"), 0)[0].to_string();
             assert!(line.contains("rumormill agent --log=rumormill=debug"), "{line}");
+        }
+    }
+
+    #[test]
+    fn a_host_can_name_its_port() {
+        for (host, name, port) in [
+            ("me@a:2222", "me@a", Some("2222")),
+            ("[fd00::1]:22", "fd00::1", Some("22")),
+            ("fd00::1", "fd00::1", None),
+        ] {
+            assert_eq!(split_port(host), (name.to_owned(), port));
         }
     }
 

@@ -13,7 +13,6 @@
 use std::{
     hash::{BuildHasher, RandomState},
     thread,
-    time::Duration,
 };
 
 use rumormill_harness::ClusterError;
@@ -33,16 +32,15 @@ mod pipe;
 
 pub use agent::{AgentError, AgentOptions, Hosting, Interface, Launch, LocalHosting, serve};
 pub use backend::{Fleet, HostOptions, Processes};
-pub use cluster::{FleetCluster, FleetSpec, OnLoss};
+pub use cluster::{FleetCluster, FleetSpec};
 pub use launcher::{Launcher, PodTemplate, Pods};
 pub use message::Setup;
-pub use pipe::AgentPipe;
-
-/// A connection without incoming data is lost after this time. The agent then ends, and the coordinator gives it up.
-const SILENCE_MAX: Duration = Duration::from_secs(7);
+pub use pipe::{AgentPipe, AgentStart};
 
 /// Starts a thread. Fails if the operating system refuses it.
-fn spawn(work: impl FnOnce() + Send + 'static) -> Result<thread::JoinHandle<()>, ClusterError> {
+fn spawn<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<thread::JoinHandle<T>, ClusterError> {
     thread::Builder::new().spawn(work).map_err(ClusterError::NoThread)
 }
 

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use rumormill_harness::{BootStamps, Capabilities, ContentQuery, ContentReport};
-use rumormill_metrics::LoadReport;
+use rumormill_metrics::{HostEnvironment, LoadReport};
 use rumormill_net::tls::real::Seal;
 use rumormill_protocol::{IpVersion, NodeId, Time, Value};
 use serde::{Deserialize, Serialize};
@@ -53,7 +53,7 @@ pub(crate) enum AgentRequest {
         seal: Seal,
     },
     Act(ActionsForm),
-    /// The agent answers at this time of its clock. 0 means immediately.
+    /// The agent answers at this time of the reference clock, or of its own clock if it knows none. 0 means immediately.
     Ask {
         id: OrderId,
         due_ns: u64,
@@ -88,6 +88,8 @@ pub(crate) struct OrderId {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Question {
     Snapshot,
+    /// A snapshot for the live view and the time series. It can be [missed](Answer::MissedLook).
+    Look,
     SentBytes(IpVersion),
     BeginLoad,
     Load,
@@ -106,6 +108,10 @@ pub(crate) enum Question {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Answer {
     Snapshot(SnapshotForm),
+    /// Has the load of the last second.
+    Look(SnapshotForm, LoadForm),
+    /// The question came too late for its time.
+    MissedLook,
     /// The bytes that each node has sent, with headers.
     SentBytes(Vec<u64>),
     BeginLoad,
@@ -148,6 +154,7 @@ pub(crate) enum Reply {
     GotValues,
     Prepared {
         location: Location,
+        environment: Option<Box<HostEnvironment>>,
         addresses: Vec<SocketAddr>,
         listeners: Option<Listeners>,
     },

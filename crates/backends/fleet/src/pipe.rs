@@ -1,23 +1,35 @@
 use std::{
-    io::{BufRead, BufReader, Read, Write},
+    io::{self, BufRead, BufReader, Read, Write},
     process::{Child, ExitStatus},
+    sync::Arc,
     thread::{self, JoinHandle},
     time::{Duration, Instant},
 };
 
 use rumormill_harness::ClusterError;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use tracing::debug;
 
-use crate::{delivery::OwnProgram, spawn};
+use crate::{delivery::OwnProgram, frame::LINE_BYTES_MAX, spawn};
 
 /// The time in which a process must end after SIGTERM.
 const END_WITHIN: Duration = Duration::from_secs(5);
 
-/// The standard input and output of an agent.
-pub struct AgentPipe {
+/// The coordinator shows at most this much of a host's standard error.
+const LOG_BYTES_MAX: u64 = 16 << 20;
+
+/// The way to start one agent.
+pub struct AgentStart {
     /// Name of the agent's host for messages.
     pub name: String,
+    /// Whether the start is a login over ssh. Only few of them run at a time, and a failed one is repeated.
+    pub is_login: bool,
+    /// Starts the agent.
+    pub start: Box<dyn FnMut() -> anyhow::Result<AgentPipe>>,
+}
+
+/// The standard input and output of an agent.
+pub struct AgentPipe {
     /// The agent's standard input.
     pub input: Box<dyn Write + Send>,
     /// The agent's standard output.
@@ -31,10 +43,10 @@ pub struct AgentProcess {
     child: Child,
     /// Name of the agent's host.
     host: String,
-    /// Passes on the lines of its standard error.
-    log: Option<JoinHandle<()>>,
+    /// Passes on the lines of its standard error, and returns the last one.
+    log: Option<JoinHandle<String>>,
     /// The program that the host can ask for before the agent starts.
-    pub(crate) program: Option<OwnProgram>,
+    pub(crate) program: Option<Arc<OwnProgram>>,
 }
 
 impl AgentProcess {
@@ -42,18 +54,30 @@ impl AgentProcess {
     pub(crate) fn new(
         mut child: Child,
         name: String,
-        program: Option<OwnProgram>,
+        program: Option<Arc<OwnProgram>>,
         log: fn(&str),
     ) -> Result<Self, ClusterError> {
-        let lines = child.stderr.take().map(BufReader::new);
+        let errors = child.stderr.take().expect("it is piped");
         let mut process = Self { child, host: name.clone(), log: None, program };
-        process.log = Some(spawn(move || {
-            for line in lines.into_iter().flat_map(|lines| lines.split(b'\n')).map_while(Result::ok) {
-                // ssh ends its lines with a carriage return, which must not get into the log.
-                log(&format!("{name}: {}", String::from_utf8_lossy(&line).trim_end()));
-            }
-        })?);
+        process.log = Some(spawn(move || pass_on(errors, |line| log(&format!("{name}: {line}"))))?);
         Ok(process)
+    }
+
+    /// Ends the process, and returns the last line of its standard error. That can say why the agent has failed.
+    pub(crate) fn finish(&mut self) -> String {
+        self.terminate();
+        let log = self.log.take();
+        let begun = Instant::now();
+        while self.poll_exit().is_none() || log.as_ref().is_some_and(|log| !log.is_finished()) {
+            if begun.elapsed() > END_WITHIN {
+                debug!(host = self.host, "killing a process that does not end");
+                kill_group(&mut self.child);
+                return String::new();
+            }
+            thread::sleep(Duration::from_millis(5));
+        }
+        debug!(host = self.host, status = ?self.child.try_wait(), "the process of an agent has ended");
+        log.and_then(|log| log.join().ok()).unwrap_or_default()
     }
 
     /// The exit status, if the process has ended.
@@ -72,20 +96,44 @@ impl AgentProcess {
 
 impl Drop for AgentProcess {
     fn drop(&mut self) {
-        self.terminate();
-        let begun = Instant::now();
-        // The last lines can say why the agent has failed.
-        while self.poll_exit().is_none() || self.log.as_ref().is_some_and(|log| !log.is_finished()) {
-            if begun.elapsed() > END_WITHIN {
-                debug!(host = self.host, "killing a process that does not end");
-                let _ = self.child.kill();
-                let _ = self.child.wait();
-                return;
-            }
-            thread::sleep(Duration::from_millis(5));
+        self.finish();
+    }
+}
+
+/// Kills a child that has its own process group, with all its children.
+pub(crate) fn kill_group(child: &mut Child) {
+    // Both fail if the processes have just ended.
+    let _ = kill_process_group(Pid::from_child(child), Signal::KILL);
+    let _ = child.wait();
+}
+
+/// Passes on the beginning of each line, up to a limit, and reads the stream to its end. Returns the last line.
+fn pass_on(mut stream: impl Read, log: impl Fn(&str)) -> String {
+    let mut shown = BufReader::new(stream.by_ref().take(LOG_BYTES_MAX));
+    let mut last = String::new();
+    let mut line = Vec::new();
+    while let Ok(1..) = shown.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line) {
+        // ssh ends its lines with a carriage return, which must not get into the log.
+        String::from_utf8_lossy(&line).trim_end().clone_into(&mut last);
+        log(&last);
+        if !line.ends_with(b"\n") && shown.skip_until(b'\n').is_err() {
+            break;
         }
-        if let Some(status) = self.poll_exit() {
-            debug!(host = self.host, %status, "the process of an agent has ended");
-        }
+        line.clear();
+    }
+    if let Ok(bytes @ 1..) = io::copy(&mut stream, &mut io::sink()) {
+        log(&format!("{bytes} further bytes are not shown"));
+    }
+    last
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_without_end_is_cut() {
+        let last = pass_on(io::repeat(b'x').take(400_000_000), |line| assert!(line.len() <= 4_096));
+        assert_eq!(last.len(), 4_096);
     }
 }

@@ -271,7 +271,7 @@ impl Cluster for LocalCluster {
             sent.add(shard_sent);
         }
         let nodes = in_node_order(answers.into_iter().map(|(_, looks)| looks).collect());
-        Ok(Look { sent, nodes, lag: self.lag()?, kernel_drops: self.watch.look().drops })
+        Ok(Look { sent, nodes, lag: self.lag()?, kernel_drops: self.watch.look().drops, busiest_host: None })
     }
 
     fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {

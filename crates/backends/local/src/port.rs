@@ -37,6 +37,7 @@ pub(crate) struct Port {
     held: Option<VecDeque<QueuedPacket>>,
     numbers: Arc<Numbers>,
     offloaded_packets: u64,
+    foreign_packets: u64,
 }
 
 /// A packet in the modelled network.
@@ -74,7 +75,7 @@ impl Port {
         egress: Egress<QueuedPacket>,
         numbers: Arc<Numbers>,
     ) -> Self {
-        Self { socket, reader, egress, held: None, numbers, offloaded_packets: 0 }
+        Self { socket, reader, egress, held: None, numbers, offloaded_packets: 0, foreign_packets: 0 }
     }
 
     /// Stops incoming packets, and queues outgoing ones.
@@ -131,8 +132,8 @@ impl Port {
         }
     }
 
-    /// Removes the next packet from the modelled network, before its time. Returns this time, the receiver and the bytes. Answers to
-    /// other programs go directly into the train.
+    /// Removes the next packet from the modelled network, before its time. Returns this time, the receiver and the bytes. Packets to
+    /// other addresses go directly into the train.
     pub(crate) fn take_under_way(&mut self, train: &mut Train) -> Option<(Time, NodeId, Box<[u8]>)> {
         loop {
             let arrives_at = self.egress.poll_timeout()?;
@@ -186,6 +187,14 @@ impl Port {
 
     /// Passes on the waiting packets with their senders. The shard wakes the node again if more packets wait, or when the next one arrives.
     pub(crate) fn receive(&mut self, inbox: &mut Inbox, mut deliver: impl FnMut(SocketAddr, BytesMut)) {
+        // QUIC would answer a stranger, and the answers would count as bandwidth.
+        let mut deliver = |source, packet| {
+            if self.numbers.contains_key(&source) {
+                deliver(source, packet);
+            } else {
+                self.foreign_packets += 1;
+            }
+        };
         let (socket, waker) = match &mut self.reader {
             Reader::Polled { socket, waker } => (socket, waker),
             Reader::Fed(packets) => {
@@ -222,5 +231,6 @@ impl Port {
     pub(crate) fn add_traffic_to(&self, now: Time, traffic_counters: &mut TrafficCounters) {
         self.egress.add_traffic_to(now, traffic_counters);
         traffic_counters.offloaded_packets += self.offloaded_packets;
+        traffic_counters.foreign_packets += self.foreign_packets;
     }
 }

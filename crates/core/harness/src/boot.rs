@@ -7,7 +7,7 @@ use rumormill_protocol::{
 };
 
 use crate::{
-    Action, BootStamps, Look, TimedEvent,
+    Action, BootStamps, Look, Phase, TimedEvent,
     load::{entries, warm_entries},
     observer::ObservedCluster,
     progress::Ticker,
@@ -44,6 +44,9 @@ pub(crate) fn boot(
     report: &mut BootReport,
     record: &mut dyn FnMut(TimedEvent),
 ) -> Result<(), Abort> {
+    if !ticker.is_remote {
+        ticker.begin(Phase::Boot, cluster.now(), None);
+    }
     let mut contacts = cluster.contacts();
     // The remaining nodes join later.
     contacts.truncate(scenario.cluster.nodes);
@@ -58,6 +61,7 @@ pub(crate) fn boot(
     let common = Arc::new(warm_boot(scenario, &contacts));
     let mut looks = Looks::new(cluster.now(), contacts.len(), scenario, report);
     // Remote nodes get their commands ahead, so that near and distant ones start together.
+    cluster.await_connections();
     let first_at = cluster.earliest_action();
     let delay = first_at - cluster.now();
     for seed in seeds {
@@ -76,6 +80,11 @@ pub(crate) fn boot(
     }
     // Times count from the start of the last node.
     looks.began_at = cluster.now() + delay;
+    if ticker.is_remote {
+        // The boot begins when the commands take effect, and not when they leave.
+        ticker.advance_cluster(&mut **cluster, looks.began_at)?;
+        ticker.begin(Phase::Boot, first_at, None);
+    }
     looks.wait(cluster, ticker, record)?;
     let stamps = cluster.boot_stamps()?;
     looks.record_stamps(if has_discovery { looks.began_at } else { first_at }, &stamps);

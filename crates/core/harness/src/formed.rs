@@ -34,7 +34,6 @@ impl Formed {
     ) -> Result<(), Abort> {
         let newcomers = scenario.cluster.nodes.min(cluster.nodes())..cluster.nodes();
         ticker.set_presence(newcomers.map(|number| NodeId(number as u32)), false);
-        ticker.begin(Phase::Boot, cluster.now(), None);
         let mut roles = BTreeMap::new();
         let mut initial = BTreeMap::new();
         let mut record = |timed: TimedEvent| {

@@ -40,8 +40,8 @@ pub use experiment::Experiment;
 pub use factory::{NodeFactory, how_many};
 pub use failure::Error;
 pub use machine::{
-    Contention, LoadMeter, MEMORY_SHARE, Pulse, Resources, SPARE_DESCRIPTORS, busy_share, cores, environment,
-    interface_counters, room_for, set_jobs, usable_cores,
+    Contention, Gauge, LoadMeter, MEMORY_SHARE, Pulse, Resources, SPARE_DESCRIPTORS, busy_share, cores,
+    environment, interface_counters, room_for, set_jobs, usable_cores,
 };
 #[cfg(unix)]
 pub use machine::{Lock, raise_descriptor_limit};
@@ -50,7 +50,7 @@ pub use observer::Observer;
 pub use pool::{parallel_map, pool, repeat};
 pub use progress::{Light, LiveStatus, LiveWrites, NEW_LOGS, Progress, Silent, Strain};
 pub use registry::{Registry, SpecialNodes};
-pub use remote::{RemoteCluster, Timetable};
+pub use remote::{OUTAGE_MAX, RemoteCluster, Timetable};
 pub use runner::BootedCluster;
 pub use steps::Steps;
 pub use variant::{MeasuredVariant, Variant};

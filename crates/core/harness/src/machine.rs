@@ -19,8 +19,7 @@ pub use environment::environment;
 pub(crate) use kernel::descriptor_limit;
 #[cfg(unix)]
 pub use kernel::raise_descriptor_limit;
-pub(crate) use load::Gauge;
-pub use load::{LoadMeter, busy_share};
+pub use load::{Gauge, LoadMeter, busy_share};
 #[cfg(unix)]
 pub use lock::Lock;
 pub use proc::interface_counters;

@@ -47,6 +47,13 @@ impl<'a> ObservedCluster<'a> {
         self.cluster.remote().map_or(now, |remote| remote.clock() + remote.latency())
     }
 
+    /// Waits for the end of an outage, if the cluster is remote.
+    pub(crate) fn await_connections(&mut self) {
+        if let Some(remote) = self.cluster.remote() {
+            remote.await_connections();
+        }
+    }
+
     /// The time of the state that the next look returns.
     pub(crate) fn look_time(&mut self) -> Time {
         let now = self.cluster.now();

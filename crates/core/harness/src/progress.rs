@@ -71,7 +71,7 @@ pub struct Silent;
 impl Progress for Silent {}
 
 /// The state of a run at one moment.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct LiveStatus {
     /// The time since the run began.
     pub at: Time,
@@ -97,6 +97,8 @@ pub struct LiveStatus {
     pub writes: Option<LiveWrites>,
     /// The load of the machine. `None` in virtual time.
     pub strain: Option<Strain>,
+    /// The host whose CPU and memory `strain` shows. `None` for this machine.
+    pub busiest_host: Option<String>,
 }
 
 /// The writes between two looks at a run.
@@ -280,6 +282,9 @@ impl<'a> Ticker<'a> {
             cluster.advance_to(end)?;
             self.progress.clock(end - self.began_at);
             self.check_interruption()?;
+            if cluster.remote().is_some_and(|remote| remote.has_lost_agent()) {
+                return Err(Abort::Interrupted);
+            }
             let took = began.elapsed();
             if took > CHECK_EVERY {
                 let share = CHECK_EVERY.as_secs_f64() / took.as_secs_f64();
@@ -354,6 +359,8 @@ impl<'a> Ticker<'a> {
             delivered_writes: recent.map_or(0.0, |recent| recent.delivered_writes),
             convergence_p99_us: recent.and_then(|recent| recent.convergence_p99_us),
         });
+        let (busiest_host, load) = look.busiest_host.clone().unzip();
+        let load = load.or_else(|| self.gauge.as_mut().map(Gauge::take_report));
         self.progress.tick(&LiveStatus {
             at: now,
             phase: self.phase,
@@ -366,10 +373,8 @@ impl<'a> Ticker<'a> {
             nodes_agreed,
             left: self.time_left(now),
             writes: recent.map(|recent| LiveWrites::new(&recent, now - self.last)),
-            strain: self
-                .gauge
-                .as_mut()
-                .map(|gauge| Strain::from_load(lag_p99_us, &gauge.take_report(), dropped_share)),
+            strain: load.map(|load| Strain::from_load(lag_p99_us, &load, dropped_share)),
+            busiest_host,
         });
         self.last = now;
         self.last_wire_bytes = wire_bytes;
@@ -430,7 +435,7 @@ mod tests {
 
     impl Progress for Seen {
         fn tick(&mut self, snapshot: &LiveStatus) {
-            self.0.push(*snapshot);
+            self.0.push(snapshot.clone());
         }
     }
 

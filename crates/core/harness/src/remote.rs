@@ -4,11 +4,13 @@ use std::{ops::Range, time::Duration};
 
 use rumormill_protocol::{IpVersion, Time};
 
-use crate::ClusterError;
+/// A connection may be silent for this time, and the nodes get their schedule this far ahead. TCP doubles its pauses, so it can need 60 s to
+/// get over an outage of 30 s.
+pub const OUTAGE_MAX: Duration = Duration::from_secs(90);
 
 /// The additions of a [`Cluster`](crate::Cluster) whose nodes run in other processes. The distance must not show in the result.
 ///
-/// So the runner works at two times. It sends actions seconds ahead of the [`clock`](Self::clock). It records behind the clock, at
+/// So the runner works at two times. It sends actions far ahead of the [`clock`](Self::clock). It records behind the clock, at
 /// [`Cluster::now`](crate::Cluster::now): all reports until this time have arrived.
 pub trait RemoteCluster {
     /// The present time at the nodes.
@@ -21,10 +23,13 @@ pub trait RemoteCluster {
     fn order(&mut self, timetable: &Timetable);
 
     /// Sends the waiting actions, and waits for a moment for the reports until this time. Returns whether all have arrived.
-    ///
-    /// # Errors
-    /// If the cluster cannot continue.
-    fn poll_reports(&mut self, until: Time) -> Result<bool, ClusterError>;
+    fn poll_reports(&mut self, until: Time) -> bool;
+
+    /// Waits until each connection has carried a message in both directions. Call it before actions that cannot leave far ahead.
+    fn await_connections(&mut self);
+
+    /// Whether some nodes are out of reach for good. The time of the cluster stands still from then on, and the run must end.
+    fn has_lost_agent(&self) -> bool;
 
     /// The time of the state that [`Cluster::look`](crate::Cluster::look) returns. The nodes report it at regular times.
     fn looked_at(&self) -> Time;

@@ -1,3 +1,4 @@
+mod ahead;
 mod crashes;
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
@@ -31,12 +32,6 @@ const INSPECTED_AT_ONCE: usize = 256;
 /// Up to this cluster size, the final inspection covers all members. In larger clusters it covers only
 /// members that failed or were ever suspected.
 const ALL_PAIRS_NODES: usize = 2_000;
-
-/// A remote cluster gets its actions this long before they have to leave. So a hiccup of this process or of a connection delays none.
-const LEAD: Duration = Duration::from_secs(3);
-
-/// Actions are sent at most this far ahead of the reports. That limits the queues of a connection that is too slow.
-const UNREPORTED_MAX: Duration = Duration::from_secs(12);
 
 /// Interval at which a cluster in real time is asked whether it has caught up with its first writes.
 const CATCH_UP_INTERVAL: Duration = Duration::from_secs(1);
@@ -112,6 +107,7 @@ impl<'a> BootedCluster<'a> {
     ) -> Result<(VariantResult, Recording), ClusterError> {
         // A remote cluster needs time to answer, so this comes before the timetable.
         let surviving_writes = self.surviving_initial_writes(scenario)?;
+        self.cluster.await_connections();
         self.state.at = self.cluster.earliest_action();
         self.ticker.plan(&scenario.phases);
         let mut recorder = Recorder::new(scenario, &self.state);
@@ -139,7 +135,7 @@ impl<'a> BootedCluster<'a> {
         let state = run.recorder.continued_state(run.cluster.now());
         let (mut variant, recording) = run.recorder.finish(&ending, run.ticker.take_series());
         self.state = state;
-        self.is_interrupted = is_interrupted;
+        self.is_interrupted = is_interrupted || variant.has_lost_host();
         if let Some(problem) = self.values.problem() {
             variant.verdict.add(problem);
         }
@@ -246,6 +242,7 @@ impl Run<'_, '_> {
         let phases = &self.scenario.phases;
         if let Some(remote) = self.cluster.remote() {
             remote.order(&self.timetable);
+            self.send_ahead_until_reported(self.timetable.start)?;
         }
         let start = self.timetable.start;
         self.ticker.begin(Phase::WarmUp, start, Some(phases.warm_up));
@@ -357,31 +354,6 @@ impl Run<'_, '_> {
             }
         }
         Ok(())
-    }
-
-    /// Waits for the reports of a remote cluster until `stop`. Meanwhile the actions keep leaving, so a slow agent delays no other one.
-    fn send_ahead_until_reported(&mut self, stop: Time) -> Result<(), Abort> {
-        let run_end = self.timetable.measured.end + self.scenario.phases.cool_down;
-        loop {
-            let horizon = (self.cluster.earliest_action() + LEAD).min(stop + UNREPORTED_MAX).min(run_end);
-            while let Some(due) = self.dispatcher.next_at().filter(|&at| at < horizon) {
-                let clock = self.cluster.remote().map_or(due, |remote| remote.clock());
-                let Some(Dispatch { at, actions, note }) = self.dispatcher.pop(due, clock, self.values)
-                else {
-                    continue;
-                };
-                match note {
-                    Note::Request(request) => self.sent_requests.push_back((at, request)),
-                    Note::Transition(transition) => self.sent_transitions.push_back((at, transition)),
-                    Note::Nothing => {}
-                }
-                self.act_on_all(at, actions)?;
-            }
-            if self.cluster.remote().map_or(Ok(true), |remote| remote.poll_reports(stop))? {
-                return Ok(());
-            }
-            self.ticker.check_interruption()?;
-        }
     }
 
     fn act_on_all(&mut self, at: Time, actions: Vec<(NodeId, Action)>) -> Result<(), Abort> {

@@ -2,7 +2,7 @@ use crate::ClusterError;
 
 /// Why a run ends early.
 pub(crate) enum Abort {
-    /// The user interrupted the run. The measurements so far are kept.
+    /// The user interrupted the run, or a host was lost. The measurements so far are kept.
     Interrupted,
     /// The cluster cannot continue.
     Failed(ClusterError),

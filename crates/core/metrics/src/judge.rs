@@ -75,7 +75,7 @@ pub struct Conditions {
     pub learning: Option<Learning>,
     /// Number of usual seed nodes, if a fault stopped all of them together and others replaced them.
     pub replaced_seeds: Option<u64>,
-    /// Packets that nodes received since their start, and that no node had sent.
+    /// Packets from outside the cluster, since the start of the nodes.
     pub foreign_packets: u64,
     /// Observations of a cluster in real time. `None` in virtual and stepped time, which do not depend on the speed of
     /// the machine.
@@ -133,10 +133,15 @@ pub struct RealTime {
     pub has_programs: bool,
     /// Whether the agents have their own hosts. Problems then name the host.
     pub has_hosts: bool,
+    /// The share of packets that the network between hosts may lose.
+    pub real_loss_max: f64,
 }
 
 /// Decides whether the metrics of a variant can be trusted. Each problem is named once.
 pub fn judge(variant: &VariantResult, conditions: &Conditions) -> Verdict {
+    if variant.has_lost_host() {
+        return hosts::lost_hosts(variant);
+    }
     let mut verdict = Verdict::default();
     judge_completeness(&mut verdict, variant, conditions);
     judge_machine(&mut verdict, variant, conditions);
@@ -154,6 +159,9 @@ pub fn judge(variant: &VariantResult, conditions: &Conditions) -> Verdict {
 
 /// Decides whether the detection of crash rounds can be trusted. Their traffic and their data are no part of the result.
 pub(crate) fn judge_crashes(rounds: &VariantResult, conditions: &Conditions) -> Verdict {
+    if rounds.has_lost_host() {
+        return hosts::lost_hosts(rounds);
+    }
     let mut verdict = Verdict::default();
     judge_completeness(
         &mut verdict,
@@ -174,7 +182,8 @@ fn judge_machine(verdict: &mut Verdict, variant: &VariantResult, conditions: &Co
         machine::judge(verdict, variant, real_time, conditions);
         if let Some(fleet) = &variant.fleet {
             hosts::judge_actions(verdict, fleet, real_time);
-            hosts::judge_loss(verdict, fleet);
+            hosts::judge_loss(verdict, fleet, real_time.real_loss_max);
+            delay::judge_clocks(verdict, variant, fleet.time_uncertainty_us);
         }
     } else if variant.clock.is_some() {
         machine::packets(verdict, variant, conditions, None);

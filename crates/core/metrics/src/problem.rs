@@ -142,8 +142,14 @@ pub enum Problem {
     // The hosts of a fleet.
     /// Writes or faults reached the nodes of a host late.
     LateActions { severity: Severity, host: String, late_us: u64 },
-    /// The real network lost test packets to or from a host.
-    NetworkLoss { severity: Severity, host: String, direction: Direction, packets: LostPackets },
+    /// The real network lost test packets to or from one host, or between all.
+    NetworkLoss { severity: Severity, host: Option<(Direction, String)>, packets: LostPackets },
+    /// The coordinator gave up an agent, whose last report came at this time of the run.
+    LostHost { host: String, at_us: u64, why: String },
+    /// Some times are shorter than the error of the clocks.
+    UncertainClocks { severity: Severity, uncertainty_us: u64 },
+    /// The coordinator needed this multiple of the measured phase to record it.
+    SlowCoordinator { busy_share: f64 },
     /// A problem of a machine, on the worst host of a fleet. `others` are as bad. It has the code of `problem`.
     OnHost { host: String, others: Vec<String>, problem: Box<Problem> },
 }
@@ -189,6 +195,7 @@ impl Problem {
             | Self::NothingMeasured
             | Self::IncompleteBoot { .. }
             | Self::LostNodes { .. }
+            | Self::LostHost { .. }
             | Self::ProgramEnded { .. }
             | Self::NoWriteScheduled
             | Self::NoWriteMade { .. } => Severity::Invalid,
@@ -199,6 +206,7 @@ impl Problem {
             | Self::Throttled { severity, .. }
             | Self::MemoryWaits { severity, .. }
             | Self::KernelDrops { severity, .. }
+            | Self::UncertainClocks { severity, .. }
             | Self::LateActions { severity, .. }
             | Self::NetworkLoss { severity, .. } => *severity,
             Self::OnHost { problem, .. } => problem.severity(),
@@ -208,7 +216,7 @@ impl Problem {
 
     /// Whether the run ended before everything was measured.
     pub(crate) const fn is_unfinished(&self) -> bool {
-        matches!(self, Self::Interrupted | Self::MissingVariant { .. })
+        matches!(self, Self::Interrupted | Self::LostHost { .. } | Self::MissingVariant { .. })
     }
 }
 

@@ -250,10 +250,24 @@ impl VariantResult {
 
     /// Whether the value of a metric describes the protocol. Tables mark all other values.
     pub fn trusts(&self, metric: &Metric) -> bool {
+        if self.is_within_clock_error(metric) {
+            return false;
+        }
         match self.verdict.machine_delay_us {
             Some(delay_us) => !metric.value(self).is_some_and(|value| metric.is_delayed(value, delay_us)),
             None => self.verdict.trusts(metric.basis),
         }
+    }
+
+    /// Whether a metric is a time between two hosts, and is shorter than the error of their clocks.
+    pub fn is_within_clock_error(&self, metric: &Metric) -> bool {
+        let Some(fleet) = &self.fleet else { return false };
+        metric.value(self).is_some_and(|value| metric.is_below_clock_error(value, fleet.time_uncertainty_us))
+    }
+
+    /// Whether the run ended early, because the coordinator lost an agent.
+    pub fn has_lost_host(&self) -> bool {
+        self.fleet.iter().flat_map(|fleet| &fleet.agents).any(|agent| agent.lost)
     }
 
     /// The mean number of bytes on the wire per node and second.

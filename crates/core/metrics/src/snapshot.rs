@@ -5,7 +5,7 @@ use rumormill_protocol::{IpVersion, Time, Unreported};
 use rumormill_scenario::{Clock, Scenario};
 use serde::{Deserialize, Serialize};
 
-use crate::{Histogram, Shortcut, Stall};
+use crate::{Histogram, LoadReport, Shortcut, Stall};
 
 /// The counters of a cluster at one moment.
 #[derive(Clone, Debug, Default)]
@@ -73,13 +73,15 @@ pub struct Look {
     pub lag: Histogram,
     /// Packets that the kernel dropped since the run began, because a socket buffer was full.
     pub kernel_drops: u64,
+    /// The name and the recent load of the busiest host. `None` if the nodes run on this machine.
+    pub busiest_host: Option<(String, LoadReport)>,
 }
 
 impl From<CounterSnapshot> for Look {
     fn from(snapshot: CounterSnapshot) -> Self {
         let sent = snapshot.total();
         let nodes = snapshot.nodes.iter().map(NodeSnapshot::look).collect();
-        Self { sent, nodes, lag: snapshot.lag, kernel_drops: snapshot.kernel_drops }
+        Self { sent, nodes, lag: snapshot.lag, kernel_drops: snapshot.kernel_drops, busiest_host: None }
     }
 }
 

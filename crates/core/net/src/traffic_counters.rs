@@ -77,6 +77,8 @@ pub struct TrafficCounters {
     /// Packets that crossed the kernel together with an earlier one (segmentation offload). They count in `packets`, but the kernel counts
     /// neither them nor their headers.
     pub offloaded_packets: u64,
+    /// Packets from addresses outside the cluster. They count nowhere else.
+    pub foreign_packets: u64,
     /// Packets received that belong to no connection and open none.
     pub garbage_packets: u64,
     /// Messages received that could not be decoded.
@@ -127,7 +129,8 @@ macro_rules! parts {
             handshakes_failed,
             udp_wire_bytes,
             missing_header_bytes,
-            offloaded_packets
+            offloaded_packets,
+            foreign_packets
         )
     };
     ($traffic_counters:expr, $($single:ident),+) => {{

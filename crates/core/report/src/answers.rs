@@ -138,7 +138,12 @@ fn all_answers(result: &RunResult, has_ratio: bool) -> String {
         VerdictStatus::Saturated if result.verdict.trusts(Basis::Bytes) => {
             answers.retain(|answer| answer.question == BANDWIDTH);
             let which = if result.verdict.machine_delay_us.is_some() { "short" } else { "the" };
-            Some(format!("This machine was too busy, so {which} times are not valid."))
+            let cause = if result.verdict.machine_delay_us == Some(0) {
+                "The clocks of the hosts are too uncertain"
+            } else {
+                "This machine was too busy"
+            };
+            Some(format!("{cause}, so {which} times are not valid."))
         }
         VerdictStatus::Saturated => {
             return "This machine was too slow for the run. The metrics are not valid.".to_owned();

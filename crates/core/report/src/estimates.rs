@@ -187,7 +187,10 @@ impl VariantRuns<'_> {
 
     /// Whether the estimate of a metric comes only from runs in which it is valid.
     pub(crate) fn trusts(&self, metric: &Metric) -> bool {
-        self.is_valid() || self.runs.iter().all(|(_, outline)| outline.trusts(metric))
+        let counted = self.runs.iter().map(|(_, outline)| outline);
+        counted
+            .filter(|outline| outline.verdict.is_valid() || !self.is_valid())
+            .all(|outline| outline.trusts(metric))
     }
 
     /// A metric over the valid runs. If no run is valid, over all runs.

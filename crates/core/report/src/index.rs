@@ -64,6 +64,9 @@ pub struct VariantOutline {
     /// The delay of the machine, if it is the only reason of the verdict. It spoils only short times.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub machine_delay_us: Option<u64>,
+    /// The largest error of a time between two hosts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_uncertainty_us: Option<u64>,
     /// The clock of real nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock: Option<Clock>,
@@ -230,6 +233,7 @@ fn outline(variant: &VariantResult, metrics: &[&Metric]) -> VariantOutline {
         verdict: variant.verdict.status,
         only_times: variant.verdict.only_times,
         machine_delay_us: variant.verdict.machine_delay_us,
+        time_uncertainty_us: variant.fleet.as_ref().map(|fleet| fleet.time_uncertainty_us),
         clock: variant.clock,
         leaves_out: variant.leaves_out.clone(),
         metrics: shown,
@@ -242,6 +246,13 @@ fn outline(variant: &VariantResult, metrics: &[&Metric]) -> VariantOutline {
 impl VariantOutline {
     /// Whether the value of a metric describes the protocol.
     pub(crate) fn trusts(&self, metric: &Metric) -> bool {
+        if let Some(error_us) = self.time_uncertainty_us
+            && self
+                .metric_value(&metric.path)
+                .is_some_and(|value| metric.is_below_clock_error(value, error_us))
+        {
+            return false;
+        }
         match self.machine_delay_us {
             Some(delay_us) => {
                 !self.metric_value(&metric.path).is_some_and(|value| metric.is_delayed(value, delay_us))

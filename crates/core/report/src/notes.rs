@@ -26,9 +26,7 @@ pub(crate) fn notes(result: &RunResult, detail: Detail) -> String {
     let mut notes = match verdict.status {
         VerdictStatus::Valid => "Verdict: valid\n".to_owned(),
         status if verdict.machine_delay_us.is_some() => {
-            format!(
-                "Verdict: {status}. The machine delayed the times marked !. All other metrics are valid.\n"
-            )
+            format!("Verdict: {status}. The times marked ! are not valid. All other metrics are.\n")
         }
         status if verdict.only_times => {
             format!(

@@ -43,8 +43,8 @@ pub struct ScenarioBuilder {
     files: Option<(PathBuf, ReadText)>,
 }
 
-/// Reads a text file.
-pub type ReadText = fn(&Path) -> Result<String, ReadTextError>;
+/// Reads the text file with this name in a directory.
+pub type ReadText = fn(&Path, &str) -> Result<String, ReadTextError>;
 
 /// The reason why a text file cannot be read. The caller adds the name of the file.
 #[derive(Debug, thiserror::Error)]
@@ -91,7 +91,7 @@ impl ScenarioBuilder {
                 "a text with the table itself, because pages and published results name no files",
             ));
         };
-        match read(&directory.join(text)) {
+        match read(directory, text) {
             Ok(read) => Ok((text.to_owned(), read)),
             Err(error) => Err(ScenarioError::conflict(key, format!("is {text:?}"), &error.to_string())),
         }

@@ -240,7 +240,7 @@ fn an_unknown_key_is_reported_with_the_most_similar_one() {
         let keys = "at, kind, nodes, between, over, for, host, address, reading, every, during, timing, direction, loss, delay, longest, drift";
         assert_eq!(refusal([setting]), format!("unknown key {nearest}; a fault has {keys}"));
     }
-    let all = "; [network] has ip, latency, jitter, loss, burst, rate, down, reorder, duplicate, congestion_control";
+    let all = "; [network] has ip, latency, jitter, loss, burst, rate, down, reorder, duplicate, real_loss_max, congestion_control";
     assert!(refusal(["network.delay=1s"]).ends_with(all), "latency is not similar to delay");
     let mut builder = testing::builder();
     let error = builder.overlay("[net]\nloss = 0.1\nlatency = \"1ms\"").expect_err("no such table");

@@ -121,6 +121,7 @@ fn has_use(scenario: &Scenario, table: &str, key: &str) -> bool {
             scenario.network.latency == SIMULATED_LATENCY || !scenario.has_all_latencies()
         }
         ("network", "burst") => scenario.network.loss > 0.0,
+        ("network", "real_loss_max") => scenario.run.on.has_hosts(),
         ("network", "congestion_control") => scenario.run.on.has_host_tcp(),
         ("workload", "write_bytes") => scenario.uses_write_bytes() || has_one_size && has_values,
         ("workload", "burst_interval" | "in_turn") => scenario.peak_writes_per_second() > 0.0,

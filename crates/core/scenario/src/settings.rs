@@ -189,6 +189,8 @@ settings! {
         reorder: f64 = 0.0, SHARE;
         /// Share of packets that arrive twice.
         duplicate: f64 = 0.0, SHARE;
+        /// Share of packets that the real network between hosts may lose. A higher loss makes the result invalid.
+        real_loss_max: f64 = 0.001, SHARE;
         /// TCP's congestion control between programs (`--program`). Only they use the TCP of the host.
         congestion_control: CongestionControl = CongestionControl::Reno, CongestionControl::RANGE;
     }

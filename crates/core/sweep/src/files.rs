@@ -3,6 +3,7 @@
 mod directory;
 mod failure;
 pub mod index;
+pub mod inside;
 pub mod inventory;
 pub mod logs;
 mod new_directory;
@@ -13,4 +14,4 @@ mod text;
 pub use directory::{Existing, RunDirectory, write};
 pub use failure::{failed, unusable};
 pub use new_directory::NewDirectory;
-pub use text::read_text;
+pub use text::{read_text, read_text_inside};

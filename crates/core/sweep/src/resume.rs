@@ -9,7 +9,7 @@ use rumormill_scenario::differences;
 use crate::{
     Plan,
     files::{
-        RunDirectory,
+        RunDirectory, inside,
         result::{self, RESULT, SCENARIO},
     },
 };
@@ -20,7 +20,9 @@ pub(crate) fn finished_result(
     directory: &RunDirectory,
     run: &str,
 ) -> Result<Option<RunResult>, Error> {
-    let file = directory.path().join(run).join(RESULT);
+    let file = inside::path(directory.path(), run)
+        .map_err(|error| cannot_resume(directory.path(), &error.to_string()))?
+        .join(RESULT);
     if !file.exists() {
         return Ok(None);
     }
@@ -54,7 +56,10 @@ pub(crate) fn finished_result(
 /// The directory that a resumed sweep continues: the latest one in `home` with the same scenario.
 pub(crate) fn latest_directory(plan: &Plan<'_>, home: &RunDirectory) -> Result<RunDirectory, Error> {
     for aside in home.all_aside().into_iter().rev() {
-        if fs::read_to_string(aside.path().join(SCENARIO)).is_ok_and(|there| there == plan.file) {
+        if inside::path(aside.path(), SCENARIO)
+            .and_then(fs::read_to_string)
+            .is_ok_and(|there| there == plan.file)
+        {
             return Ok(aside);
         }
     }
@@ -65,7 +70,7 @@ pub(crate) fn latest_directory(plan: &Plan<'_>, home: &RunDirectory) -> Result<R
 /// Returns an error if the directory contains the runs of another scenario.
 fn check_same_scenario(plan: &Plan<'_>, directory: &RunDirectory) -> Result<(), Error> {
     let path = directory.path();
-    let there = match fs::read_to_string(path.join(SCENARIO)) {
+    let there = match inside::path(path, SCENARIO).and_then(fs::read_to_string) {
         Ok(there) => there,
         Err(error)
             if error.kind() == ErrorKind::NotFound && directory.is_empty().is_ok_and(|empty| empty) =>

@@ -8,7 +8,7 @@ use rumormill_report::{Choice, Index, MergedHistograms, choices, junit::Suite, k
 
 use crate::{
     Destination, SweepProgress,
-    files::{Existing, RunDirectory, inventory, read_text, result::SCENARIO, save},
+    files::{Existing, RunDirectory, inventory, read_text_inside, result::SCENARIO, save},
     plan::{Plan, Run},
     resume,
     task::{self, Task},
@@ -84,7 +84,9 @@ pub(crate) fn collect(
                 run.directory
             ));
             let file = |name: &str| {
-                Ok(read_text(&directory.path().join(&run.directory).join(name)).ok().map(String::into_bytes))
+                Ok(read_text_inside(directory.path(), &format!("{}/{name}", run.directory))
+                    .ok()
+                    .map(String::into_bytes))
             };
             let records = kept(&result, file)
                 .map_or_else(|_| vec![Record::default(); result.variants.len()], |kept| kept.records);

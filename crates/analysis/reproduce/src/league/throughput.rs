@@ -214,7 +214,11 @@ fn cells(variant: &VariantLoad) -> Vec<String> {
         Bottleneck::Cpu => "a node's CPU",
         Bottleneck::Protocol => "the protocol",
         Bottleneck::Unknown => "unknown",
-        Bottleneck::Limit | Bottleneck::Machine | Bottleneck::Generator | Bottleneck::None => "-",
+        Bottleneck::Limit
+        | Bottleneck::Coordinator
+        | Bottleneck::Machine
+        | Bottleneck::Generator
+        | Bottleneck::None => "-",
     };
     let values = [
         Some(if rate > 0.0 { variant.sustained() } else { "below 1 write/s".to_owned() }),

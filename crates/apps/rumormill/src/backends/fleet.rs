@@ -9,7 +9,7 @@ use std::{
 use anyhow::{Context, ensure};
 use clap::{ArgAction, Args, ValueEnum};
 use rumormill_config::yaml_as_json;
-use rumormill_fleet::{Fleet, HostOptions, Interface, Launcher, OnLoss, PodTemplate, Pods};
+use rumormill_fleet::{Fleet, HostOptions, Interface, Launcher, PodTemplate, Pods};
 use rumormill_harness::Error;
 use rumormill_local::PortRange;
 use rumormill_scenario::{BackendKind, Scenario};
@@ -43,22 +43,13 @@ pub(crate) enum Engine {
     Kubernetes,
 }
 
-/// The reaction to a lost agent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum OnLost {
-    /// The run ends, with exit code 5
-    End,
-    /// The run goes on without the nodes of that agent, and its result is not valid
-    GoOn,
-}
-
 /// Options that describe a fleet.
 #[derive(Debug, Default, Args)]
 pub(crate) struct FleetOptions {
     /// Program that starts the agents [default: ssh]
     #[arg(long, value_name = "ENGINE", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) engine: Option<Engine>,
-    /// Runs the nodes on these hosts: a,b,c, or @FILE with one host per line
+    /// Runs the nodes on these hosts: a,b,user@c:2222, or @FILE with one host per line
     #[arg(long, value_name = "HOSTS", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) hosts: Option<String>,
     /// UDP ports of the nodes, such as 40000-50000, for the rule of a firewall [default: any]
@@ -70,13 +61,10 @@ pub(crate) struct FleetOptions {
     /// Number of agents [default: one per host]
     #[arg(long, value_name = "A", help_heading = FLEET_HEADING, hide_short_help = true, value_parser = values::count_up_to(AGENTS_MAX))]
     pub(crate) agents: Option<usize>,
-    /// Action when an agent is lost: end the run, or go-on without its nodes [default: end]
-    #[arg(long, value_name = "WHAT", help_heading = FLEET_HEADING, hide_short_help = true, hide_possible_values = true)]
-    pub(crate) on_lost_agent: Option<OnLost>,
-    /// Longest wait for the agents, such as 5m [default: 1m]
+    /// Longest wait for the agents, such as 1h [default: 10m]
     #[arg(long, value_name = "TIME", help_heading = FLEET_HEADING, hide_short_help = true, value_parser = values::time)]
     pub(crate) wait: Option<Duration>,
-    /// Path of rumormill on the agents' hosts [default: the one in their PATH. Over ssh, a host that lacks this version gets a copy]
+    /// Path of rumormill on the agents' hosts [default: the one in their PATH. Over ssh, a host that lacks this very program gets a copy]
     #[arg(long, value_name = "PATH", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) agent_program: Option<String>,
     /// Configuration file for ssh
@@ -131,7 +119,6 @@ impl FleetOptions {
             Self { namespace: Some(_), .. } => Some("--namespace"),
             Self { pod_template: Some(_), .. } => Some("--pod-template"),
             Self { agents: Some(_), .. } => Some("--agents"),
-            Self { on_lost_agent: Some(_), .. } => Some("--on-lost-agent"),
             Self { wait: Some(_), .. } => Some("--wait"),
             Self { agent_program: Some(_), .. } => Some("--agent-program"),
             Self { ssh_config: Some(_), .. } => Some("--ssh-config"),
@@ -167,7 +154,7 @@ impl FleetOptions {
     pub(crate) fn fleet(&self, scenario: &str, force: bool) -> Result<Fleet, Error> {
         let engine = self.engine.unwrap_or(Engine::Ssh);
         self.refuse_stray(engine)?;
-        let wait = self.wait.unwrap_or(Duration::from_secs(60));
+        let wait = self.wait.unwrap_or(Duration::from_secs(600));
         let launcher = match engine {
             Engine::Ssh => Launcher::Ssh { hosts: self.ssh_hosts()?, config: self.ssh_config.clone() },
             Engine::Slurm => Launcher::Slurm { agents: self.agents()?, options: self.srun.clone() },
@@ -182,12 +169,10 @@ impl FleetOptions {
                 start_seconds: wait.as_secs(),
             }),
         };
-        let on_loss = if self.on_lost_agent == Some(OnLost::GoOn) { OnLoss::GoOn } else { OnLoss::End };
         Ok(Fleet {
             launcher,
             program: self.agent_program.clone(),
             host: HostOptions { ports: self.ports, interface: self.interface.clone(), force },
-            on_loss,
             wait,
             version: VERSION,
             log: output::print_error,

@@ -9,7 +9,7 @@ use std::{
 
 use clap::Args;
 use rumormill_fleet::{AgentOptions, LocalHosting};
-use rumormill_harness::{Error, Registry};
+use rumormill_harness::{Error, OUTAGE_MAX, Registry};
 use rumormill_sweep::files::failed;
 
 use crate::{backends::fleet::VERSION, exit_code::DONE, options::values};
@@ -30,7 +30,8 @@ pub(crate) fn run(args: &AgentArgs, registry: &Registry) -> Result<u8, Error> {
     if io::stdin().is_terminal() {
         return Err(Error::BadInput("agents are started by rumormill run --hosts a,b,c".into()));
     }
-    let options = AgentOptions { version: VERSION.to_owned(), clock_ahead: args.clock_ahead };
+    let options =
+        AgentOptions { version: VERSION.to_owned(), silence_max: OUTAGE_MAX, clock_ahead: args.clock_ahead };
     let (input, output) =
         streams().map_err(|error| failed("cannot use standard input and output", &error))?;
     match rumormill_fleet::serve(&options, &mut LocalHosting::new(registry), input, output) {

@@ -16,7 +16,7 @@ use rumormill_protocol::{NodeId, Unreported};
 use rumormill_sweep::{
     SweepProgress,
     files::{
-        read_text,
+        read_text_inside,
         result::{self, RESULT},
     },
 };
@@ -136,7 +136,7 @@ fn collect_runs(directory: &Path, runs: &mut Vec<PathBuf>) {
         return runs.push(directory.to_owned());
     }
     let inside = fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
-    let mut inside: Vec<_> = inside.filter(|path| path.is_dir()).collect();
+    let mut inside: Vec<_> = inside.filter(|path| path.is_dir() && !path.is_symlink()).collect();
     inside.sort();
     for path in &inside {
         collect_runs(path, runs);
@@ -152,7 +152,7 @@ fn kept_find<'a>(
     if args.node.is_some() || args.write.is_some() || args.at.is_some() {
         return None;
     }
-    let text = read_text(&directory.join(KeptFind::NAME)).ok()?;
+    let text = read_text_inside(directory, KeptFind::NAME).ok()?;
     let anomaly = serde_json::from_str::<KeptFind>(&text).ok()?.anomaly?;
     // Another run can have replaced the result.
     let variant = result.variants.iter().find(|variant| variant.anomalies.contains(&anomaly))?;
@@ -223,7 +223,7 @@ fn print_beliefs(
         }
     };
     let events =
-        read_text(&directory.join("events.csv")).map_err(|error| Error::BadInput(error.to_string()))?;
+        read_text_inside(directory, "events.csv").map_err(|error| Error::BadInput(error.to_string()))?;
     let beliefs: Vec<_> =
         events.lines().skip(1).filter_map(|row| Belief::parse(row, &variant.name, about)).collect();
     if json {

@@ -1,7 +1,9 @@
 //! The command `view`: a page that shows a cluster, and simulates it after each click.
 
 use std::{
-    fs,
+    collections::BTreeMap,
+    fs::File,
+    io::{BufRead, BufReader, Read},
     path::{Path, PathBuf},
     sync::{
         Arc, Mutex,
@@ -22,14 +24,14 @@ use humantime::format_duration;
 use rumormill_harness::{Error, Interrupted, Progress, Registry};
 use rumormill_metrics::RunResult;
 use rumormill_protocol::LIBRARY;
-use rumormill_report::{Index, PAGE};
+use rumormill_report::{Index, PAGE, exports};
 use rumormill_scenario::ScenarioBuilder;
 use rumormill_sweep::files::{
-    logs, read_text,
+    logs, read_text_inside,
     result::{RESULT, SCENARIO},
 };
 use rumormill_web::{Page, Part, outline, simulate, story};
-use serde::Deserialize;
+use serde::{Deserialize, de::IgnoredAny};
 use serde_json::{Value, json};
 
 use crate::{
@@ -193,7 +195,7 @@ fn routes(args: &ViewArgs, registry: &Registry, queue: SyncSender<PageRequest>) 
     let (mut start, kept) = first_view(args, registry)?;
     if args.at.is_some() || args.node.is_some() {
         let shown = match &kept {
-            Some(kept) => read_text(&kept.directory.join(SCENARIO))
+            Some(kept) => read_text_inside(&kept.directory, SCENARIO)
                 .map_err(|error| Error::BadInput(error.to_string()))?,
             None => start["scenario"].as_str().unwrap_or_default().to_owned(),
         };
@@ -308,7 +310,15 @@ fn open_result(directory: &Path, registry: &Registry) -> Result<(Value, Option<K
         }
     }
     if !runs.is_empty() {
-        return Ok((json!({"runs": runs}), Some(KeptResult { directory: directory.to_owned(), result })));
+        // The page in the directory can come from a stranger.
+        let stored = results::StoredRun::read(directory)?;
+        let page =
+            exports(&result, &stored.json, &stored.kept.records).into_iter().find(|file| file.name == PAGE);
+        let report = page.map(|file| String::from_utf8_lossy(&file.content).into_owned()).unwrap_or_default();
+        return Ok((
+            json!({"runs": runs}),
+            Some(KeptResult { directory: directory.to_owned(), result, report }),
+        ));
     }
     let cannot_show = |problem: Error| {
         Error::BadInput(format!(
@@ -316,8 +326,7 @@ fn open_result(directory: &Path, registry: &Registry) -> Result<(Value, Option<K
             directory.display()
         ))
     };
-    let (scenario, against) =
-        scenario_and_difference(&directory.join(SCENARIO), &result, registry).map_err(cannot_show)?;
+    let (scenario, against) = scenario_and_difference(directory, &result, registry).map_err(cannot_show)?;
     if !result.backend.has_virtual_time() {
         output::print_error(
             "the page simulates this scenario; to see the real nodes, measure them again with --watch",
@@ -328,12 +337,14 @@ fn open_result(directory: &Path, registry: &Registry) -> Result<(Value, Option<K
 
 /// The scenario of the first variant, and how the second one differs.
 fn scenario_and_difference(
-    path: &Path,
+    directory: &Path,
     result: &RunResult,
     registry: &Registry,
 ) -> Result<(String, String), Error> {
     let mut builder = registry.builder();
-    builder.overlay(&read_text(path).map_err(|error| Error::BadInput(error.to_string()))?)?;
+    builder.overlay(
+        &read_text_inside(directory, SCENARIO).map_err(|error| Error::BadInput(error.to_string()))?,
+    )?;
     let mut other = String::new();
     if let Some(second) = result.variants.get(1) {
         if let Some(own) = replay::own_setting(result, &result.variants[0]) {
@@ -347,11 +358,15 @@ fn scenario_and_difference(
     Ok((simulated_scenario_text(builder, registry)?, other))
 }
 
+/// The page gets at most this much of a file with changes.
+const CHANGES_BYTES_MAX: u64 = 1 << 30;
+
 /// A result with the changes of its nodes.
 #[derive(Clone)]
 struct KeptResult {
     directory: PathBuf,
     result: RunResult,
+    report: String,
 }
 
 impl KeptResult {
@@ -359,12 +374,24 @@ impl KeptResult {
     fn send(mut self, name: String) -> Response {
         let (lines, answer) = Lines::answer();
         thread::spawn(move || {
-            let changes = logs::changes(&self.directory, &name).and_then(|path| fs::read(path).ok());
-            lines.send_bytes(&changes.unwrap_or_default())?;
+            let changes = logs::changes(&self.directory, &name).and_then(|path| File::open(path).ok());
+            let parts = changes
+                .into_iter()
+                .flat_map(|file| BufReader::new(file.take(CHANGES_BYTES_MAX)).lines().map_while(Result::ok));
+            for line in parts.filter(|line| is_part_of_run(line)) {
+                lines.send_bytes((line + "\n").as_bytes())?;
+            }
             self.result.variants.retain(|variant| variant.name == name);
-            let report = fs::read_to_string(self.directory.join(PAGE)).unwrap_or_default();
-            lines.send(&json!({"result": self.result, "report": report}))
+            lines.send(&json!({"result": self.result, "report": self.report}))
         });
         answer
     }
+}
+
+/// Whether a line has only the keys that `--watch` writes. Others could give the page a foreign report.
+fn is_part_of_run(line: &str) -> bool {
+    let message = serde_json::from_str::<BTreeMap<String, IgnoredAny>>(line);
+    message.is_ok_and(|message| {
+        message.keys().all(|key| ["outline", "until", "changes", "ended"].contains(&key.as_str()))
+    })
 }

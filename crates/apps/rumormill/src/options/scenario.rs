@@ -9,10 +9,15 @@ use clap::Args;
 use humantime::format_duration;
 use rumormill_config::UserConfig;
 use rumormill_harness::{Error, Registry};
+use rumormill_load::LoadResult;
 use rumormill_metrics::Strategy;
 use rumormill_protocol::parse_bytes_per_second;
+use rumormill_report::Index;
 use rumormill_scenario::{ScenarioBuilder, ValueFile, presets};
-use rumormill_sweep::files::{read_text, result::SCENARIO};
+use rumormill_sweep::files::{
+    read_text, read_text_inside,
+    result::{RESULT, SCENARIO},
+};
 
 use super::{config, lists, value_file, values::time};
 use crate::terminal::output;
@@ -230,7 +235,7 @@ struct NamedOption {
 /// A builder whose options can name files in the current directory.
 pub(crate) fn new_builder(registry: &Registry) -> ScenarioBuilder {
     let mut builder = registry.builder();
-    builder.read_files(Path::new(""), read_text);
+    builder.read_files(Path::new(""), |_, name| read_text(Path::new(name)));
     builder
 }
 
@@ -240,13 +245,22 @@ pub(crate) fn apply_file(builder: &mut ScenarioBuilder, path: &Path) -> Result<(
     if let Some(advice) = advice_for_other_file(path) {
         return Err(Error::BadInput(format!("{name} is not a scenario file, which is TOML: {advice}")));
     }
-    let text = read_text(path).map_err(|problem| {
+    let directory = path.parent().unwrap_or(Path::new(""));
+    let is_in_result = [RESULT, Index::NAME, LoadResult::NAME]
+        .iter()
+        .any(|name| directory.join(name).symlink_metadata().is_ok());
+    let text = if is_in_result {
+        read_text_inside(directory, &path.file_name().unwrap_or_default().to_string_lossy())
+    } else {
+        read_text(path)
+    };
+    let text = text.map_err(|problem| {
         Error::BadInput(format!("{name}: {problem}; {}", advice_for_unreadable_file(path, builder)))
     })?;
-    builder.read_files(path.parent().unwrap_or(Path::new("")), read_text);
+    builder.read_files(directory, read_text_inside);
     let applied = builder.overlay(&text).map_err(|error| Error::BadInput(format!("{name}: {error}")));
     // Options name files in the current directory.
-    builder.read_files(Path::new(""), read_text);
+    builder.read_files(Path::new(""), |_, name| read_text(Path::new(name)));
     applied
 }
 

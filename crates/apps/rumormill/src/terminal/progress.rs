@@ -229,18 +229,18 @@ impl<W: Write> Display<W> {
         if let Some(done) = self.done_share(status) {
             self.advance(done);
         }
-        self.status = Some(*status);
+        self.status = Some(status.clone());
         self.live.record(status);
         self.show(self.line(status), status.elapsed);
     }
 
     /// Shows the time since the phase began, if no status has shown it. A large cluster rarely reports one.
     pub(crate) fn clock(&mut self, elapsed: Duration) {
-        let shown = self.status.map_or(Duration::ZERO, |status| status.elapsed);
+        let shown = self.status.as_ref().map_or(Duration::ZERO, |status| status.elapsed);
         if elapsed < shown + STATUS_AGE_MAX {
             return;
         }
-        let line = match self.status {
+        let line = match self.status.clone() {
             Some(status) => self.line(&LiveStatus { elapsed, ..status }),
             None => format!("{}: {} {} s", self.variant, self.phase, elapsed.as_secs()),
         };
@@ -281,6 +281,7 @@ mod tests {
                         convergence_p50_us: Some(25_000),
                         convergence_p99_us: Some(45_000),
                     }),
+                    busiest_host: None,
                     strain: Some(Strain {
                         busy_share: Some(0.95),
                         lag: Light::Warning,

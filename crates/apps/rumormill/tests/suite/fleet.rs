@@ -208,23 +208,9 @@ fn the_coordinator_forwards_the_log_of_each_agent() {
     }
 }
 
-/// The tests run in parallel, because each waits for a timeout.
 #[test]
-fn lost_processes_are_detected() {
-    let _machine = share_machine();
-    thread::scope(|scope| {
-        let losses = [
-            agents_end_by_themselves_when_the_coordinator_is_killed,
-            a_killed_agent_ends_the_run,
-            a_run_can_continue_without_a_killed_agent,
-        ];
-        for loss in losses.map(|loss| scope.spawn(loss)) {
-            loss.join().expect("it is as it should be");
-        }
-    });
-}
-
 fn agents_end_by_themselves_when_the_coordinator_is_killed() {
+    let _machine = share_machine();
     let mut coordinator = Coordinator::begin("127.0.0.1", &LONG);
     coordinator.wait_for(": boot");
     signal("-KILL", &coordinator.process.id().to_string());
@@ -232,30 +218,63 @@ fn agents_end_by_themselves_when_the_coordinator_is_killed() {
     assert_eq!(code, None);
 }
 
-fn a_killed_agent_ends_the_run() {
-    let mut coordinator = Coordinator::begin("127.0.0.1", &LONG);
-    coordinator.wait_for(": boot");
-    signal("-KILL", &coordinator.agent("b"));
-    let (code, printed) = coordinator.end();
-    assert_eq!(code, Some(5), "{printed}");
-    assert!(printed.contains("lost agent 2 (b)"), "{printed}");
-    assert!(!fs::exists(coordinator.home.path().join("result/result.json")).expect("it can be asked"));
+#[test]
+fn a_killed_agent_leaves_a_result_that_names_its_host() {
+    let _machine = share_machine();
+    let kill_in = |phase| {
+        // The late crash keeps the cool-down busy.
+        let options = ["--seconds", "3", "--set=fault=[{at='2900ms',kind='crash',nodes=1}]"];
+        let mut coordinator = Coordinator::begin("127.0.0.1", &options);
+        coordinator.wait_for(phase);
+        signal("-KILL", &coordinator.agent("b"));
+        let (code, printed) = coordinator.end();
+        assert_eq!(code, Some(3), "{printed}");
+        let result = result(coordinator.home.path());
+        assert!(codes(&result).contains(&"lost-host"), "{}", result["verdict"]);
+        let agents = &result["variants"][0]["fleet"]["agents"];
+        assert!(agents[0]["lost"] == false && agents[1]["lost_at_us"].is_u64(), "{agents}");
+    };
+    thread::scope(|scope| {
+        for phase in [": boot", ": settle", ": warm-up", ": measure", ": cool-down"] {
+            scope.spawn(move || kill_in(phase));
+        }
+    });
 }
 
-fn a_run_can_continue_without_a_killed_agent() {
-    let mut coordinator =
-        Coordinator::begin("127.0.0.1", &[&LONG[..], &["--on-lost-agent", "go-on"]].concat());
-    coordinator.wait_for(": measure");
-    signal("-KILL", &coordinator.agent("a"));
-    coordinator.wait_for(", 3 live nodes, ");
-    signal("-INT", &coordinator.process.id().to_string());
-    let (code, printed) = coordinator.end();
-    assert_eq!(code, Some(3), "{printed}");
-    let result = result(coordinator.home.path());
-    assert_eq!((&result["backend"], &result["verdict"]["status"]), (&"fleet".into(), &"invalid".into()));
-    assert!(codes(&result).contains(&"lost-nodes"), "{}", result["verdict"]);
-    let agents = result["variants"][0]["fleet"]["agents"].as_array().expect("a list").clone();
-    assert_eq!(agents.iter().map(|agent| agent["lost"] == true).collect::<Vec<_>>(), [true, false]);
+/// Runs rumormill with a shell script in place of a tool, and returns its last message. It must fail.
+fn failure_with(tool: &str, script: &str, options: &str) -> String {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let line = format!(
+        "printf '#!/bin/sh\\n%s' \"$1\" >{tool}; chmod +x {tool}; PATH=$PWD:$PATH exec \"$0\" run -n 6 {options}"
+    );
+    let output = Command::new("sh")
+        .args(["-c", &line, BINARY, script])
+        .current_dir(home.path())
+        .output()
+        .expect("there is a shell");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(5), "{printed}");
+    printed.lines().last().unwrap_or_default().to_owned()
+}
+
+#[test]
+fn a_login_is_repeated_until_it_is_denied_and_one_message_names_all_hosts() {
+    let ssh = "while [ $1 != -- ]; do shift; done; echo >>$2; [ $(wc -l <$2) = 2 ] && echo Permission denied >&2; exit 255";
+    let message = failure_with("ssh", ssh, "--hosts a,b,c --agent-program none");
+    assert!(
+        message.contains("3 of 3 agents. a, b, c: ") && message.contains("Permission denied"),
+        "{message}"
+    );
+}
+
+#[test]
+fn a_kubectl_that_hangs_does_not_outlast_the_wait() {
+    let message = failure_with(
+        "kubectl",
+        "[ $1 = delete ] || exec sleep 600",
+        "--engine kubernetes --agents 2 --wait 3s",
+    );
+    assert!(message.contains("no answer within 3 s"), "{message}");
 }
 
 /// The changes to the pod are parsed with the official types and written again. Unknown keys would disappear.
@@ -304,6 +323,7 @@ fn invalid_fleet_options_are_refused() {
         ("run --preset idle --on sim --processes 2", "--processes is an option of the backend local"),
         ("run --preset idle --nodes 2 --processes 3", "each needs at least one node"),
         ("run --preset epidemic --on fleet --hosts a,b", "epidemic"),
+        ("run --hosts a,b --nodes 10k --rate 10k", "the coordinator can record"),
         ("compare --on fleet", "--hosts is missing"),
         ("load --engine slurm", "--agents is missing"),
     ] {

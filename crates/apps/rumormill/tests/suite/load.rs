@@ -232,10 +232,16 @@ fn the_cause_begins_with_the_limit_that_broke() {
         (format!("{SLOW_LINK} --require bandwidth<=1MB/s"), 0, "link", "convergence-p99 <= 1s"),
         (format!("{SLOW_LINK} --require bandwidth<=10kB/s"), 0, "limit", "Your own limit"),
         (
+            format!("{SLOW_LINK} --set workload.joins_per_second=0.1 --max-rate 1 --rate 1"),
+            0,
+            "none",
+            "at least",
+        ),
+        (
             "--on sim -n 10 --set network.rate=4mbit --value-size 60kB --rate 1".to_owned(),
             1,
             "link",
-            "Twice the link",
+            "twice as fast",
         ),
         (
             "--on sim -n 5 --variants full --max-rate 1 --rate 1 --require convergence-p99<=15s".to_owned(),

@@ -4,6 +4,7 @@ use std::{
     fs,
     io::{BufRead, BufReader, Read, Write},
     net::TcpStream,
+    os::unix::fs::symlink,
     path::Path,
     process::{Child, Stdio},
 };
@@ -59,8 +60,10 @@ impl Page {
         let mut answer = String::new();
         stream.read_to_string(&mut answer).expect("text");
         let (head, body) = answer.split_once("\r\n\r\n").expect("a head and a body");
-        for forbids in ["content-security-policy: frame-ancestors 'none'", "x-frame-options: DENY"] {
-            assert!(head.lines().any(|line| line == forbids), "{head}");
+        for forbids in
+            ["content-security-policy: default-src 'self'", "frame-ancestors 'none'", "x-frame-options: DENY"]
+        {
+            assert!(head.lines().any(|line| line.contains(forbids)), "{head}");
         }
         (head.split(' ').nth(1).expect("a status").to_owned(), body.to_owned())
     }
@@ -137,4 +140,48 @@ fn a_watched_run_of_real_nodes_can_be_viewed_again() {
     assert!(wrote > 0 && received == 4 * wrote, "{received} of {wrote}");
     assert_eq!(messages.last().expect("some")["result"]["variants"][0]["name"], "rumormill");
     assert!(page.messages("GET /runs/..", "").iter().all(|message| message["changes"].is_null()));
+}
+
+#[test]
+fn a_foreign_result_brings_no_page_and_reaches_no_file_of_the_user() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let path = |name: &str| home.path().join(name);
+    let printed = |line: &str| {
+        let output = command(home.path(), line).output().expect("the binary runs");
+        (
+            output.status.success(),
+            String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),
+        )
+    };
+    assert!(printed("run --on sim -n 5 -d 2s --out foreign").0);
+    let secret = r#"{"until": "SECRET"}"#;
+    for directory in ["private", "foreign/logs/rumormill", "foreign/logs/file"] {
+        fs::create_dir_all(path(directory)).expect("writable");
+    }
+    fs::write(path("private/changes.jsonl"), secret).expect("writable");
+    fs::write(path("foreign/report.html"), "SECRET").expect("writable");
+    fs::write(path("foreign/logs/rumormill/changes.jsonl"), r#"{"result": {}, "report": "SECRET"}"#)
+        .expect("writable");
+    symlink(path("private/changes.jsonl"), path("foreign/logs/file/changes.jsonl")).expect("writable");
+    symlink(path("private"), path("foreign/logs/directory")).expect("writable");
+    let page = Page::open(home.path(), "view foreign");
+    for name in ["rumormill", "file", "directory"] {
+        let (_, answer) = page.ask(&format!("GET /runs/{name}"), "");
+        assert!(answer.contains("<!DOCTYPE html>") && !answer.contains("SECRET"), "{name}");
+    }
+
+    fs::write(path("foreign/other.toml"), "network.matrix = '../private/changes.jsonl'").expect("writable");
+    assert!(printed("run foreign/other.toml").1.contains("leads out of the directory"));
+    for (name, line) in [
+        ("report.html", "report foreign"),
+        ("series.csv", "report foreign"),
+        ("scenario.toml", "run foreign/scenario.toml"),
+        ("result.json", "diff foreign foreign"),
+    ] {
+        fs::remove_file(path("foreign").join(name)).expect("it was saved");
+        symlink(path("private/changes.jsonl"), path("foreign").join(name)).expect("writable");
+        let (has_succeeded, text) = printed(line);
+        assert!(!has_succeeded && text.contains(name) && !text.contains("SECRET"), "{name}: {text}");
+    }
+    assert_eq!(fs::read_to_string(path("private/changes.jsonl")).expect("it stays"), secret);
 }

@@ -17,7 +17,7 @@ use rumormill_local::SpareSockets;
 use rumormill_net::MAX_PACKET_BYTES;
 use serde::{Deserialize, Serialize};
 
-use super::AgentClock;
+use super::{AgentClock, REPORT_EVERY_NS};
 use crate::{
     clock::{OffsetEstimate, OffsetEstimator},
     cluster::lock,
@@ -148,13 +148,13 @@ impl Probes {
             .collect()
     }
 
-    /// The reference clock minus that of this agent. `None` if no answer has arrived.
+    /// The reference clock minus that of this agent, with its error until the next report. `None` if no answer has arrived.
     pub(super) fn reference(&self) -> Option<OffsetEstimate> {
         let state = lock(&self.0);
         if state.plan.own_index == REFERENCE {
             return Some(OffsetEstimate::default());
         }
-        state.reference.estimate(state.clock.now_ns())
+        state.reference.estimate(state.clock.now_ns() + REPORT_EVERY_NS)
     }
 
     /// Ends the greetings, and begins to send counted packets.

@@ -8,19 +8,23 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
-use rumormill_harness::{Action, Cluster, LoadMeter, TimedEvent};
+use rumormill_harness::{Action, Cluster, Gauge, LoadMeter, TimedEvent};
 use rumormill_metrics::{Histogram, LoadReport};
 use rumormill_protocol::{NodeId, Time, WarmBoot};
 use tracing::{debug, trace};
 
-use super::{AgentClock, probes::Probes};
+use super::{AgentClock, REPORT_EVERY_NS, probes::Probes};
 use crate::{
-    form::{ActionsForm, EVENTS_MAX, EventsForm, InspectionsForm, SnapshotWriter},
+    clock::OffsetEstimate,
+    form::{ActionsForm, EVENTS_MAX, EventsForm, InspectionsForm, SnapshotForm, SnapshotWriter},
     message::{Answer, LoadForm, OrderId, Question, Reply},
 };
 
-/// The longest time between two reports of events.
-const REPORT_EVERY_NS: u64 = 200_000_000;
+/// A look that arrives later than this would show another time than its own.
+const LOOK_LATE_NS_MAX: u64 = 200_000_000;
+
+/// The load of a look covers at least this time, because the kernel counts in coarse ticks.
+const GAUGE_NS_MIN: u64 = 900_000_000;
 
 pub(super) struct Running {
     cluster: Box<dyn Cluster>,
@@ -30,6 +34,8 @@ pub(super) struct Running {
     /// Start of the cluster's time, on the agent's clock.
     origin: Duration,
     probes: Option<Probes>,
+    /// The reference clock minus that of this agent. It holds from one report to the next, for tasks and for events.
+    reference: Option<OffsetEstimate>,
     replies: Sender<Reply>,
     /// The tasks to come, by their due time and their order of arrival.
     schedule: BTreeMap<(u64, u64), Task>,
@@ -41,6 +47,9 @@ pub(super) struct Running {
     snapshot: SnapshotWriter,
     load_meter: Option<LoadMeter>,
     load: LoadReport,
+    gauge: Gauge,
+    /// The last report of the gauge, with its time.
+    recent_load: (u64, LoadReport),
 }
 
 enum Task {
@@ -63,6 +72,7 @@ impl Running {
             nodes,
             warm,
             clock,
+            reference: probes.as_ref().and_then(Probes::reference),
             probes,
             replies,
             schedule: BTreeMap::new(),
@@ -73,13 +83,27 @@ impl Running {
             snapshot: SnapshotWriter::default(),
             load_meter: None,
             load: LoadReport::default(),
+            gauge: Gauge::start(),
+            recent_load: (clock.now_ns(), LoadReport::default()),
         }
     }
 
     /// The time until the next task or report.
     pub(super) fn next_due(&self) -> Duration {
-        let task_ns = self.schedule.first_key_value().map_or(u64::MAX, |((due_ns, _), _)| *due_ns);
+        let task_ns = self
+            .schedule
+            .first_key_value()
+            .map_or(u64::MAX, |((due_ns, _), _)| due_ns.saturating_add_signed(-self.offset_ns()));
         Duration::from_nanos(task_ns.min(self.next_report_ns).saturating_sub(self.clock.now_ns()))
+    }
+
+    fn offset_ns(&self) -> i64 {
+        self.reference.map_or(0, |reference| reference.offset_ns)
+    }
+
+    /// The present time on the clock of the schedule. Tasks wait for minutes, in which the own clock drifts.
+    fn schedule_ns(&self) -> u64 {
+        self.clock.now_ns().saturating_add_signed(self.offset_ns())
     }
 
     pub(super) fn take_actions(&mut self, form: ActionsForm) -> anyhow::Result<()> {
@@ -93,19 +117,23 @@ impl Running {
     }
 
     pub(super) fn take_question(&mut self, id: OrderId, due_ns: u64, question: Question) {
+        if question == Question::Look && self.schedule_ns().saturating_sub(due_ns) > LOOK_LATE_NS_MAX {
+            return self.send(Reply::Answer(id, Answer::MissedLook));
+        }
         self.add(due_ns, Task::Answer(id, question));
     }
 
     fn add(&mut self, due_ns: u64, task: Task) {
         self.arrived += 1;
-        let due_ns = if due_ns == 0 { self.clock.now_ns() } else { due_ns };
+        let due_ns = if due_ns == 0 { self.schedule_ns() } else { due_ns };
         self.schedule.insert((due_ns, self.arrived), task);
     }
 
     /// Carries out the tasks that are due now, and reports if that is due.
     pub(super) fn handle_timeout(&mut self) -> anyhow::Result<()> {
         let now_ns = self.clock.now_ns();
-        while let Some(entry) = self.schedule.first_entry().filter(|entry| entry.key().0 <= now_ns) {
+        let schedule_ns = now_ns.saturating_add_signed(self.offset_ns());
+        while let Some(entry) = self.schedule.first_entry().filter(|entry| entry.key().0 <= schedule_ns) {
             match entry.remove_entry() {
                 ((due_ns, _), Task::Act(node, action)) => self.act(due_ns, node, action)?,
                 (_, Task::Answer(id, question)) => {
@@ -124,7 +152,7 @@ impl Running {
     }
 
     fn act(&mut self, due_ns: u64, node: NodeId, action: Action) -> anyhow::Result<()> {
-        let late_us = self.clock.now_ns().saturating_sub(due_ns) / 1_000;
+        let late_us = self.schedule_ns().saturating_sub(due_ns) / 1_000;
         if matches!(action, Action::Command(_)) {
             self.commands_late.record_value(late_us);
         } else {
@@ -135,12 +163,13 @@ impl Running {
 
     fn answer(&mut self, question: Question) -> anyhow::Result<Answer> {
         Ok(match question {
-            Question::Snapshot => {
-                let mut snapshot = self.cluster.snapshot()?;
-                for stall in &mut snapshot.stalls {
-                    stall.began += self.origin;
+            Question::Snapshot => Answer::Snapshot(self.take_snapshot()?),
+            Question::Look => {
+                let snapshot = self.take_snapshot()?;
+                if self.clock.now_ns() >= self.recent_load.0 + GAUGE_NS_MIN {
+                    self.recent_load = (self.clock.now_ns(), self.gauge.take_report());
                 }
-                Answer::Snapshot(self.snapshot.write(snapshot))
+                Answer::Look(snapshot, LoadForm::new(&self.recent_load.1)?)
             }
             Question::SentBytes(ip) => Answer::SentBytes(self.cluster.sent_wire_bytes(ip)?),
             Question::BeginLoad => {
@@ -178,13 +207,22 @@ impl Running {
         })
     }
 
+    fn take_snapshot(&mut self) -> anyhow::Result<SnapshotForm> {
+        let mut snapshot = self.cluster.snapshot()?;
+        for stall in &mut snapshot.stalls {
+            stall.began += self.origin;
+        }
+        Ok(self.snapshot.write(snapshot))
+    }
+
     /// Sends all events. All tasks until `until_ns` are done.
     fn report(&mut self, until_ns: u64) -> anyhow::Result<()> {
         let mut events = Vec::new();
         self.cluster
             .drain_events(&mut |event| events.push(TimedEvent { at: event.at + self.origin, ..event }));
         trace!(events = events.len(), "sending events");
-        let reference = self.probes.as_ref().and_then(Probes::reference);
+        let reference =
+            std::mem::replace(&mut self.reference, self.probes.as_ref().and_then(Probes::reference));
         loop {
             let rest = events.split_off(events.len().min(EVENTS_MAX));
             let form = postcard::to_stdvec(&EventsForm::from_events(events))?;

@@ -7,8 +7,9 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
-use rumormill_harness::{contacts, raise_descriptor_limit, warm_boot};
+use rumormill_harness::{contacts, environment, raise_descriptor_limit, warm_boot};
 use rumormill_local::{BoundSockets, SpareSockets};
+use rumormill_metrics::{Environment, HostEnvironment};
 use rumormill_net::tls::real::{Authority, Seal};
 use rumormill_protocol::Value;
 use rumormill_scenario::{Scenario, ScenarioBuilder, ValueFile};
@@ -21,6 +22,7 @@ use super::{
     running::Running,
 };
 use crate::{
+    delivery::OwnProgram,
     location::Location,
     message::{AgentRequest, ProbePlan, Reply, Setup},
 };
@@ -147,8 +149,9 @@ impl<'a> AgentServer<'a> {
         let addresses = self.hosting.prepare(&setup, &scenario, sockets)?;
         let listeners = self.spare_sockets.as_ref().map(probes::listeners).transpose()?;
         info!(protocol = setup.protocol, first = setup.first, nodes = setup.nodes, %address, "bound the sockets");
+        let environment = setup.host.is_some().then(|| Box::new(host_environment()));
         self.share = Some((setup, scenario));
-        Ok(Reply::Prepared { location: Location::here(), addresses, listeners })
+        Ok(Reply::Prepared { location: Location::here(), environment, addresses, listeners })
     }
 
     fn probe(&mut self, plan: ProbePlan) -> anyhow::Result<()> {
@@ -174,5 +177,16 @@ impl<'a> AgentServer<'a> {
 
     fn running_mut(&mut self) -> anyhow::Result<&mut Running> {
         self.running.as_mut().context("the nodes do not run")
+    }
+}
+
+fn host_environment() -> HostEnvironment {
+    let Environment { cpu_model, cores, kernel, os, .. } = environment();
+    HostEnvironment {
+        cpu_model,
+        cores,
+        kernel,
+        os,
+        program_sha256: OwnProgram::read().ok().map(|program| program.hash),
     }
 }

@@ -1,14 +1,15 @@
 use std::{
-    io::{self, BufReader, Read, Write},
+    io::{self, BufRead, BufReader, Read, Write},
     sync::{
         Arc, Mutex, MutexGuard, OnceLock,
-        atomic::{AtomicBool, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed},
         mpsc::{self, Receiver, RecvTimeoutError, Sender, SyncSender},
     },
+    thread,
     time::{Duration, Instant},
 };
 
-use rumormill_harness::ClusterError;
+use rumormill_harness::{ClusterError, OUTAGE_MAX};
 use thiserror::Error;
 use tracing::debug;
 
@@ -16,7 +17,7 @@ use super::{FleetSpec, WaitPolicy, lock};
 use crate::{
     AgentPipe,
     clock::OffsetEstimator,
-    delivery::{DeliveryError, OwnProgram},
+    delivery::{CopyProgress, DeliveryError, OwnProgram},
     frame,
     last_input::LastInput,
     message::{AgentRequest, Reply},
@@ -34,10 +35,16 @@ const PING_EVERY: Duration = Duration::from_millis(250);
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The number of replies that can wait for the coordinator. They are the reports of several minutes.
-const REPLIES_MAX: usize = 2_048;
+const REPLIES_MAX: usize = 4_096;
+
+/// The size of the waiting replies from which the reading thread pauses. The agent then keeps its reports.
+const WAITING_BYTES_MAX: usize = 8 << 20;
+
+/// No answer to a ping is longer.
+const PONG_BYTES_MAX: usize = 32;
 
 /// The longest time for one answer.
-pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+pub(super) const ANSWER_WITHIN: Duration = OUTAGE_MAX.saturating_add(Duration::from_secs(30));
 
 /// The reason why the coordinator gives up an agent.
 #[derive(Debug, Error)]
@@ -66,10 +73,11 @@ pub(super) enum ConnectionError {
 /// The connection with an agent. One thread writes, and another one reads.
 pub(super) struct Connection {
     requests: Sender<AgentRequest>,
-    /// The answers, or the reason why the agent is lost.
-    replies: Receiver<Result<Reply, ConnectionError>>,
+    /// The encoded replies, or the reason why the agent is lost.
+    replies: Receiver<Result<Vec<u8>, ConnectionError>>,
     last_input: LastInput,
     shared: Arc<Shared>,
+    reader: thread::JoinHandle<()>,
     process: Option<AgentProcess>,
 }
 
@@ -78,19 +86,24 @@ pub(super) struct Connection {
 struct Shared {
     /// Whether the agent has answered.
     is_open: AtomicBool,
-    /// The last time at which a part of the program left for the host.
-    copied_at: Mutex<Option<Instant>>,
+    /// Whether the host has sent anything.
+    has_output: AtomicBool,
+    copy: Mutex<CopyProgress>,
+    /// The time at which the last answered ping left.
+    answered_ping_ns: AtomicU64,
+    waiting_bytes: AtomicUsize,
     clock: Mutex<OffsetEstimator>,
 }
 
 impl Connection {
     /// Starts both threads. `epoch` is set when the run begins.
     pub(super) fn open(
+        name: String,
         pipe: AgentPipe,
         spec: &FleetSpec,
         epoch: &Arc<OnceLock<Instant>>,
     ) -> Result<Self, ClusterError> {
-        let AgentPipe { name, input, output, process } = pipe;
+        let AgentPipe { input, output, process } = pipe;
         let last_input = LastInput::now();
         let shared = Arc::new(Shared::default());
         let (requests, outbox) = mpsc::channel();
@@ -104,13 +117,13 @@ impl Connection {
             shared: shared.clone(),
         };
         let output = last_input.listen(output);
-        spawn(move || {
+        let reader = spawn(move || {
             if let Err(why) = reader.receive(input, output, outbox, &inbox) {
                 // Sending fails only if the cluster has ended, and then nobody needs the error.
                 let _ = inbox.send(Err(why));
             }
         })?;
-        Ok(Self { requests, replies, last_input, shared, process })
+        Ok(Self { requests, replies, last_input, shared, reader, process })
     }
 
     /// Sends a request. If the agent is lost, waiting for the answer reports it.
@@ -136,8 +149,14 @@ impl Connection {
         wait_policy: &WaitPolicy,
     ) -> Result<Option<Reply>, ConnectionError> {
         match self.replies.recv_timeout(wait) {
-            Ok(Ok(Reply::Failed(why))) => Err(ConnectionError::AgentFailed(why)),
-            Ok(reply) => reply.map(Some),
+            Ok(reply) => {
+                let bytes = reply?;
+                self.shared.waiting_bytes.fetch_sub(bytes.len(), Relaxed);
+                match frame::decode(&bytes)? {
+                    Reply::Failed(why) => Err(ConnectionError::AgentFailed(why)),
+                    reply => Ok(Some(reply)),
+                }
+            }
             Err(RecvTimeoutError::Timeout) if self.is_silent(wait_policy) => {
                 Err(ConnectionError::Silent(self.last_input.silence()))
             }
@@ -179,9 +198,25 @@ impl Connection {
         self.shared.is_open.load(Relaxed)
     }
 
-    /// The time since a part of the program left for the host. `None` if the host needs no copy.
-    pub(super) fn since_copy(&self) -> Option<Duration> {
-        lock(&self.shared.copied_at).map(|at| at.elapsed())
+    /// Whether the host has sent anything. Its login has ended then.
+    pub(super) fn has_output(&self) -> bool {
+        self.shared.has_output.load(Relaxed)
+    }
+
+    pub(super) fn copy_progress(&self) -> CopyProgress {
+        *lock(&self.shared.copy)
+    }
+
+    /// Whether to wait longer for the answer to a ping that left at this time.
+    pub(super) fn awaits_pong(&self, sent_ns: u64, wait_policy: &WaitPolicy) -> bool {
+        self.shared.answered_ping_ns.load(Relaxed) < sent_ns
+            && !self.reader.is_finished()
+            && !self.is_silent(wait_policy)
+    }
+
+    /// Ends the process of this connection, and returns the last line of its standard error.
+    pub(super) fn last_words(&mut self) -> String {
+        self.process.as_mut().map(AgentProcess::finish).unwrap_or_default()
     }
 
     /// The comparison of the agent's clock with that of the run.
@@ -222,7 +257,7 @@ struct AgentReader {
     name: String,
     version: String,
     /// The program that the host can ask for before the agent starts.
-    program: Option<OwnProgram>,
+    program: Option<Arc<OwnProgram>>,
     log: fn(&str),
     epoch: Arc<OnceLock<Instant>>,
     shared: Arc<Shared>,
@@ -235,38 +270,55 @@ impl AgentReader {
         mut input: Box<dyn Write + Send>,
         output: impl Read,
         requests: Receiver<AgentRequest>,
-        replies: &SyncSender<Result<Reply, ConnectionError>>,
+        replies: &SyncSender<Result<Vec<u8>, ConnectionError>>,
     ) -> Result<(), ConnectionError> {
         let mut output = BufReader::new(output);
         let log = |line: &str| (self.log)(&format!("{}: {line}", self.name));
         if let Some(program) = &self.program {
-            program.deliver(&mut input, &mut output, log, || {
-                *lock(&self.shared.copied_at) = Some(Instant::now());
-            })?;
+            self.await_output(&mut output)?;
+            program.deliver(&mut input, &mut output, log, |copy| *lock(&self.shared.copy) = copy)?;
         }
         let epoch = self.epoch.clone();
         // If writing fails, reading fails as well, and tells the coordinator.
         spawn(move || drop(send(input, &requests, &epoch)))?;
+        self.await_output(&mut output)?;
         let version = frame::read_opening(&mut output, log)?;
         debug!(host = self.name, version, "an agent has answered");
         if version != self.version {
             return Err(ConnectionError::OtherVersion { agent: version, coordinator: self.version.clone() });
         }
         loop {
-            match frame::read(&mut output)? {
-                Reply::Pong { sent_ns, clock_ns } => {
-                    self.shared.is_open.store(true, Relaxed);
-                    if let Some((sent_ns, epoch)) = sent_ns.zip(self.epoch.get()) {
-                        let received_ns = epoch.elapsed().as_nanos() as u64;
-                        lock(&self.shared.clock).add(sent_ns, clock_ns, received_ns);
-                    }
-                }
-                reply => {
-                    if replies.send(Ok(reply)).is_err() {
-                        return Ok(());
-                    }
-                }
+            let bytes = frame::read_bytes(&mut output)?;
+            if bytes.len() <= PONG_BYTES_MAX
+                && let Reply::Pong { sent_ns, clock_ns } = frame::decode(&bytes)?
+            {
+                self.note_pong(sent_ns, clock_ns);
+                continue;
             }
+            self.shared.waiting_bytes.fetch_add(bytes.len(), Relaxed);
+            if replies.send(Ok(bytes)).is_err() {
+                return Ok(());
+            }
+            // The connection has the other reference.
+            while self.shared.waiting_bytes.load(Relaxed) > WAITING_BYTES_MAX
+                && Arc::strong_count(&self.shared) > 1
+            {
+                thread::sleep(CHECK_INTERVAL);
+            }
+        }
+    }
+
+    fn await_output(&self, output: &mut impl BufRead) -> io::Result<()> {
+        self.shared.has_output.fetch_or(!output.fill_buf()?.is_empty(), Relaxed);
+        Ok(())
+    }
+
+    fn note_pong(&self, sent_ns: Option<u64>, clock_ns: u64) {
+        self.shared.is_open.store(true, Relaxed);
+        if let Some((sent_ns, epoch)) = sent_ns.zip(self.epoch.get()) {
+            let received_ns = epoch.elapsed().as_nanos() as u64;
+            lock(&self.shared.clock).add(sent_ns, clock_ns, received_ns);
+            self.shared.answered_ping_ns.fetch_max(sent_ns, Relaxed);
         }
     }
 }

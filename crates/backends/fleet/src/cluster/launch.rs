@@ -14,13 +14,15 @@ use rumormill_scenario::{Clock, ValueFile};
 use tracing::info;
 
 use super::{
-    FleetCluster, FleetSpec, LookTimes, OnLoss, WaitPolicy,
-    connection::{ANSWER_WITHIN, Connection, ConnectionError, FIRST_PING_EVERY, FIRST_PINGS},
+    FleetCluster, FleetSpec, LookTimes, WaitPolicy,
+    connection::{ANSWER_WITHIN, ConnectionError, FIRST_PING_EVERY, FIRST_PINGS},
     link::AgentLink,
+    start::start_all,
 };
 use crate::{
-    AgentPipe, Setup,
+    AgentStart, Setup,
     agent::wall_clock,
+    clock::OffsetEstimate,
     location::Location,
     message::{AgentRequest, Listeners, Reply},
 };
@@ -30,23 +32,17 @@ use crate::{
 const LATENCY_RESERVE: Duration = Duration::from_millis(200);
 const LATENCY_RESERVE_PER_NODE: Duration = Duration::from_micros(50);
 
-/// Interval between two checks while the coordinator waits for agents.
-const CHECK_EVERY: Duration = Duration::from_millis(10);
-
-/// Interval at which the coordinator asks whether an agent will never start.
-const HOPE_CHECK_EVERY: Duration = Duration::from_secs(2);
-
 /// A request with values ends after this size. A slow connection then answers each one in time.
 const VALUES_REQUEST_BYTES: usize = 1 << 20;
 
 impl FleetCluster {
-    /// Waits for the agents, assigns the nodes, and starts them. The nodes are idle until they get commands. `say` receives a
+    /// Starts the agents, assigns the nodes, and starts them. The nodes are idle until they get commands. `say` receives a
     /// sentence about each agent.
     ///
     /// # Errors
     /// If not all agents answer in time, or if one cannot run its nodes.
     pub fn launch(
-        agents: Vec<AgentPipe>,
+        agents: Vec<AgentStart>,
         spec: &FleetSpec,
         say: &mut dyn FnMut(&str),
     ) -> Result<Self, ClusterError> {
@@ -55,19 +51,18 @@ impl FleetCluster {
     }
 
     fn assemble(
-        pipes: Vec<AgentPipe>,
+        starts: Vec<AgentStart>,
         spec: &FleetSpec,
         say: &mut dyn FnMut(&str),
     ) -> Result<Self, ClusterError> {
         let epoch = Arc::new(OnceLock::new());
-        let mut agents = Vec::new();
-        let shares = shares(spec.nodes, pipes.len());
-        for (number, (pipe, nodes)) in pipes.into_iter().zip(shares).enumerate() {
-            let name = pipe.name.clone();
-            agents.push(AgentLink::new(number, &name, Connection::open(pipe, spec, &epoch)?, nodes));
-        }
         let wait_policy = WaitPolicy { interrupted: spec.interrupted.clone(), is_launched: false };
-        wait_for(&agents, spec, &wait_policy, say)?;
+        let shares = shares(spec.nodes, starts.len());
+        let connections = start_all(starts, spec, &epoch, &wait_policy, say)?;
+        let mut agents = Vec::new();
+        for (number, ((name, connection), nodes)) in connections.into_iter().zip(shares).enumerate() {
+            agents.push(AgentLink::new(number, &name, connection, nodes));
+        }
         let epoch = *epoch.get_or_init(Instant::now);
         let mut fleet = Self {
             epoch,
@@ -76,7 +71,6 @@ impl FleetCluster {
             addresses: Vec::new(),
             look_times: LookTimes::new(spec.nodes.div_ceil(agents.len().max(1))),
             agents,
-            on_loss: OnLoss::End,
             capabilities: Capabilities { clock: Some(Clock::Real), ..Capabilities::default() },
             latency: LATENCY_RESERVE + LATENCY_RESERVE_PER_NODE * spec.nodes as u32,
             now: Time::ZERO,
@@ -85,7 +79,9 @@ impl FleetCluster {
             orders: BTreeMap::new(),
             orders_sent: 0,
             look: None,
-            failed: None,
+            slept: Duration::ZERO,
+            recording_began: (Time::ZERO, Duration::ZERO),
+            coordinator_busy_share: 0.0,
             here: Location::here(),
             wait_policy,
         };
@@ -102,9 +98,8 @@ impl FleetCluster {
             let Reply::Launched(capabilities) = reply else { return Err(invalid_reply(link)) };
             fleet.capabilities = capabilities;
         }
-        fleet.advance_to(fleet.clock())?;
-        fleet.on_loss = spec.on_loss;
         fleet.wait_policy.is_launched = true;
+        fleet.advance_to(fleet.clock())?;
         Ok(fleet)
     }
 
@@ -157,11 +152,14 @@ impl FleetCluster {
         let mut all_listeners = Vec::new();
         for (link, reply) in self.agents.iter_mut().zip(replies) {
             match reply {
-                Reply::Prepared { location, addresses, listeners } if addresses.len() == link.nodes.len() => {
+                Reply::Prepared { location, environment, addresses, listeners }
+                    if addresses.len() == link.nodes.len() =>
+                {
                     link.result.host.clone_from(&location.host);
                     link.result.address =
                         addresses.first().map(|address| address.ip().to_string()).unwrap_or_default();
                     link.location = location;
+                    link.result.environment = environment.map(|environment| *environment);
                     info!(host = link.result.host, address = link.result.address, nodes = ?link.nodes, "{} is ready", link.name);
                     book.extend(addresses);
                     all_listeners.push(listeners);
@@ -202,6 +200,9 @@ impl FleetCluster {
             thread::sleep(FIRST_PING_EVERY);
         }
         let now = self.own_clock_ns();
+        if let [only] = &mut self.agents[..] {
+            only.reference = Some(OffsetEstimate::default());
+        }
         if self.agents.iter().all(|link| link.reference.is_some()) {
             self.reference_offset_ns =
                 self.agents.first().and_then(|link| link.estimate(now)).map(|first| first.offset_ns);
@@ -215,56 +216,6 @@ impl FleetCluster {
         self.note_clocks();
         Ok(())
     }
-}
-
-/// Waits until all agents have answered.
-fn wait_for(
-    agents: &[AgentLink],
-    spec: &FleetSpec,
-    wait_policy: &WaitPolicy,
-    say: &mut dyn FnMut(&str),
-) -> Result<(), ClusterError> {
-    let begun = Instant::now();
-    let mut hoped_at = begun;
-    let mut open = vec![false; agents.len()];
-    let mut has_announced_copy = false;
-    while open.contains(&false) {
-        for (number, link) in agents.iter().enumerate() {
-            if link.connection.is_open() && !open[number] {
-                open[number] = true;
-                let connected = open.iter().filter(|is_open| **is_open).count();
-                say(&format!("{} has connected, {connected} of {}", link.name, agents.len()));
-            }
-            link.connection
-                .next_reply(Duration::ZERO, wait_policy)
-                .map_err(|why| cannot_start(link, &why))?;
-        }
-        let since_copy = agents.iter().filter_map(|link| link.connection.since_copy()).min();
-        if since_copy.is_some() && !std::mem::replace(&mut has_announced_copy, true) {
-            say("copying this program to the hosts that lack it");
-        }
-        if hoped_at.elapsed() > HOPE_CHECK_EVERY {
-            if (spec.is_hopeless)() {
-                return Err(ClusterError::Fleet("the agents cannot start".to_owned()));
-            }
-            hoped_at = Instant::now();
-        }
-        if (spec.interrupted)() {
-            return Err(ClusterError::Interrupted);
-        }
-        // A copy of the program can take long, so the wait starts again with each of its parts.
-        if since_copy.unwrap_or(begun.elapsed()) > spec.wait {
-            let silent: Vec<_> =
-                agents.iter().filter(|link| !link.connection.is_open()).map(|link| &*link.name).collect();
-            let seconds = spec.wait.as_secs();
-            return Err(ClusterError::Fleet(format!(
-                "no answer within {seconds} s from {}",
-                silent.join(", ")
-            )));
-        }
-        thread::sleep(CHECK_EVERY);
-    }
-    Ok(())
 }
 
 fn cannot_start(link: &AgentLink, why: &ConnectionError) -> ClusterError {

@@ -5,7 +5,7 @@ use std::{
 };
 
 use rumormill_harness::{Action, CounterSnapshot, TimedEvent};
-use rumormill_metrics::{AgentResult, Histogram};
+use rumormill_metrics::{AgentResult, Histogram, LoadReport};
 use rumormill_protocol::{NodeId, Time};
 
 use super::{
@@ -19,27 +19,33 @@ use crate::{
     message::{AgentRequest, Answer, OrderId, Question, Reply},
 };
 
+/// The number of an agent's events that can wait for the recorder. An honest agent has those of a fifth of a second here.
+const UNDRAINED_EVENTS_MAX: usize = 1 << 22;
+
 /// The coordinator's data about one agent.
 pub(super) struct AgentLink {
     pub(super) name: String,
     pub(super) location: Location,
     pub(super) connection: Connection,
     pub(super) nodes: Range<usize>,
-    pub(super) lost: bool,
     /// The agent in the result, as far as it is known.
     pub(super) result: AgentResult,
     actions: Actions,
-    /// The last due time of each [`Stream`], on the run's clock and on the agent's clock.
-    last_due: [(Time, u64); 3],
+    /// The clock of the agent's schedule minus that of the run. It never changes, so tasks keep their order.
+    schedule_offset_ns: Option<i64>,
     /// The questions without an answer.
     awaited: BTreeSet<OrderId>,
     pub(super) answers: BTreeMap<OrderId, Received>,
     /// The events that were not drained yet.
     pub(super) events: Vec<TimedEvent>,
     /// All events until this time have arrived.
-    reported_until: Time,
-    last_reply_at: Instant,
-    pub(super) snapshot: SnapshotReader,
+    pub(super) reported_until: Time,
+    /// The start of the present wait for reports.
+    waits_since: Option<Instant>,
+    /// The last snapshot that the run has reached, and the load in the last such look.
+    pub(super) reached: CounterSnapshot,
+    pub(super) recent_load: LoadReport,
+    snapshot: SnapshotReader,
     /// The lag in the last snapshot that the runner has read, and in that at the start of the measured phase.
     pub(super) lag: Histogram,
     pub(super) lag_at_start: Histogram,
@@ -53,18 +59,10 @@ pub(super) struct AgentLink {
     pub(super) uncertainty_ns_max: u64,
 }
 
-/// Tasks that an agent gets in the order of their times.
-#[derive(Clone, Copy)]
-pub(super) enum Stream {
-    Actions,
-    Timetable,
-    Looks,
-}
-
 /// An answer that waits for its use.
 pub(super) enum Received {
-    /// Its form builds on the previous one, so it is decoded when it arrives.
-    Snapshot(Box<CounterSnapshot>),
+    /// Its form builds on the previous one, so it is decoded when it arrives. A look has the load too.
+    Snapshot(Box<(CounterSnapshot, Option<LoadReport>)>),
     Other(Answer),
 }
 
@@ -74,22 +72,23 @@ impl AgentLink {
             name: format!("agent {} ({name})", number + 1),
             location: Location::default(),
             connection,
-            lost: false,
             result: AgentResult {
                 name: name.to_owned(),
                 first_node: nodes.start as u64,
                 nodes: nodes.len() as u64,
                 ..AgentResult::default()
             },
+            reached: SnapshotReader::new(nodes.len()).last,
             snapshot: SnapshotReader::new(nodes.len()),
             nodes,
             actions: Actions::default(),
-            last_due: [(Time::ZERO, 0); 3],
+            schedule_offset_ns: None,
             awaited: BTreeSet::new(),
             answers: BTreeMap::new(),
             events: Vec::new(),
             reported_until: Time::ZERO,
-            last_reply_at: Instant::now(),
+            waits_since: None,
+            recent_load: LoadReport::default(),
             lag: Histogram::default(),
             lag_at_start: Histogram::default(),
             offset_ns: 0,
@@ -101,7 +100,7 @@ impl AgentLink {
 
     /// Adds an action to the next message. Without a time, it takes effect when it arrives.
     pub(super) fn give(&mut self, at: Option<Time>, node: NodeId, action: Action) {
-        let due_ns = at.map_or(0, |at| self.due_ns(Stream::Actions, at));
+        let due_ns = at.map_or(0, |at| self.due_ns(at));
         self.actions.push(due_ns, node, action);
         if self.actions.is_full() {
             self.flush();
@@ -115,23 +114,16 @@ impl AgentLink {
         }
     }
 
-    /// Sends a question. Without a stream, the agent answers when it arrives.
-    pub(super) fn ask(&mut self, id: OrderId, stream: Option<Stream>, question: Question) {
-        let due_ns = stream.map_or(0, |stream| self.due_ns(stream, id.at));
+    /// Sends a question. Without a time, the agent answers when it arrives.
+    pub(super) fn ask(&mut self, id: OrderId, at: Option<Time>, question: Question) {
+        let due_ns = at.map_or(0, |at| self.due_ns(at));
         self.awaited.insert(id);
         self.connection.send_request(AgentRequest::Ask { id, due_ns, question });
     }
 
-    /// A time on the agent's clock, which is never 0. The order of a stream is kept, even if the estimate of the clock changes in between.
-    fn due_ns(&mut self, stream: Stream, at: Time) -> u64 {
-        let due_ns = at.nanos().saturating_add_signed(self.offset_ns).max(1);
-        let (last_at, last_due_ns) = &mut self.last_due[stream as usize];
-        if at < *last_at {
-            return due_ns;
-        }
-        *last_at = at;
-        *last_due_ns = due_ns.max(*last_due_ns);
-        *last_due_ns
+    /// A time on the clock of the agent's schedule, which is never 0.
+    fn due_ns(&self, at: Time) -> u64 {
+        at.nanos().saturating_add_signed(self.schedule_offset_ns.unwrap_or(0)).max(1)
     }
 
     /// Reads the replies that have arrived, as far as `until` needs them. Returns whether all events and answers until then are there.
@@ -143,9 +135,12 @@ impl AgentLink {
         wait_policy: &WaitPolicy,
     ) -> Result<bool, ConnectionError> {
         while self.reported_until < until || self.awaited.first().is_some_and(|id| id.at <= until) {
+            if self.waits_since.get_or_insert_with(Instant::now).elapsed() > ANSWER_WITHIN {
+                return Err(ConnectionError::NoAnswer);
+            }
             match self.connection.next_reply(Duration::ZERO, wait_policy)? {
                 Some(Reply::Report { events, until_ns, reference }) => {
-                    self.reference = reference;
+                    self.reference = reference.or(self.reference);
                     self.update_offset(own_clock_ns, reference_offset_ns);
                     self.take_report(&events, until_ns).ok_or(ConnectionError::InvalidAnswer)?;
                 }
@@ -153,20 +148,17 @@ impl AgentLink {
                     self.take_answer(id, answer).ok_or(ConnectionError::InvalidAnswer)?;
                 }
                 Some(_) => return Err(ConnectionError::InvalidAnswer),
-                None if self.last_reply_at.elapsed() > ANSWER_WITHIN => {
-                    return Err(ConnectionError::NoAnswer);
-                }
                 None => return Ok(false),
             }
-            self.last_reply_at = Instant::now();
         }
+        self.waits_since = None;
         Ok(true)
     }
 
     /// Returns `None` if the report is not valid.
     fn take_report(&mut self, form: &[u8], until_ns: Option<u64>) -> Option<()> {
         for event in postcard::from_bytes::<EventsForm>(form).ok()?.read()? {
-            if !self.nodes.contains(&event.node.index()) {
+            if !self.nodes.contains(&event.node.index()) || self.events.len() >= UNDRAINED_EVENTS_MAX {
                 return None;
             }
             // A new estimate of the clock must not move an event before those that were recorded.
@@ -181,10 +173,14 @@ impl AgentLink {
     /// Returns `None` if the answer is not valid.
     fn take_answer(&mut self, id: OrderId, answer: Answer) -> Option<()> {
         self.awaited.take(&id)?;
+        let mut snapshot = |form, load| {
+            self.snapshot
+                .apply(form)
+                .then(|| Received::Snapshot(Box::new((self.snapshot.last.clone(), load))))
+        };
         let received = match answer {
-            Answer::Snapshot(form) => {
-                self.snapshot.apply(form).then(|| Received::Snapshot(Box::new(self.snapshot.last.clone())))?
-            }
+            Answer::Snapshot(form) => snapshot(form, None)?,
+            Answer::Look(form, load) => snapshot(form, Some(load.read()?))?,
             other => Received::Other(other),
         };
         self.answers.insert(id, received);
@@ -199,6 +195,8 @@ impl AgentLink {
     /// Takes the newest estimate of the agent's clock. `reference_offset_ns` is the first agent's clock minus that of the run, if it counts.
     pub(super) fn update_offset(&mut self, own_clock_ns: u64, reference_offset_ns: Option<i64>) {
         let pinged = self.estimate(own_clock_ns).unwrap_or_default();
+        // Agents without a reference run on this machine. Their clocks do not drift, so the first estimate holds.
+        self.schedule_offset_ns.get_or_insert(reference_offset_ns.unwrap_or(pinged.offset_ns));
         let used = reference_offset_ns.zip(self.reference).map_or(pinged, |(offset_ns, reference)| {
             OffsetEstimate { offset_ns: offset_ns.saturating_sub(reference.offset_ns), ..reference }
         });

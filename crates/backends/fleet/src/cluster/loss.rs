@@ -1,38 +1,21 @@
-//! The reaction to agents that fail.
+//! The reaction to agents that fail. The run ends with the first one, and keeps what all agents have reported until then.
 
-use rumormill_harness::{ClusterError, NodeSnapshot};
 use tracing::info;
 
-use super::{FleetCluster, OnLoss, connection::ConnectionError};
+use super::{FleetCluster, connection::ConnectionError};
+
+/// The result keeps this many characters of the reason, which can come from the host.
+const REASON_CHARACTERS_MAX: usize = 500;
 
 impl FleetCluster {
-    /// Gives up an agent. Its nodes count as crashed.
+    /// Gives up an agent. Nobody connects to it again.
     pub(super) fn lose(&mut self, number: usize, error: &ConnectionError) {
         let link = &mut self.agents[number];
-        if link.lost {
-            return;
-        }
         info!(%error, "lost {}", link.name);
-        link.lost = true;
+        link.result.lost = true;
+        link.result.lost_at_us = Some(link.reported_until.micros());
+        link.result.lost_because = Some(error.to_string().chars().take(REASON_CHARACTERS_MAX).collect());
         link.connection.end();
         link.connection.cut();
-        for node in &mut link.snapshot.last.nodes {
-            *node = NodeSnapshot {
-                traffic_counters: std::mem::take(&mut node.traffic_counters),
-                messages_dropped: node.messages_dropped,
-                crashed: true,
-                ..NodeSnapshot::default()
-            };
-        }
-        let name = link.name.clone();
-        let all = self.agents.iter().all(|link| link.lost);
-        if self.on_loss == OnLoss::End || all {
-            self.failed.get_or_insert(format!("lost {name}: {error}"));
-        }
-    }
-
-    /// Returns an error if the run cannot continue.
-    pub(super) fn failure(&self) -> Result<(), ClusterError> {
-        self.failed.as_ref().map_or(Ok(()), |why| Err(ClusterError::Fleet(why.clone())))
     }
 }

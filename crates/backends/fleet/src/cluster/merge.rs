@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 use rumormill_harness::CounterSnapshot;
 use rumormill_metrics::{CpuQuota, LoadReport};
 
-use super::FleetCluster;
+use super::{FleetCluster, link::AgentLink};
 
 impl FleetCluster {
     /// Joins the snapshots of all agents. It reads the kernel's counters once for each network namespace, because its agents have the same.
@@ -17,14 +17,22 @@ impl FleetCluster {
             snapshot.nodes.extend(part.nodes);
             snapshot.stalls.extend(part.stalls);
             snapshot.lag.add(&part.lag);
-            // The counters of a lost agent are outdated.
-            if snapshot.interface.is_none() && !link.lost {
+            if snapshot.interface.is_none() {
                 snapshot.interface = part.interface;
             }
         }
         snapshot.kernel_drops = drops.values().sum();
         snapshot.interface.take_if(|_| drops.len() > 1);
         snapshot
+    }
+
+    /// The name and the load of the host with the busiest cores. `None` for processes of this machine.
+    pub(super) fn busiest_host(&self) -> Option<(String, LoadReport)> {
+        let busy = |link: &AgentLink| link.recent_load.machine_busy_share.unwrap_or(0.0);
+        let hosts = self.agents.iter().filter(|link| link.result.environment.is_some());
+        hosts
+            .max_by(|left, right| busy(left).total_cmp(&busy(right)))
+            .map(|link| (link.result.name.clone(), link.recent_load))
     }
 
     /// Corrects the load of each agent, which takes the other processes of this run on its machine for foreign programs.

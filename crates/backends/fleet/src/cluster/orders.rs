@@ -1,22 +1,23 @@
-//! Questions that all agents answer at the same time of the run. Those of a measurement leave seconds ahead.
+//! Questions that all agents answer at the same time of the run. Those of a measurement leave far ahead.
 
-use std::{thread, time::Duration};
+use std::{
+    collections::BTreeSet,
+    thread,
+    time::{Duration, Instant},
+};
 
-use rumormill_harness::{Cluster, ClusterError, CounterSnapshot, RemoteCluster, Timetable};
+use rumormill_harness::{Cluster, ClusterError, CounterSnapshot, Look, OUTAGE_MAX, RemoteCluster, Timetable};
 use rumormill_protocol::Time;
 
 use super::{
     FleetCluster,
-    connection::ConnectionError,
-    link::{AgentLink, Received, Stream},
+    connection::{ANSWER_WITHIN, ConnectionError},
+    link::{AgentLink, Received},
 };
-use crate::message::{Answer, OrderId, Question};
+use crate::message::{AgentRequest, Answer, OrderId, Question};
 
-/// The questions of a timetable leave this long ahead. An agent would give up a coordinator that stops for so long.
-const TIMETABLE_LEAD: Duration = Duration::from_secs(10);
-
-/// Looks are ordered this long ahead, in addition to the latency.
-const LOOK_LEAD: Duration = Duration::from_secs(1);
+/// The frequent looks of the boot are ordered only this long ahead, because nobody knows when it ends.
+const BOOT_LOOK_LEAD: Duration = Duration::from_secs(1);
 
 /// The intervals between two looks: until the first warm-up, and from then on.
 const BOOT_LOOK_EVERY: Duration = Duration::from_millis(200);
@@ -37,36 +38,40 @@ pub(super) enum Purpose {
     Reading(Question),
 }
 
-/// The times of the looks. They are the multiples of an interval.
+/// The times of the looks. They are the multiples of an interval, and of a shorter one during the boot.
 pub(super) struct LookTimes {
     every: Duration,
-    pause_min: Duration,
-    last: Time,
+    has_boot_looks: bool,
+    /// The time of the last call of [`take`](Self::take).
+    taken_at: Option<Time>,
 }
 
 impl LookTimes {
     pub(super) fn new(nodes_per_agent: usize) -> Self {
+        let pause_min = LOOK_PAUSE_PER_NODE * nodes_per_agent as u32;
         Self {
-            every: BOOT_LOOK_EVERY,
-            pause_min: LOOK_PAUSE_PER_NODE * nodes_per_agent as u32,
-            last: Time::ZERO,
+            every: SECOND * pause_min.as_secs_f64().ceil().max(1.0) as u32,
+            has_boot_looks: pause_min <= BOOT_LOOK_EVERY,
+            taken_at: None,
         }
     }
 
-    /// Returns the next time after `now`, if it is not later than `until`.
-    fn pop(&mut self, now: Time, until: Time) -> Option<Time> {
-        let every = if self.pause_min <= self.every {
-            self.every
-        } else {
-            SECOND * self.pause_min.as_secs_f64().ceil() as u32
+    /// The times of the looks that have to leave now, and that reach the agents at `arrival`.
+    fn take(&mut self, arrival: Time) -> BTreeSet<Time> {
+        let multiples = |every: Duration, lead: Duration| {
+            let every_ns = every.as_nanos() as u64;
+            let after = self.taken_at.map_or(arrival, |at| arrival.max(at + lead));
+            (after.nanos() / every_ns + 1..=(arrival + lead).nanos() / every_ns)
+                .map(move |number| Time(number * every_ns))
         };
-        let every_ns = every.as_nanos() as u64;
-        let next = Time((self.last.max(now).nanos() / every_ns + 1) * every_ns);
-        if next > until {
-            return None;
+        let mut times: BTreeSet<_> = multiples(self.every, OUTAGE_MAX).collect();
+        if self.has_boot_looks {
+            times.extend(
+                multiples(BOOT_LOOK_EVERY, BOOT_LOOK_LEAD).filter(|at| (*at - Time::ZERO).subsec_nanos() > 0),
+            );
         }
-        self.last = next;
-        Some(next)
+        self.taken_at = self.taken_at.max(Some(arrival));
+        times
     }
 }
 
@@ -93,28 +98,47 @@ impl RemoteCluster for FleetCluster {
         planned.sort_by_key(|(at, _)| *at);
         self.planned = planned.into();
         self.started_at = timetable.start;
-        self.look_times.every = SECOND;
+        self.look_times.has_boot_looks = false;
     }
 
-    fn poll_reports(&mut self, until: Time) -> Result<bool, ClusterError> {
+    fn await_connections(&mut self) {
+        let begun = Instant::now();
+        let sent_ns = self.own_clock_ns();
+        self.agents.iter().for_each(|link| link.connection.send_request(AgentRequest::Ping(Some(sent_ns))));
+        // The next poll gives up an agent that does not answer.
+        while !self.has_lost_agent()
+            && begun.elapsed() < ANSWER_WITHIN
+            && self.agents.iter().any(|link| link.connection.awaits_pong(sent_ns, &self.wait_policy))
+        {
+            self.send_due();
+            thread::sleep(Duration::from_millis(1));
+        }
+    }
+
+    fn has_lost_agent(&self) -> bool {
+        self.agents.iter().any(|link| link.result.lost)
+    }
+
+    fn poll_reports(&mut self, until: Time) -> bool {
+        if self.has_lost_agent() {
+            return true;
+        }
         self.send_due();
         let own_clock_ns = self.own_clock_ns();
         let mut is_complete = true;
         for number in 0..self.agents.len() {
             let link = &mut self.agents[number];
-            if link.lost {
-                continue;
-            }
             match link.receive_until(until, own_clock_ns, self.reference_offset_ns, &self.wait_policy) {
                 Ok(has_reported) => is_complete &= has_reported,
                 Err(error) => self.lose(number, &error),
             }
         }
-        self.failure()?;
         if !is_complete {
+            let begun = Instant::now();
             thread::sleep(POLL_EVERY);
+            self.slept += begun.elapsed();
         }
-        Ok(is_complete)
+        is_complete
     }
 
     fn looked_at(&self) -> Time {
@@ -128,23 +152,23 @@ impl FleetCluster {
         self.agents.iter_mut().for_each(AgentLink::flush);
         let clock = self.clock();
         let arrival = clock + self.latency;
-        let count = self.planned.partition_point(|(at, _)| *at <= arrival + TIMETABLE_LEAD);
+        let count = self.planned.partition_point(|(at, _)| *at <= arrival + OUTAGE_MAX);
         for (at, question) in self.planned.drain(..count).collect::<Vec<_>>() {
-            let id = self.send_order(at, Some(Stream::Timetable), &question);
+            let id = self.send_order(Some(at), &question);
             self.orders.insert(id, Purpose::Reading(question));
         }
-        while let Some(at) = self.look_times.pop(arrival, arrival + LOOK_LEAD) {
-            let id = self.send_order(at, Some(Stream::Looks), &Question::Snapshot);
+        for at in self.look_times.take(arrival) {
+            let id = self.send_order(Some(at), &Question::Look);
             self.orders.insert(id, Purpose::Look);
         }
     }
 
-    /// Without a stream, the agents answer immediately.
-    fn send_order(&mut self, at: Time, stream: Option<Stream>, question: &Question) -> OrderId {
+    /// Without a time, the agents answer immediately.
+    fn send_order(&mut self, due: Option<Time>, question: &Question) -> OrderId {
         self.orders_sent += 1;
-        let id = OrderId { at, number: self.orders_sent };
-        for link in self.agents.iter_mut().filter(|link| !link.lost) {
-            link.ask(id, stream, question.clone());
+        let id = OrderId { at: due.unwrap_or_else(|| self.clock().max(self.now)), number: self.orders_sent };
+        for link in &mut self.agents {
+            link.ask(id, due, question.clone());
         }
         id
     }
@@ -158,9 +182,14 @@ impl FleetCluster {
         let over: Vec<_> =
             until_now.filter(|(id, purpose)| is_over(id, purpose)).map(|(id, _)| *id).collect();
         for id in over {
-            if self.orders.remove(&id) == Some(Purpose::Look) {
+            let is_missed = self
+                .agents
+                .iter()
+                .any(|link| matches!(link.answers.get(&id), Some(Received::Other(Answer::MissedLook))));
+            if self.orders.remove(&id) == Some(Purpose::Look) && !is_missed {
                 let parts = self.take_snapshots(id);
-                self.look = Some((id.at, self.sum_up(parts).into()));
+                self.look =
+                    Some((id.at, Look { busiest_host: self.busiest_host(), ..self.sum_up(parts).into() }));
             } else {
                 for link in &mut self.agents {
                     link.answers.remove(&id);
@@ -180,12 +209,12 @@ impl FleetCluster {
             return Ok(id);
         }
         self.send_due();
-        let id = self.send_order(self.clock().max(self.now), None, &question);
+        let id = self.send_order(None, &question);
         self.advance_to(id.at)?;
         Ok(id)
     }
 
-    /// The answer of each agent, as `read` understands it. It is `None` for a lost agent. An agent is lost if `read` refuses its answer.
+    /// The answer of each agent, as `read` understands it. It is `None` after the loss of any agent. An agent is lost if `read` refuses its answer.
     pub(super) fn ask<T>(
         &mut self,
         question: Question,
@@ -196,19 +225,19 @@ impl FleetCluster {
             Received::Other(answer) => read(link, answer),
             Received::Snapshot(_) => None,
         });
-        self.failure().map(|()| values)
+        Ok(values)
     }
 
-    /// The snapshot of each agent. A lost agent keeps its last one.
+    /// The snapshot of each agent. After the loss of an agent, all keep their last one.
     pub(super) fn take_snapshots(&mut self, id: OrderId) -> Vec<CounterSnapshot> {
-        let parts = self.take_answers(id, |_, received| match received {
-            Received::Snapshot(snapshot) => Some(*snapshot),
-            Received::Other(_) => None,
+        self.take_answers(id, |link, received| {
+            let Received::Snapshot(answer) = received else { return None };
+            let (snapshot, load) = *answer;
+            link.reached = snapshot;
+            link.recent_load = load.unwrap_or(link.recent_load);
+            Some(())
         });
-        let by_agent = self.agents.iter().zip(parts);
-        by_agent
-            .map(|(link, part)| link.in_run_time(part.unwrap_or_else(|| link.snapshot.last.clone())))
-            .collect()
+        self.agents.iter().map(|link| link.in_run_time(link.reached.clone())).collect()
     }
 
     fn take_answers<T>(
@@ -216,11 +245,13 @@ impl FleetCluster {
         id: OrderId,
         read: impl Fn(&mut AgentLink, Received) -> Option<T>,
     ) -> Vec<Option<T>> {
+        if self.has_lost_agent() {
+            return self.agents.iter().map(|_| None).collect();
+        }
         let mut values = Vec::new();
         for number in 0..self.agents.len() {
             let link = &mut self.agents[number];
-            let value =
-                link.answers.remove(&id).filter(|_| !link.lost).and_then(|received| read(link, received));
+            let value = link.answers.remove(&id).and_then(|received| read(link, received));
             if value.is_none() {
                 self.lose(number, &ConnectionError::InvalidAnswer);
             }
@@ -237,10 +268,8 @@ mod tests {
     #[test]
     fn looks_come_at_whole_multiples_and_less_often_for_many_nodes() {
         let at = |ms| Time::ZERO + Duration::from_millis(ms);
-        let times = |nodes| {
-            let mut times = LookTimes::new(nodes);
-            std::iter::from_fn(|| times.pop(at(4_450), at(5_000))).collect::<Vec<_>>()
-        };
+        let times =
+            |nodes| LookTimes::new(nodes).take(at(4_450)).range(..=at(5_000)).copied().collect::<Vec<_>>();
         assert_eq!(times(100), [at(4_600), at(4_800), at(5_000)]);
         assert_eq!(times(10_000), [at(5_000)]);
     }

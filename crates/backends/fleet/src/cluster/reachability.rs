@@ -24,6 +24,7 @@ impl FleetCluster {
             AgentRequest::Probe(ProbePlan { token, own_index, listeners: listeners.to_vec() })
         })?;
         let agents = self.agents.len();
+        let mut without_clock = None;
         let mut blocked = Vec::new();
         for ((receiver, link), reply) in self.agents.iter_mut().enumerate().zip(replies) {
             let Reply::Probed { unheard, reference } = reply else { return Err(invalid_reply(link)) };
@@ -31,7 +32,13 @@ impl FleetCluster {
                 return Err(invalid_reply(link));
             }
             link.reference = reference;
+            if reference.is_none() && unheard.is_empty() {
+                without_clock = Some((receiver, 0, listeners[0][0].port()));
+            }
             blocked.extend(unheard.into_iter().map(|(sender, port)| (sender, receiver, port)));
+        }
+        if blocked.is_empty() {
+            blocked.extend(without_clock);
         }
         let Some(&(sender, receiver, port)) = blocked.iter().min() else { return Ok(()) };
         let from = &self.agents[sender].result;

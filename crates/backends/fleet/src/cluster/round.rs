@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_harness::{Cluster, ClusterError, RemoteCluster};
-use rumormill_metrics::{AgentResult, FleetResult, Histogram, NetworkLoss};
+use rumormill_metrics::{FleetResult, Histogram, NetworkLoss};
 
 use super::{FleetCluster, link::AgentLink, merge::time_uncertainty_us};
 use crate::message::{Answer, Question};
@@ -19,8 +19,7 @@ impl FleetCluster {
     pub(super) fn end_round(&mut self) -> FleetResult {
         // The result names the agents that are lost now.
         let losses = self.collect_round().unwrap_or_default();
-        let mut agents: Vec<_> =
-            self.agents.iter().map(|link| AgentResult { lost: link.lost, ..link.result.clone() }).collect();
+        let mut agents: Vec<_> = self.agents.iter().map(|link| link.result.clone()).collect();
         for (agent, loss) in agents.iter_mut().zip(losses) {
             agent.loss = loss;
         }
@@ -29,6 +28,8 @@ impl FleetCluster {
             time_uncertainty_us: time_uncertainty_us(self.agents.iter().map(|link| link.uncertainty_ns_max)),
             negative_latencies: 0,
             actions_late_us_max: latest.unwrap_or(0),
+            coordinator_busy_share: self.coordinator_busy_share,
+            loss: FleetResult::total_loss(&agents),
             agents,
         }
     }

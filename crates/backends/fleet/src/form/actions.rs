@@ -4,7 +4,7 @@ use rumormill_harness::{Action, Impairment};
 use rumormill_protocol::{Command, NodeId, NodeSet, WarmBoot};
 use serde::{Deserialize, Serialize};
 
-/// Actions in their original order, with their due times on the agent's clock. 0 means immediately. Sets of
+/// Actions in their original order, with their due times on the reference clock. 0 means immediately. Sets of
 /// nodes that several actions use are stored once.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct ActionsForm {

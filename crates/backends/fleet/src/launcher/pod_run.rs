@@ -1,15 +1,19 @@
 //! Watches the pods of one run, and deletes them afterwards.
 
 use std::{
-    io::Read,
+    io::{self, Read},
     os::unix::process::CommandExt,
     process::{Child, Command, Stdio},
+    thread,
+    time::{Duration, Instant},
 };
 
+use rumormill_harness::Interrupted;
 use serde_json::Value;
 use tracing::info;
 
 use super::{Pods, cannot_start, kubernetes::RUN_LABEL};
+use crate::{pipe::kill_group, spawn};
 
 /// Reasons with which a container waits until somebody changes the cluster or the pod.
 const HOPELESS: [&str; 6] = [
@@ -21,8 +25,17 @@ const HOPELESS: [&str; 6] = [
     "RunContainerError",
 ];
 
-/// Runs its arguments when its standard input ends.
-const AFTER_INPUT: &str = r#"read -r line; exec "$@""#;
+/// Runs its arguments when its standard input ends, for at most 70 s. It needs its own process group, which `kill 0` ends.
+const AFTER_INPUT: &str =
+    r#"read -r line; (sleep 70; kill -KILL 0) 2>/dev/null & "$@"; code=$?; trap "" TERM; kill 0; exit $code"#;
+
+/// The longest waits for kubectl: for the list of the pods, for their deletion, and for either after Ctrl-C.
+const LIST_WITHIN: Duration = Duration::from_secs(5);
+const DELETE_WITHIN: Duration = Duration::from_secs(30);
+const INTERRUPTED_WITHIN: Duration = Duration::from_secs(4);
+
+/// Limit for the output of kubectl.
+const OUTPUT_BYTES_MAX: u64 = 64 << 20;
 
 /// The pods of one run. They are deleted with this value, and also if this process is killed.
 pub(crate) struct PodRun {
@@ -30,6 +43,7 @@ pub(crate) struct PodRun {
     selection: Vec<String>,
     /// A process that deletes the pods when its standard input ends.
     cleaner: Child,
+    interrupted: Interrupted,
     log: fn(&str),
 }
 
@@ -44,7 +58,12 @@ struct Trouble {
 
 impl PodRun {
     /// Call it before the pods are created. `log` receives a sentence if they cannot be deleted.
-    pub(crate) fn begin(pods: &Pods, run: u32, log: fn(&str)) -> anyhow::Result<Self> {
+    pub(crate) fn begin(
+        pods: &Pods,
+        run: u32,
+        interrupted: Interrupted,
+        log: fn(&str),
+    ) -> anyhow::Result<Self> {
         let mut selection = vec![format!("--selector={RUN_LABEL}={}", pods.run_name(run))];
         selection.extend(pods.namespace_option());
         let mut command = Command::new("sh");
@@ -53,7 +72,7 @@ impl PodRun {
             .args(&selection);
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
         let cleaner = command.process_group(0).spawn().map_err(|error| cannot_start("sh", &error))?;
-        Ok(Self { selection, cleaner, log })
+        Ok(Self { selection, cleaner, interrupted, log })
     }
 
     /// Whether a pod will never start.
@@ -84,12 +103,27 @@ impl PodRun {
     fn troubles(&self) -> Vec<Trouble> {
         let mut command = Command::new("kubectl");
         command.args(["get", "pods", "--output=json"]).args(&self.selection).process_group(0);
-        let list = command
-            .output()
-            .ok()
-            .and_then(|output| serde_json::from_slice::<Value>(&output.stdout).ok())
-            .unwrap_or_default();
+        let Ok(mut child) = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()
+        else {
+            return Vec::new();
+        };
+        let output = child.stdout.take().and_then(|output| self.read_within(output, LIST_WITHIN));
+        kill_group(&mut child);
+        let list: Value = serde_json::from_str(&output.unwrap_or_default()).unwrap_or_default();
         elements(&list["items"]).iter().filter_map(trouble).collect()
+    }
+
+    /// The whole output of a child. `None` if it does not end in time.
+    fn read_within(&self, output: impl Read + Send + 'static, limit: Duration) -> Option<String> {
+        let begun = Instant::now();
+        let reader = spawn(move || io::read_to_string(output.take(OUTPUT_BYTES_MAX))).ok()?;
+        while !reader.is_finished() {
+            if begun.elapsed() > if (self.interrupted)() { INTERRUPTED_WITHIN } else { limit } {
+                return None;
+            }
+            thread::sleep(Duration::from_millis(10));
+        }
+        reader.join().ok()?.ok()
     }
 }
 
@@ -97,14 +131,17 @@ impl Drop for PodRun {
     fn drop(&mut self) {
         info!("deleting the pods");
         drop(self.cleaner.stdin.take());
-        let mut complaint = String::new();
-        if let Some(mut errors) = self.cleaner.stderr.take() {
-            // The exit status decides.
-            let _ = errors.read_to_string(&mut complaint);
-        }
+        let complaint = self.cleaner.stderr.take().and_then(|errors| self.read_within(errors, DELETE_WITHIN));
         // Without kubectl there are no pods, and the shell ends with 127.
-        if !self.cleaner.wait().is_ok_and(|status| matches!(status.code(), Some(0 | 127))) {
-            let why = complaint.lines().last().unwrap_or_default();
+        if complaint.is_none()
+            || !self.cleaner.wait().is_ok_and(|status| matches!(status.code(), Some(0 | 127)))
+        {
+            let why = complaint
+                .as_deref()
+                .unwrap_or("kubectl is still deleting them")
+                .lines()
+                .last()
+                .unwrap_or_default();
             (self.log)(&format!(
                 "pods may be left, so run kubectl delete pods {}: {why}",
                 self.selection.join(" ")

@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::{Context, bail};
 use rumormill_fleet::{
-    AgentError, AgentOptions, AgentPipe, FleetCluster, FleetSpec, Hosting, Launch, OnLoss, Setup, serve,
+    AgentError, AgentOptions, AgentPipe, AgentStart, FleetCluster, FleetSpec, Hosting, Launch, Setup, serve,
 };
 use rumormill_harness::{
     Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, NodeSnapshot, RemoteCluster,
@@ -173,14 +173,11 @@ fn start(options: AgentOptions, mut hosting: StillHosting) -> (AgentPipe, Agent)
     let (agent_input, input) = io::pipe().expect("a pipe");
     let (output, agent_output) = io::pipe().expect("a pipe");
     let agent = thread::spawn(move || serve(&options, &mut hosting, agent_input, agent_output));
-    (
-        AgentPipe { name: "here".into(), input: Box::new(input), output: Box::new(output), process: None },
-        agent,
-    )
+    (AgentPipe { input: Box::new(input), output: Box::new(output), process: None }, agent)
 }
 
 fn options() -> AgentOptions {
-    AgentOptions { version: VERSION.into(), clock_ahead: Duration::ZERO }
+    AgentOptions { version: VERSION.into(), silence_max: PATIENCE, clock_ahead: Duration::ZERO }
 }
 
 /// Waits for the end of an agent and returns its result.
@@ -193,7 +190,7 @@ fn ended(agent: Agent) -> Result<(), AgentError> {
     agent.join().expect("no panic")
 }
 
-fn launch(agents: Vec<AgentPipe>, on_loss: OnLoss) -> Result<FleetCluster, ClusterError> {
+fn launch(agents: Vec<AgentPipe>) -> Result<FleetCluster, ClusterError> {
     let spec = FleetSpec {
         values: rumormill_scenario::Values::Random,
         version: VERSION.into(),
@@ -202,13 +199,17 @@ fn launch(agents: Vec<AgentPipe>, on_loss: OnLoss) -> Result<FleetCluster, Clust
         shards: 1,
         nodes: 5,
         host: None,
-        on_loss,
         wait: PATIENCE,
         is_hopeless: Box::new(|| false),
         interrupted: Arc::new(|| false),
         log: |_| {},
     };
-    FleetCluster::launch(agents, &spec, &mut |_| {})
+    let starts = agents.into_iter().map(Some).map(|mut pipe| AgentStart {
+        name: "here".into(),
+        is_login: false,
+        start: Box::new(move || pipe.take().context("it starts once")),
+    });
+    FleetCluster::launch(starts.collect(), &spec, &mut |_| {})
 }
 
 /// Waits for this number of events.
@@ -230,12 +231,13 @@ fn put() -> Action {
 #[test]
 fn an_agent_without_a_coordinator_ends() {
     let begun = Instant::now();
-    let (silent, left_alone) = start(options(), StillHosting::default());
+    let silence_max = Duration::from_secs(2);
+    let (silent, left_alone) = start(AgentOptions { silence_max, ..options() }, StillHosting::default());
     let (closed, cut_off) = start(options(), StillHosting::default());
     drop(closed);
     assert!(matches!(ended(cut_off), Err(AgentError::Lost)));
     assert!(matches!(ended(left_alone), Err(AgentError::Lost)));
-    assert!(begun.elapsed() >= Duration::from_secs(7), "a coordinator may be silent for 7 s");
+    assert!(begun.elapsed() >= silence_max);
     drop(silent);
 }
 
@@ -246,7 +248,7 @@ fn actions_on_a_fleet_take_effect_on_time() {
         .map(|clock_ahead| start(AgentOptions { clock_ahead, ..options() }, StillHosting::default()))
         .into_iter()
         .unzip();
-    let mut fleet = launch(pipes, OnLoss::End).expect("both agents connect");
+    let mut fleet = launch(pipes).expect("both agents connect");
     assert_eq!(fleet.nodes(), 5);
     assert_eq!(fleet.capabilities().crypto_provider.as_deref(), Some("none"));
 
@@ -301,7 +303,7 @@ fn a_clock_offset_is_corrected_within_the_stated_uncertainty() {
         })
         .into_iter()
         .unzip();
-    let mut fleet = launch(pipes, OnLoss::End).expect("both agents connect");
+    let mut fleet = launch(pipes).expect("both agents connect");
     let mut seen = Vec::new();
     for round in 1..=8 {
         (0..5).for_each(|node| fleet.act(NodeId(node), put()).expect("the run continues"));
@@ -345,7 +347,7 @@ fn a_clock_offset_is_corrected_within_the_stated_uncertainty() {
 fn agents_that_cannot_take_part_are_reported() {
     let reason = |options, hosting| {
         let (pipe, agent) = start(options, hosting);
-        let why = launch(vec![pipe], OnLoss::GoOn).err().expect("it cannot").to_string();
+        let why = launch(vec![pipe]).err().expect("it cannot").to_string();
         // It was told to end, or its connection has ended.
         let _ = ended(agent);
         why
@@ -358,29 +360,16 @@ fn agents_that_cannot_take_part_are_reported() {
 }
 
 #[test]
-fn a_lost_agent_ends_the_run_or_only_its_nodes() {
-    for on_loss in [OnLoss::End, OnLoss::GoOn] {
-        let (pipes, agents): (Vec<_>, Vec<_>) =
-            [(), ()].map(|()| start(options(), StillHosting::default())).into_iter().unzip();
-        let mut fleet = launch(pipes, on_loss).expect("both agents connect");
-        // The first agent's cluster fails at its next action.
-        fleet.act(NodeId(0), Action::Restart { moves: 0 }).expect("the failure is not known yet");
-        let snapshot = fleet.snapshot();
-        match on_loss {
-            OnLoss::End => {
-                assert!(snapshot.is_err_and(|error| error.to_string().starts_with("lost agent 1")));
-            }
-            OnLoss::GoOn => {
-                let crashed: Vec<_> =
-                    snapshot.expect("the run continues").nodes.iter().map(|node| node.crashed).collect();
-                assert_eq!(crashed, [true, true, false, false, false]);
-                assert_eq!(fleet.inspect(&[], &[]).expect("the run continues").len(), 3);
-                assert!(fleet.fleet().is_some_and(|report| report.agents[0].lost && !report.agents[1].lost));
-            }
-        }
-        Box::new(fleet).shut_down();
-        for agent in agents {
-            ended(agent).expect("it was told to end");
-        }
+fn a_fleet_still_answers_after_the_loss_of_an_agent() {
+    let (pipes, agents): (Vec<_>, Vec<_>) =
+        [(), ()].map(|()| start(options(), StillHosting::default())).into_iter().unzip();
+    let mut fleet = launch(pipes).expect("both agents connect");
+    // The first agent's cluster fails at its next action.
+    fleet.act(NodeId(0), Action::Restart { moves: 0 }).expect("the node exists");
+    assert_eq!(fleet.snapshot().expect("it has the last counters").nodes.len(), 5);
+    assert!(fleet.fleet().is_some_and(|report| report.agents[0].lost && !report.agents[1].lost));
+    Box::new(fleet).shut_down();
+    for agent in agents {
+        ended(agent).expect("it was told to end");
     }
 }

@@ -7,14 +7,14 @@ use std::{
 };
 
 use rumormill_harness::{Action, Cluster, ClusterError, CounterSnapshot};
-use rumormill_local::LocalCluster;
-use rumormill_net::{frame, server_name, tls::real::Authority};
+use rumormill_local::{BoundSockets, LocalCluster, Share};
+use rumormill_net::{NetworkConfig, frame, server_name, tls::real::Authority};
 use rumormill_protocol::{Cause, Command, Event, IpVersion, LinkEvent, NodeId, Status, Time};
 use rumormill_scenario::Clock;
 
 use crate::chatter::{BUSY, FRIENDS, Greeting, Input, InputLog};
 use crate::outsider;
-use crate::support::{CLOCKS, command_all, is_greeting, launch, run_until, snapshot, warm};
+use crate::support::{CLOCKS, command_all, is_greeting, launch, run_until, snapshot, spec, warm};
 
 #[test]
 fn ten_nodes_boot_and_exchange_messages() {
@@ -144,8 +144,7 @@ fn a_panic_in_a_node_is_reported() {
 #[test]
 fn invalid_packets_are_counted_and_ignored() {
     let inputs = InputLog::default();
-    let mut cluster = launch(Clock::Real, 1, &inputs);
-    let socket = UdpSocket::bind("127.0.0.1:0").expect("a free port");
+    let (mut cluster, [socket, ..]) = among_sockets(&inputs);
     let garbage: [&[u8]; 4] = [&[], &[0; 1], &[0xff; 1_200], &[0x40; 2_000]];
     for bytes in garbage {
         socket.send_to(bytes, cluster.contacts()[0].address).expect("loopback is available");
@@ -159,15 +158,15 @@ fn invalid_packets_are_counted_and_ignored() {
 #[test]
 fn a_client_without_a_valid_certificate_is_refused() {
     let inputs = InputLog::default();
-    let mut cluster = started(&inputs);
+    let (mut cluster, sockets) = started(&inputs);
     let address = cluster.contacts()[0].address;
     let other_run = Authority::new().expect("the cryptography works");
     let credentials = other_run.credentials(NodeId(7)).expect("the cryptography works");
     let clients = [outsider::without_certificate(), outsider::self_signed(NodeId(7)), credentials.client];
     let failures = clients.len() as u64;
     runtime().block_on(async {
-        for crypto in clients {
-            let endpoint = outsider::endpoint(crypto);
+        for (socket, crypto) in sockets.into_iter().zip(clients) {
+            let endpoint = outsider::endpoint(socket, crypto);
             let connecting = endpoint.connect(address, &server_name(NodeId(0))).expect("a valid name");
             // The client may consider itself connected until the refusal arrives.
             if let Ok(connection) = connecting.await {
@@ -185,7 +184,7 @@ fn a_client_without_a_valid_certificate_is_refused() {
 #[test]
 fn a_quinn_endpoint_with_a_certificate_of_the_run_connects() {
     let inputs = InputLog::default();
-    let cluster = started(&inputs);
+    let (cluster, [.., socket]) = started(&inputs);
     let address = cluster.contacts()[0].address;
     let credentials = cluster.authority().credentials(NodeId(7)).expect("the cryptography works");
     let input = |input: Input| {
@@ -199,7 +198,7 @@ fn a_quinn_endpoint_with_a_certificate_of_the_run_connects() {
         }
     };
     runtime().block_on(async {
-        let endpoint = outsider::endpoint(credentials.client);
+        let endpoint = outsider::endpoint(socket, credentials.client);
         let connecting = endpoint.connect(address, &server_name(NodeId(0))).expect("a valid name");
         let connection = connecting.await.expect("the node accepts the certificate");
         input(Input::Link(LinkEvent::Up)).await;
@@ -217,10 +216,10 @@ fn a_quinn_endpoint_with_a_certificate_of_the_run_connects() {
 #[test]
 fn a_node_refuses_connections_before_its_start() {
     let inputs = InputLog::default();
-    let cluster = launch(Clock::Real, 1, &inputs);
+    let (cluster, [.., socket]) = among_sockets(&inputs);
     let credentials = cluster.authority().credentials(NodeId(7)).expect("the cryptography works");
     runtime().block_on(async {
-        let endpoint = outsider::endpoint(credentials.client);
+        let endpoint = outsider::endpoint(socket, credentials.client);
         let address = cluster.contacts()[0].address;
         let connecting = endpoint.connect(address, &server_name(NodeId(0))).expect("a valid name");
         let refused = connecting.await.expect_err("the node has not started");
@@ -229,13 +228,48 @@ fn a_node_refuses_connections_before_its_start() {
     assert!(inputs.entries().is_empty());
 }
 
+#[test]
+fn a_stranger_gets_no_answer_even_with_a_certificate() {
+    let (mut cluster, _sockets) = started(&InputLog::default());
+    let credentials = cluster.authority().credentials(NodeId(7)).expect("the cryptography works");
+    runtime().block_on(async {
+        let endpoint =
+            outsider::endpoint(UdpSocket::bind("127.0.0.1:0").expect("a free port"), credentials.client);
+        let connecting =
+            endpoint.connect(cluster.contacts()[0].address, &server_name(NodeId(0))).expect("a valid name");
+        assert!(tokio::time::timeout(Duration::from_secs(1), connecting).await.is_err());
+    });
+    run_until(&mut cluster, |cluster| snapshot(cluster).nodes[0].traffic_counters.foreign_packets > 0);
+    let counters = &snapshot(&mut cluster).nodes[0].traffic_counters;
+    assert_eq!((counters.packets, counters.packets_received), (0, 0));
+}
+
+/// The first node of a cluster, and the sockets of the nodes 1 to 7.
+fn among_sockets(inputs: &InputLog) -> (LocalCluster, [UdpSocket; 7]) {
+    let others = [(); 7].map(|()| UdpSocket::bind("127.0.0.1:0").expect("a free port"));
+    let sockets = BoundSockets::bind(1, [127, 0, 0, 1].into(), None).expect("a free port");
+    let mut book = sockets.addresses().to_vec();
+    book.extend(others.iter().map(|socket| socket.local_addr().expect("it is bound")));
+    let share = Share {
+        first: NodeId(0),
+        sockets,
+        authority: Authority::new().expect("the cryptography works"),
+        book,
+    };
+    (
+        LocalCluster::launch_share(spec(Clock::Real, NetworkConfig::default(), 1, inputs), share)
+            .expect("one node fits"),
+        others,
+    )
+}
+
 /// A cluster with one node that has started and knows no other node.
-fn started(inputs: &InputLog) -> LocalCluster {
-    let mut cluster = launch(Clock::Real, 1, inputs);
+fn started(inputs: &InputLog) -> (LocalCluster, [UdpSocket; 7]) {
+    let (mut cluster, sockets) = among_sockets(inputs);
     cluster.act(NodeId(0), Action::Command(Command::Join { seeds: Vec::new() })).expect("the cluster runs");
     // The answer comes after the command was executed.
     snapshot(&mut cluster);
-    cluster
+    (cluster, sockets)
 }
 
 fn runtime() -> tokio::runtime::Runtime {

@@ -1,6 +1,6 @@
 //! Clients that use quinn's own driver instead of ours.
 
-use std::sync::Arc;
+use std::{net::UdpSocket, sync::Arc};
 
 use quinn::crypto::{ClientConfig, rustls::QuicClientConfig};
 use rcgen::{CertificateParams, KeyPair};
@@ -14,8 +14,10 @@ use rustls::{
     version::TLS13,
 };
 
-pub(crate) fn endpoint(crypto: Arc<dyn ClientConfig>) -> quinn::Endpoint {
-    let mut endpoint = quinn::Endpoint::client(([127, 0, 0, 1], 0).into()).expect("a free port");
+pub(crate) fn endpoint(socket: UdpSocket, crypto: Arc<dyn ClientConfig>) -> quinn::Endpoint {
+    let runtime = Arc::new(quinn::TokioRuntime);
+    let mut endpoint = quinn::Endpoint::new(quinn::EndpointConfig::default(), None, socket, runtime)
+        .expect("a bound socket");
     endpoint.set_default_client_config(quinn::ClientConfig::new(crypto));
     endpoint
 }

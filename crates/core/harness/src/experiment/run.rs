@@ -31,11 +31,11 @@ impl Experiment {
         progress: &mut dyn Progress,
     ) -> Result<(RunResult, Vec<Record>), Error> {
         self.announce(registry, progress);
-        let mut measured = Vec::new();
+        let mut measured = Vec::<MeasuredVariant>::new();
         // Run the variants in reverse order, because the last one uses the least memory. The allocator may keep
         // memory of one variant, which would count in the peak of the next one.
         for (index, variant) in self.variants.iter().rev().enumerate() {
-            if progress.interrupted() {
+            if progress.interrupted() || measured.last().is_some_and(|last| last.variant.has_lost_host()) {
                 break;
             }
             progress.begin(variant.name, index + 1, self.variants.len());

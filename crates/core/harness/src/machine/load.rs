@@ -51,19 +51,19 @@ pub fn busy_share() -> Option<f64> {
 
 /// Measures the resources used between two looks. Independent of [`LoadMeter`].
 #[derive(Debug)]
-pub(crate) struct Gauge {
+pub struct Gauge {
     at: Instant,
     last: Reading,
 }
 
 impl Gauge {
     /// Starts the measurement.
-    pub(crate) fn start() -> Self {
+    pub fn start() -> Self {
         Self { at: Instant::now(), last: Reading::take(CpuClock::Process) }
     }
 
     /// Resources used since the last update. The memory peak is that of the current phase.
-    pub(crate) fn take_report(&mut self) -> LoadReport {
+    pub fn take_report(&mut self) -> LoadReport {
         let now = Self::start();
         let report = self.last.usage_until(&now.last, now.at - self.at);
         *self = now;

@@ -73,6 +73,7 @@ impl Run<'_, '_> {
     fn pass_rounds(&mut self, rounds: &[Vec<NodeId>], cost: &mut CrashCost) -> Result<(), Abort> {
         let idle = self.idle_until(|_, window| Ok(!window.has_values()))?;
         for (index, victims) in rounds.iter().enumerate() {
+            self.catch_up()?;
             let window =
                 self.traffic_during(self.cluster.nodes() - victims.len(), |run| run.crash(victims))?;
             cost.add_round(victims.len(), &window, &idle);
@@ -98,6 +99,7 @@ impl Run<'_, '_> {
 
     /// Restarts nodes, and waits until their traffic has ended and all nodes know each other again.
     fn restart(&mut self, victims: &[NodeId], idle: &TrafficWindow) -> Result<(), Abort> {
+        self.catch_up()?;
         self.carry_out(victims.iter().map(|&node| self.dispatcher.restart(node)).collect())?;
         self.pass_periods(AFTERMATH_PERIODS)?;
         self.idle_until(|run, window| Ok(window.is_like(idle) && run.check_agreement()?)).map(drop)

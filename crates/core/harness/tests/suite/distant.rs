@@ -44,13 +44,19 @@ impl RemoteCluster for Distant {
         self.held_up_at = timetable.measured.start + HELD_UP_AT;
     }
 
-    fn poll_reports(&mut self, until: Time) -> Result<bool, ClusterError> {
+    fn await_connections(&mut self) {}
+
+    fn has_lost_agent(&self) -> bool {
+        false
+    }
+
+    fn poll_reports(&mut self, until: Time) -> bool {
         let sent_at = if until > self.held_up_at { until.max(self.held_up_at + HELD_UP_FOR) } else { until };
         let has_arrived = self.clock >= sent_at + ONE_WAY;
         if !has_arrived {
             self.clock += POLL;
         }
-        Ok(has_arrived)
+        has_arrived
     }
 
     fn looked_at(&self) -> Time {
@@ -72,7 +78,7 @@ impl Cluster for Distant {
     }
 
     fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
-        while !self.poll_reports(until)? {}
+        while !self.poll_reports(until) {}
         let due = self.actions.partition_point(|(at, ..)| *at < until);
         for (at, node, action) in self.actions.drain(..due) {
             self.nodes.advance_to(at)?;

@@ -2,7 +2,9 @@
 
 use rumormill_protocol::Unit;
 
-use crate::{Basis, Family, Level, Metric, StallEffect, VariantResult, catalogue::metrics};
+use crate::{
+    Basis, Family, Level, Metric, Problem, Severity, StallEffect, VariantResult, Verdict, catalogue::metrics,
+};
 
 /// A time is marked if the machine explains more than this share of it, and more than [`EXPLAINED_US`].
 const EXPLAINED_SHARE: f64 = 0.25;
@@ -25,7 +27,24 @@ pub(super) fn spoils_a_time(variant: &VariantResult, delay_us: u64) -> bool {
     compared.any(|metric| metric.value(variant).is_some_and(|value| metric.is_delayed(value, delay_us)))
 }
 
+/// Names the error of the clocks, if a time that users compare is shorter. An error that a busy machine may have too is only a warning.
+pub(super) fn judge_clocks(verdict: &mut Verdict, variant: &VariantResult, uncertainty_us: u64) {
+    if metrics().iter().any(|metric| metric.level >= Level::Subject && variant.is_within_clock_error(metric))
+    {
+        let severity =
+            if uncertainty_us as f64 > EXPLAINED_US { Severity::Delayed } else { Severity::Warning };
+        verdict.add(Problem::UncertainClocks { severity, uncertainty_us });
+    }
+}
+
 impl Metric {
+    /// Whether this is a time between two hosts, and the error of their clocks is larger than this value.
+    pub fn is_below_clock_error(&self, value: f64, uncertainty_us: u64) -> bool {
+        self.unit == Unit::Micros
+            && matches!(self.family, Family::Convergence | Family::Detection)
+            && value < uncertainty_us as f64
+    }
+
     /// Whether this is a time, and a delay of the machine explains too much of this value.
     pub fn is_delayed(&self, value: f64, delay_us: u64) -> bool {
         let explained_us = value.min(delay_us as f64);

@@ -2,19 +2,35 @@
 
 use std::mem;
 
+use statrs::distribution::{Binomial, DiscreteCDF};
+
 use super::{
-    DROPS_SATURATED_SHARE, LAG_SATURATED_US, LAG_WARNING_US, RealTime,
+    LAG_SATURATED_US, LAG_WARNING_US, RealTime,
     machine::{Machine, MachineRule},
 };
-use crate::{AgentResult, Direction, FleetResult, LostPackets, Problem, Severity, Verdict};
+use crate::{AgentResult, Direction, FleetResult, LostPackets, Problem, Severity, VariantResult, Verdict};
 
-/// Fewer lost test packets than this say too little about the share, so they only cause a warning.
-const LOST_PACKETS_MIN: u64 = 5;
+/// The probability that chance makes a network at its limit of loss look worse, for all hosts together.
+const FALSE_ALARMS: f64 = 0.001;
+
+/// A host is named if it loses this many times the share of the others.
+const OUTLIER_FACTOR: f64 = 1.5;
+
+/// The verdict of a run that has lost hosts. All other problems can follow from that.
+pub(super) fn lost_hosts(variant: &VariantResult) -> Verdict {
+    let lost = variant.fleet.iter().flat_map(|fleet| &fleet.agents).filter(|agent| agent.lost);
+    lost.map(|agent| Problem::LostHost {
+        host: agent.name.clone(),
+        at_us: agent.lost_at_us.unwrap_or(0),
+        why: agent.lost_because.clone().unwrap_or_default(),
+    })
+    .collect()
+}
 
 /// The problems that a rule finds on the worst host. They name it, and the other hosts with the same status.
 pub(super) fn worst_problems(fleet: &FleetResult, rule: MachineRule) -> Vec<Problem> {
     let mut affected = Vec::new();
-    for agent in fleet.agents.iter().filter(|agent| !agent.lost) {
+    for agent in &fleet.agents {
         let problems =
             rule(Machine { nodes: agent.nodes, lag_p99_us: agent.scheduler_lag_us.p99, load: &agent.load });
         if let Some(status) = problems.iter().map(|problem| problem.severity().status()).max() {
@@ -44,6 +60,9 @@ pub(super) fn stalled(fleet: &FleetResult) -> Option<&str> {
 
 /// Times count from the schedule. So a late action changes them like lag, and has the same limits.
 pub(super) fn judge_actions(verdict: &mut Verdict, fleet: &FleetResult, conditions: &RealTime) {
+    if fleet.has_slow_coordinator() {
+        verdict.add(Problem::SlowCoordinator { busy_share: fleet.coordinator_busy_share });
+    }
     let Some(agent) = fleet.agents.iter().max_by_key(|agent| late_us(agent)) else { return };
     let late_us = late_us(agent);
     // The lag of the nodes or a stall explains the delay, and is already named.
@@ -60,8 +79,9 @@ fn late_us(agent: &AgentResult) -> u64 {
     agent.actions_late_us.p99.max(agent.faults_late_us_max)
 }
 
-/// Names the host and the direction with the highest loss. The limit is that of packets which the kernel drops.
-pub(super) fn judge_loss(verdict: &mut Verdict, fleet: &FleetResult) {
+/// Tests the loss of the whole network and of each host against the allowed share. Names a host only if it loses more than the others.
+pub(super) fn judge_loss(verdict: &mut Verdict, fleet: &FleetResult, allowed_share: f64) {
+    let Some(total) = FleetResult::total_loss(&fleet.agents).filter(|total| total.lost > 0) else { return };
     let mut paths = Vec::new();
     for agent in &fleet.agents {
         if let Some(loss) = agent.loss {
@@ -69,16 +89,28 @@ pub(super) fn judge_loss(verdict: &mut Verdict, fleet: &FleetResult) {
             paths.push((agent, Direction::Incoming, loss.incoming));
         }
     }
+    // Each test gets an equal part of the false alarms (Bonferroni).
+    let level = FALSE_ALARMS / (paths.len() + 1) as f64;
+    let exceeds = |packets: LostPackets, share: f64| {
+        packets.lost > 0
+            && Binomial::new(share, packets.sent).is_ok_and(|losses| losses.sf(packets.lost - 1) < level)
+    };
+    let is_too_lossy =
+        exceeds(total, allowed_share) || paths.iter().any(|(.., packets)| exceeds(*packets, allowed_share));
+    let severity = if is_too_lossy { Severity::Invalid } else { Severity::Warning };
+    paths.retain(|(.., packets)| {
+        let of_others = total.lost.saturating_sub(packets.lost) as f64
+            / total.sent.saturating_sub(packets.sent).max(1) as f64;
+        exceeds(*packets, allowed_share.max(OUTLIER_FACTOR * of_others))
+    });
     // Between two hosts, the packets from one are those to the other. The receiver is named then.
     let worst = paths.iter().max_by(|(_, left_way, left), (_, right_way, right)| {
-        let status = is_too_lossy(*left).cmp(&is_too_lossy(*right));
-        status.then(left.share.total_cmp(&right.share)).then(left_way.cmp(right_way))
+        left.share.total_cmp(&right.share).then(left_way.cmp(right_way))
     });
-    let Some(&(agent, direction, packets)) = worst.filter(|(.., packets)| packets.lost > 0) else { return };
-    let severity = if is_too_lossy(packets) { Severity::Invalid } else { Severity::Warning };
-    verdict.add(Problem::NetworkLoss { severity, host: agent.name.clone(), direction, packets });
-}
-
-fn is_too_lossy(packets: LostPackets) -> bool {
-    packets.lost >= LOST_PACKETS_MIN && packets.share > DROPS_SATURATED_SHARE
+    let host = worst.map(|(agent, direction, _)| (*direction, agent.name.clone()));
+    verdict.add(Problem::NetworkLoss {
+        severity,
+        host,
+        packets: worst.map_or(total, |(.., packets)| *packets),
+    });
 }

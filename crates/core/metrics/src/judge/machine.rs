@@ -34,11 +34,6 @@ const MEMORY_LEFT_WARNING_SHARE: f64 = 0.10;
 /// Share of the available memory that a run should use at most. The advice after a lack of memory is based on
 /// it.
 const MEMORY_FITTING_SHARE: f64 = 0.80;
-/// Packets from other programs, relative to the packets that nodes sent, above which there is a warning. Nodes
-/// keep sending while their counters are read, which explains a smaller number.
-const STRANGE_WARNING_SHARE: f64 = 0.01;
-/// Up to this many packets from other programs cause no warning.
-const STRANGE_PACKETS_MIN: f64 = 100.0;
 /// Relative change of a percentile by stalls above which there is a warning.
 const STALLS_WARNING_SHARE: f64 = 0.10;
 
@@ -193,7 +188,7 @@ pub(super) fn packets(
         };
         verdict.add(Problem::KernelDrops { severity, dropped, sent, fitting_nodes });
     }
-    if conditions.foreign_packets as f64 > STRANGE_PACKETS_MIN.max(sent as f64 * STRANGE_WARNING_SHARE) {
+    if conditions.foreign_packets > 0 {
         verdict.add(Problem::ForeignPackets { packets: conditions.foreign_packets });
     }
 }

@@ -228,8 +228,8 @@ fn kernel_drops_warn_from_the_first_and_saturate_above_one_in_a_thousand() {
 
 #[test]
 fn many_packets_from_other_programs_cause_a_warning() {
-    assert_eq!(outcome(&with(|_, conditions| conditions.foreign_packets = 1_000)), VALID);
-    assert_eq!(outcome(&with(|_, conditions| conditions.foreign_packets = 1_001)), "valid foreign-packets");
+    assert_eq!(outcome(&with(|_, conditions| conditions.foreign_packets = 0)), VALID);
+    assert_eq!(outcome(&with(|_, conditions| conditions.foreign_packets = 1)), "valid foreign-packets");
 }
 
 #[test]
@@ -467,7 +467,8 @@ fn on_host_b(change: impl FnOnce(&mut AgentResult)) -> Verdict {
         let mut agents = ["a", "b", "c"].map(agent);
         change(&mut agents[1]);
         variant.fleet = Some(FleetResult { agents: agents.into(), ..FleetResult::default() });
-        conditions.real_time = Some(RealTime { has_hosts: true, ..RealTime::default() });
+        conditions.real_time =
+            Some(RealTime { has_hosts: true, real_loss_max: 0.001, ..RealTime::default() });
     })
 }
 
@@ -502,7 +503,8 @@ fn the_worst_host_is_named_with_those_that_are_as_bad() {
                 ..AgentResult::default()
             });
         variant.fleet = Some(FleetResult { agents: agents.into(), ..FleetResult::default() });
-        conditions.real_time = Some(RealTime { has_hosts: true, ..RealTime::default() });
+        conditions.real_time =
+            Some(RealTime { has_hosts: true, real_loss_max: 0.001, ..RealTime::default() });
     });
     expect![[r#"
         On b: Nodes woke up 300 ms late (p99), so the measured times and bytes depend on this machine. Run fewer nodes, or use --clock stepped in one process. This also affects a and d.
@@ -539,4 +541,53 @@ fn loss_of_the_real_network_is_named_by_host_and_makes_a_run_invalid() {
         The network lost 0.100 % of the UDP packets to b (9 of 9,000 test packets), and the scenario did not ask for this loss. Check the firewall and the links of this host.
         The network lost 20.0 % of the UDP packets to b (100 of 500 test packets), and the scenario did not ask for this loss. Check the firewall and the links of this host.
     "#]].assert_eq(&texts(&verdicts));
+}
+
+/// The hosts lose a Poisson number of 4,000 packets each. With a mean of 2, one of 50 hosts loses about 6.
+#[test]
+fn equal_loss_of_many_hosts_blames_none_of_them() {
+    for (more_lost, real_loss_max, expected) in [
+        (0, 0.001, "valid network-loss"),
+        (6, 0.001, "invalid network-loss"),
+        (6, 0.005, "valid network-loss"),
+    ] {
+        let verdict = with(|variant, conditions| {
+            let mut agents = Vec::new();
+            for (lost, hosts) in (more_lost..).zip([7, 13, 13, 9, 5, 2, 1]) {
+                let mut loss = NetworkLoss::default();
+                loss.incoming.add(4_000, 4_000 - lost);
+                agents.extend(vec![AgentResult { loss: Some(loss), ..AgentResult::default() }; hosts]);
+            }
+            variant.fleet = Some(FleetResult { agents, ..FleetResult::default() });
+            conditions.real_time = Some(RealTime { real_loss_max, ..RealTime::default() });
+        });
+        assert_eq!(outcome(&verdict), expected);
+        assert!(texts(&[verdict]).contains("between the hosts"));
+    }
+}
+
+#[test]
+fn a_time_below_the_error_of_the_clocks_is_marked() {
+    for (time_us, time_uncertainty_us, expected) in [
+        (84_000, 104_000, "saturated uncertain-clocks"),
+        (840, 1_040, "valid uncertain-clocks"),
+        (840, 800, VALID),
+    ] {
+        let verdict = with(|variant, _| {
+            variant.convergence.t100_us = Summary {
+                count: 100,
+                p50: time_us,
+                p90: time_us,
+                p99: time_us,
+                max: time_us,
+                ..Summary::default()
+            };
+            variant.fleet = Some(FleetResult { time_uncertainty_us, ..FleetResult::default() });
+            assert_eq!(
+                variant.trusts(&crate::Metric::find("convergence").expect("a metric")),
+                expected == VALID
+            );
+        });
+        assert_eq!(outcome(&verdict), expected);
+    }
 }

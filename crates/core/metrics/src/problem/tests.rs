@@ -75,8 +75,12 @@ fn examples() -> Vec<Problem> {
         KernelDisagrees { node_bytes: 10_000_000, kernel_bytes: 10_400_000 },
         LateActions { severity: Warning, host: "b".into(), late_us: 40_000 },
         LateActions { severity: Delayed, host: "b".into(), late_us: 400_000 },
-        NetworkLoss { severity: Warning, host: "b".into(), direction: Direction::Outgoing, packets: lost(4, 500) },
-        NetworkLoss { severity: Invalid, host: "b".into(), direction: Direction::Incoming, packets: lost(100, 500) },
+        NetworkLoss { severity: Warning, host: None, packets: lost(4, 500) },
+        NetworkLoss { severity: Invalid, host: Some((Direction::Incoming, "b".into())), packets: lost(100, 500) },
+        LostHost { host: "b".into(), at_us: 42_000_000, why: "its connection has ended".into() },
+        UncertainClocks { severity: Warning, uncertainty_us: 2_000 },
+        UncertainClocks { severity: Delayed, uncertainty_us: 104_000 },
+        SlowCoordinator { busy_share: 1.6 },
     ]
 }
 

@@ -249,8 +249,8 @@ impl fmt::Display for Problem {
                  (net.core.wmem_max) or a firewall.",
                 count(*packets)),
             Self::ForeignPackets { packets } => write!(out,
-                "Nodes received {} packets that no node had sent. Another program sends to their ports, and the nodes' answers count in \
-                 the bytes. Stop that program, or use other ports.",
+                "Nodes dropped {} packets from addresses outside the cluster. They count in no metric, but many of them can delay the \
+                 nodes. Use other ports, and no NAT between the hosts.",
                 count(*packets)),
             Self::KernelDisagrees { node_bytes, kernel_bytes } => write!(out,
                 "The nodes passed {} to the kernel, but the kernel counted {}. Do not trust the bytes of this run until the difference \
@@ -261,11 +261,31 @@ impl fmt::Display for Problem {
                 "Writes or faults reached the nodes of {host} {} late, and the measured times include this delay. Check its connection with the \
                  coordinator and the load of both, or write less.",
                 duration_us(*late_us)),
-            Self::NetworkLoss { host, direction, packets, .. } => write!(out,
-                "The network lost {} of the UDP packets {} {host} ({} of {} test packets), and the scenario did not ask for this loss. \
-                 Check the firewall and the links of this host.",
-                percent(packets.share), match direction { Direction::Outgoing => "from", Direction::Incoming => "to" },
-                count(packets.lost), count(packets.sent)),
+            Self::NetworkLoss { severity, host, packets } => write!(out,
+                "The network lost {} of the UDP packets {} ({} of {} test packets). {}",
+                percent(packets.share),
+                match host {
+                    Some((Direction::Outgoing, host)) => format!("from {host}"),
+                    Some((Direction::Incoming, host)) => format!("to {host}"),
+                    None => "between the hosts".to_owned(),
+                },
+                count(packets.lost), count(packets.sent),
+                if severity.status().is_valid() {
+                    "The metrics include this loss. Lower network.real_loss_max to refuse it."
+                } else {
+                    "Check the firewalls and the links, or raise network.real_loss_max to accept this loss."
+                }),
+            Self::LostHost { host, at_us, why } => write!(out,
+                "The agent on {host} was lost {} after the start of the run: {why}. The metrics cover only the time until then. Check \
+                 this host, and repeat the run.",
+                duration_us(*at_us)),
+            Self::UncertainClocks { uncertainty_us, .. } => write!(out,
+                "The clocks of the hosts can differ by {}, so shorter times are marked with !. Put a central host first in --hosts, and \
+                 check that no clock drifts.",
+                duration_us(*uncertainty_us)),
+            Self::SlowCoordinator { busy_share } => write!(out,
+                "The coordinator needed {busy_share:.1} s to record each second, so a long run gets its writes late. Use a faster \
+                 machine for it, or write less."),
             Self::OnHost { host, others, problem } => match others.len() {
                 0 => write!(out, "On {host}: {problem}"),
                 1..=HOSTS_NAMED_MAX => write!(out, "On {host}: {problem} This also affects {}.", list(others)),

@@ -77,13 +77,14 @@ impl Recorder<'_> {
             probe_timeout_too_short: probe_timeout_too_short(traffic, variant.detection.false_suspicions),
             learning: self.learning(ending),
             replaced_seeds: scenario.replaced_seeds(),
-            foreign_packets: foreign_packets(&traffic.after.snapshot.total()),
+            foreign_packets: last.total().foreign_packets,
             real_time: ending.capabilities.is_real_time().then(|| RealTime {
                 boot_stall: longest_stall(&last.stalls, &ending.timeline, |phase| phase < Phase::WarmUp),
                 stall: longest_stall(&last.stalls, &ending.timeline, |phase| phase >= Phase::WarmUp),
                 stall_effects: self.stall_effects(&stall::merge_overlapping(last.stalls.clone())),
                 has_programs: scenario.node.kind == NodeKind::Program,
                 has_hosts: scenario.run.on.has_hosts(),
+                real_loss_max: scenario.network.real_loss_max,
             }),
         }
     }
@@ -197,12 +198,6 @@ fn keeps_new_connections(traffic: &Traffic<'_>, opened: u64) -> bool {
         |snapshot: &CounterSnapshot| snapshot.nodes.iter().map(|node| node.links_up as u64).sum::<u64>() / 2;
     let kept = open(&traffic.after.snapshot).saturating_sub(open(&traffic.before.snapshot));
     connections_kept(nodes) + 1 >= nodes && 2 * kept > opened
-}
-
-/// Packets that the nodes received but did not send to each other. `total` counts from their start, because a packet can wait for seconds.
-const fn foreign_packets(total: &TrafficCounters) -> u64 {
-    let arrived_at_most = (total.packets + total.copied_packets).saturating_sub(total.lost_packets);
-    total.packets_received.saturating_sub(arrived_at_most)
 }
 
 /// Checks whether the modelled network is too slow for the probe timeout, and whether that had an effect. An

@@ -40,6 +40,12 @@ impl Recorder<'_> {
         let mut details = Details::default();
         let mut rounds = self.variant(ending, &traffic, &mut details);
         variant.verdict.merge(judge_crashes(&rounds, &self.conditions(&rounds, &traffic, ending)));
+        let agents = variant.fleet.iter_mut().flat_map(|fleet| &mut fleet.agents);
+        for (agent, later) in agents.zip(rounds.fleet.take().into_iter().flat_map(|fleet| fleet.agents)) {
+            agent.lost = later.lost;
+            agent.lost_at_us = later.lost_at_us;
+            agent.lost_because = later.lost_because;
+        }
         for metric in metrics().iter().filter(|metric| metric.family == Family::Detection) {
             variant.standard_errors.extend(rounds.standard_errors.remove_entry(&metric.path));
             variant.intervals.extend(rounds.intervals.remove_entry(&metric.path));

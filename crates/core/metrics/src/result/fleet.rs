@@ -16,6 +16,43 @@ pub struct FleetResult {
     pub negative_latencies: u64,
     /// Largest delay between the scheduled and the actual time of a write or fault.
     pub actions_late_us_max: u64,
+    /// The time that the coordinator needed to record the measured phase, divided by its length. Above 1, it falls behind.
+    #[serde(default)]
+    pub coordinator_busy_share: f64,
+    /// The test packets between all hosts. Missing if there were none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub loss: Option<LostPackets>,
+}
+
+impl FleetResult {
+    /// The value of `loss`.
+    pub fn total_loss(agents: &[AgentResult]) -> Option<LostPackets> {
+        agents.iter().filter_map(|agent| Some(agent.loss?.incoming)).reduce(|mut total, packets| {
+            total.add(packets.sent, packets.sent.saturating_sub(packets.lost));
+            total
+        })
+    }
+
+    /// Whether the events came faster than the coordinator could record them.
+    pub fn has_slow_coordinator(&self) -> bool {
+        self.coordinator_busy_share > 1.0
+    }
+}
+
+/// The machine and the program of an agent, as the agent reports them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct HostEnvironment {
+    /// The name of the processor.
+    pub cpu_model: String,
+    /// The cores that the agent may use.
+    pub cores: u32,
+    /// The release of the kernel.
+    pub kernel: String,
+    /// The operating system and the architecture.
+    pub os: String,
+    /// The SHA-256 of the agent's program. Null if the agent cannot read its file.
+    pub program_sha256: Option<String>,
 }
 
 /// A process that ran nodes.
@@ -33,8 +70,17 @@ pub struct AgentResult {
     pub first_node: u64,
     /// Count of the agent's nodes.
     pub nodes: u64,
-    /// Whether the coordinator lost it before the end. Its nodes then count as lost.
+    /// Whether the coordinator lost it before the end. The run ends then.
     pub lost: bool,
+    /// The last report of a lost agent, as time since the run began.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_at_us: Option<u64>,
+    /// The reason of the loss.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_because: Option<String>,
+    /// Its host. Missing with `--processes`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub environment: Option<HostEnvironment>,
     /// Bytes that its nodes sent in the measured phase.
     pub wire_bytes: u64,
     /// The part of `wire_bytes` that reached the kernel, including duplicates of the modelled network.

@@ -18,6 +18,9 @@ pub struct TransportCounts {
     /// Part of `packets_sent`: packets that crossed the kernel together with an earlier one (segmentation offload).
     #[serde(default, skip_serializing_if = "is_zero")]
     pub offloaded_packets: u64,
+    /// Packets from addresses outside the cluster. Nodes drop them before QUIC sees them.
+    #[serde(default)]
+    pub foreign_packets: u64,
     /// Packets received.
     pub packets_received: u64,
     /// Packets dropped because the sender's queue for `network.rate` was full.
@@ -56,6 +59,7 @@ impl TransportCounts {
             messages_dropped,
             packets_sent: total.packets,
             offloaded_packets: total.offloaded_packets,
+            foreign_packets: total.foreign_packets,
             packets_received: total.packets_received,
             crowded_out: total.crowded_out,
             downlink_drops: total.downlink_drops,

@@ -108,8 +108,12 @@ impl Verdict {
     /// Adds a problem. The verdict is as bad as the worst one.
     pub fn add(&mut self, problem: Problem) {
         let severity = problem.severity();
-        let delay_us =
-            if let Problem::DelayedTimes { delay_us, .. } = problem { Some(delay_us) } else { None };
+        let delay_us = match problem {
+            Problem::DelayedTimes { delay_us, .. } => Some(delay_us),
+            // The error of the clocks marks its times itself.
+            Problem::UncertainClocks { .. } => Some(0),
+            _ => None,
+        };
         self.worsen(severity.status(), severity == Severity::Delayed, delay_us);
         self.unfinished |= problem.is_unfinished();
         let remarks = if severity == Severity::Warning { &mut self.warnings } else { &mut self.reasons };

@@ -512,8 +512,13 @@ fn the_accuracy_of_times_between_agents_is_reported() {
     assert!(!comparison(&result(vec![one.clone()])).contains("ran the nodes"));
     let agent = |address: &str, lost| AgentResult { address: address.into(), lost, ..AgentResult::default() };
     let agents = vec![agent("10.0.0.1", false), agent("10.0.0.2", true)];
-    one.fleet =
-        Some(FleetResult { agents, time_uncertainty_us: 431, negative_latencies: 3, actions_late_us_max: 9 });
+    one.fleet = Some(FleetResult {
+        agents,
+        time_uncertainty_us: 431,
+        negative_latencies: 3,
+        actions_late_us_max: 9,
+        ..FleetResult::default()
+    });
     let text = on_one_line(&comparison(&result(vec![one])));
     assert!(text.contains("2 agents ran the nodes. Times between agents are accurate to 431"), "{text}");
     assert!(

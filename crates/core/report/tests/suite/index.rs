@@ -19,6 +19,7 @@ fn run(cell: &str, repetition: u64, verdict: VerdictStatus, metrics: &[(&str, f6
         verdict,
         only_times: false,
         machine_delay_us: None,
+        time_uncertainty_us: None,
         clock: None,
         leaves_out: None,
         metrics,

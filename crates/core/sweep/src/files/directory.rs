@@ -6,10 +6,13 @@ use std::{
     time::SystemTime,
 };
 
-use rumormill_harness::{Error, Lock};
+use rumormill_harness::{Error, Lock, NEW_LOGS};
 use rumormill_report::Export;
 
-use super::failure::{failed, unusable};
+use super::{
+    failure::{failed, unusable},
+    inside,
+};
 
 /// The treatment of an earlier result in the directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,6 +81,8 @@ impl RunDirectory {
             return Err(Error::BadInput(problem));
         };
         let directory = Self { path: path.to_owned(), made, _lock: Some(lock) };
+        // Backends write their logs without this type.
+        inside::refuse_links_below(&path.join(NEW_LOGS)).map_err(refused)?;
         if existing == Existing::Refuse && !directory.is_empty().map_err(refused)? {
             let problem = format!(
                 "--out {shown} is not empty: choose another, or give --overwrite to replace its result, or --resume to \
@@ -120,7 +125,8 @@ impl RunDirectory {
     /// If it cannot be created.
     pub fn within(&self, name: &str) -> Result<Self, Error> {
         let path = self.path.join(name);
-        fs::create_dir_all(&path)
+        inside::path(&self.path, name)
+            .and_then(fs::create_dir_all)
             .map_err(|error| failed(&format!("{} cannot be made", path.display()), &error))?;
         Ok(Self { path, made: true, _lock: None })
     }
@@ -149,6 +155,7 @@ impl RunDirectory {
         // A run could not have written to an unreadable directory, so ignore it.
         let entries = fs::read_dir(&self.path).into_iter().flatten().flatten();
         let mut numbers: Vec<u32> = entries
+            .filter(|entry| !entry.path().is_symlink())
             .filter_map(|entry| entry.file_name().to_str()?.strip_prefix(UNFINISHED)?.parse().ok())
             .collect();
         numbers.sort_unstable();
@@ -166,7 +173,7 @@ impl RunDirectory {
 
     fn try_writing(&self) -> io::Result<()> {
         let trial = temporary_path(&self.path.join("trial"));
-        File::create(&trial)?;
+        create_anew(&trial)?;
         fs::remove_file(&trial)
     }
 
@@ -181,8 +188,9 @@ impl RunDirectory {
     /// If the file cannot be written.
     pub fn write(&self, name: &str, content: &[u8]) -> Result<(), Error> {
         let path = self.path.join(name);
-        let folder = path.parent().filter(|folder| *folder != self.path).map_or(Ok(()), fs::create_dir_all);
-        folder
+        let folder = path.parent().filter(|folder| *folder != self.path);
+        inside::path(&self.path, name)
+            .and_then(|_| folder.map_or(Ok(()), fs::create_dir_all))
             .and_then(|()| write(&path, content))
             .map_err(|error| failed(&format!("cannot write {}", path.display()), &error))
     }
@@ -208,7 +216,7 @@ pub fn write(path: &Path, content: &[u8]) -> io::Result<()> {
         return fs::write(path, content);
     }
     let temporary = temporary_path(path);
-    let written = File::create(&temporary)
+    let written = create_anew(&temporary)
         .and_then(|mut file| file.write_all(content).and_then(|()| file.sync_all()))
         .and_then(|()| fs::rename(&temporary, path));
     if written.is_err() {
@@ -216,6 +224,13 @@ pub fn write(path: &Path, content: &[u8]) -> io::Result<()> {
         let _ = fs::remove_file(&temporary);
     }
     written
+}
+
+/// Creates a file, and follows no link that has its name.
+fn create_anew(path: &Path) -> io::Result<File> {
+    // Usually there is nothing to remove.
+    let _ = fs::remove_file(path);
+    File::create_new(path)
 }
 
 /// The temporary path of a file while it is written.
@@ -235,7 +250,9 @@ fn move_all(from: &Path, to: &Path) -> io::Result<()> {
         let target = to.join(entry.file_name());
         // Renaming does not replace a directory that contains files.
         match fs::rename(&source, &target) {
-            Err(_) if source.is_dir() && target.is_dir() => move_all(&source, &target)?,
+            Err(_) if [&source, &target].iter().all(|path| path.is_dir() && !path.is_symlink()) => {
+                move_all(&source, &target)?;
+            }
             moved => moved?,
         }
     }

@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeSet,
-    fs::File,
     io::{self, ErrorKind, Read},
     path::{Component, Path},
 };
@@ -39,7 +38,7 @@ pub enum ReadIndexError {
 /// If the index is unreadable, too large, or names directories elsewhere.
 pub fn read(directory: &Path) -> Result<Option<Index>, ReadIndexError> {
     let mut text = String::new();
-    let read = File::open(directory.join(Index::NAME))
+    let read = super::inside::open_file(&directory.join(Index::NAME))
         .and_then(|file| file.take(BYTES_MAX).read_to_string(&mut text));
     match read {
         Ok(_) => {}
@@ -64,12 +63,8 @@ pub fn read(directory: &Path) -> Result<Option<Index>, ReadIndexError> {
     Ok(Some(index))
 }
 
-/// Whether the directory of a run is below this one, also if it is a symbolic link. It need not exist.
+/// Whether the directory of a run is below this one, and is no link. It need not exist.
 fn is_below(directory: &Path, run: &str) -> bool {
     let is_plain = Path::new(run).components().all(|part| matches!(part, Component::Normal(_)));
-    let leads_below = match (directory.canonicalize(), directory.join(run).canonicalize()) {
-        (Ok(directory), Ok(run)) => run != directory && run.starts_with(directory),
-        _ => true,
-    };
-    is_plain && !run.is_empty() && leads_below
+    is_plain && !run.is_empty() && super::inside::path(directory, run).is_ok()
 }

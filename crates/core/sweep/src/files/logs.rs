@@ -9,7 +9,7 @@ use std::{
 use rumormill_harness::{Error, NEW_LOGS, Variant};
 use rumormill_metrics::{VariantResult as Measured, host_name, is_log, log_name};
 
-use super::{RunDirectory, inventory};
+use super::{RunDirectory, inside, inventory};
 
 /// The directory for logs beside a result.
 const LOGS: &str = "logs";
@@ -34,7 +34,7 @@ pub const CHANGES: &str = "changes.jsonl";
 pub fn changes(directory: &Path, variant: &str) -> Option<PathBuf> {
     // The name comes from a file, so it only selects an existing entry.
     let path = names(&directory.join(LOGS)).into_iter().find(|name| *name == variant)?;
-    Some(directory.join(LOGS).join(path).join(CHANGES)).filter(|path| path.is_file())
+    inside::path(directory, Path::new(LOGS).join(path).join(CHANGES)).ok().filter(|path| path.is_file())
 }
 
 /// The logs of a result, as paths relative to its directory.
@@ -64,8 +64,11 @@ fn logs_below(directory: &Path, folder: &str) -> Vec<(String, String)> {
     logs
 }
 
-/// The names in a directory. Empty if it cannot be read.
+/// The names in a directory. Empty if it cannot be read, or is a link.
 fn names(directory: &Path) -> Vec<String> {
+    if directory.is_symlink() {
+        return Vec::new();
+    }
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().into_string().ok()).collect()
 }

@@ -1,7 +1,6 @@
 //! Reads and writes `result.json`.
 
 use std::{
-    fs::File,
     io::{self, Read},
     path::Path,
 };
@@ -35,7 +34,7 @@ pub enum ReadResultError {
 /// If the file is unreadable, or contains no result.
 pub fn read(path: &Path) -> Result<RunResult, ReadResultError> {
     let mut text = String::new();
-    File::open(path)
+    super::inside::open_file(path)
         .and_then(|file| file.take(BYTES_MAX).read_to_string(&mut text))
         .map_err(ReadResultError::Unreadable)?;
     let json: Value =

@@ -18,3 +18,11 @@ pub fn read_text(path: &Path) -> Result<String, ReadTextError> {
     }
     Ok(text)
 }
+
+/// Reads a file of a result, or one that a scenario file names.
+///
+/// # Errors
+/// As [`read_text`], and if the name is not [inside](super::inside::path) the directory.
+pub fn read_text_inside(directory: &Path, name: &str) -> Result<String, ReadTextError> {
+    read_text(&super::inside::path(directory, name).map_err(ReadTextError::Unreadable)?)
+}
