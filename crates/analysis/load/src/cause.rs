@@ -126,8 +126,14 @@ impl fmt::Display for Cause {
                     Resource::Cpu => ("CPU", "CPU", "handles", "A CPU that is twice as fast"),
                 };
                 write!(out, "The {limit} is the limit")?;
-                if let Some(Busiest { node, share, times_mean }) = *busiest && share >= SHOWN_SHARE {
-                    let level = if share >= CALLED_FULL_SHARE { String::new() } else { format!("{:.0} % ", share * 100.0) };
+                if let Some(Busiest { node, share, times_mean }) = *busiest
+                    && share >= SHOWN_SHARE
+                {
+                    let level = if share >= CALLED_FULL_SHARE {
+                        String::new()
+                    } else {
+                        format!("{:.0} % ", share * 100.0)
+                    };
                     write!(out, ": the {name} of n{node} is {level}full")?;
                     if times_mean >= UNEVEN {
                         write!(out, ", and {verb} {times_mean:.1} times the mean")?;
@@ -135,9 +141,15 @@ impl fmt::Display for Cause {
                 }
                 if *is_tried { write!(out, ". {relief} helps.") } else { out.write_str(".") }
             }
-            Self::Protocol => out.write_str("The protocol is the limit, because faster links and CPUs do not help. Its times include the latency of the network."),
+            Self::Protocol => out.write_str(
+                "The protocol is the limit, because faster links and CPUs do not help. \
+                 Its times include the latency of the network.",
+            ),
             Self::Limit => out.write_str("Your own limit ends the test, and the cluster still keeps up."),
-            Self::Skipped => out.write_str("Later writes replace earlier ones on their way. Raise cluster.keys_per_node to test higher rates."),
+            Self::Skipped => out.write_str(
+                "Later writes replace earlier ones on their way. \
+                 Raise cluster.keys_per_node to test higher rates.",
+            ),
             Self::Machine { host, busy_share, lag_us } => write!(
                 out,
                 "{} is the limit: its cores are busy {:.0} % of the time, and nodes wake up {} late (p99).",
@@ -146,10 +158,18 @@ impl fmt::Display for Cause {
                 units::duration_us(*lag_us)
             ),
             Self::Generator { late_writes } => {
-                write!(out, "The generator is the limit: it could not offer {} writes on time.", units::count(*late_writes))
+                write!(
+                    out,
+                    "The generator is the limit: it could not offer {} writes on time.",
+                    units::count(*late_writes)
+                )
             }
-Self::Coordinator { busy_share } => write!(out, "The coordinator is the limit: it needs {busy_share:.1} s to record each second."),
-            Self::Spoiled { reason } => write!(out, "This step is not valid, so it shows no limit of the cluster. {reason}"),
+            Self::Coordinator { busy_share } => {
+                write!(out, "The coordinator is the limit: it needs {busy_share:.1} s to record each second.")
+            }
+            Self::Spoiled { reason } => {
+                write!(out, "This step is not valid, so it shows no limit of the cluster. {reason}")
+            }
             Self::Unknown => out.write_str("The bottleneck is unknown, because the test could prove none."),
         }
     }

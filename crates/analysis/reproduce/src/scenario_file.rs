@@ -4,7 +4,7 @@ use std::path::Path;
 
 use rumormill_harness::Error;
 use rumormill_metrics::stem;
-use rumormill_sweep::files::read_text;
+use rumormill_sweep::files::read_scenario;
 
 /// A built-in scenario file, or one of the user.
 pub(crate) struct ScenarioFile {
@@ -22,7 +22,7 @@ pub(crate) fn find(name: &str, known: &[(&str, &str)]) -> Result<Option<Scenario
     if path.extension().is_none_or(|extension| extension != "toml") {
         return Ok(None);
     }
-    let text = read_text(path).map_err(|why| Error::BadInput(format!("{name}: {why}")))?;
+    let text = read_scenario(path).map_err(|why| Error::BadInput(format!("{name}: {why}")))?;
     let Some(stem) = stem(path) else {
         let problem = "the file name must not begin with a dot or contain control characters";
         return Err(Error::BadInput(format!("{}: {problem}", name.escape_debug())));

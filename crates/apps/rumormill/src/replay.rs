@@ -32,7 +32,7 @@ pub(crate) fn scenario(
         // Never run a command from a result file, because the file may come from somebody else.
         let command = variant.follows.as_deref().unwrap_or("COMMAND");
         let problem = format!(
-            "this command started the nodes of this run: add --library {command:?} to start it again"
+            "the result names the command that started its nodes. If you trust it, add --library {command:?} to start it again"
         );
         return Err(Error::BadInput(problem));
     }

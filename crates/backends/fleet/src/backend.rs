@@ -27,8 +27,8 @@ const DESCRIPTORS_PER_AGENT: u64 = 3;
 const OWN_DESCRIPTORS: u64 = 24;
 
 /// The time that the one recording thread of a coordinator needs for a write, and for each of its deliveries. Measured on a Xeon with 2 GHz.
-const SECONDS_PER_WRITE: f64 = 10e-6;
-const SECONDS_PER_DELIVERY: f64 = 0.5e-6;
+const SECONDS_PER_WRITE: f64 = 4e-6;
+const SECONDS_PER_DELIVERY: f64 = 1e-6;
 
 /// The options that each agent applies to its host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -37,6 +37,9 @@ use orders::{LookTimes, Purpose};
 /// The longest silence of an agent after the user has interrupted the run. A busy agent still answers pings.
 const SILENCE_MAX_INTERRUPTED: Duration = Duration::from_secs(1);
 
+/// The longest wait for an answer after the user has interrupted the run.
+const ANSWER_WITHIN_INTERRUPTED: Duration = Duration::from_secs(10);
+
 /// The settings of a fleet.
 pub struct FleetSpec {
     /// Name, version and commit of this program. Agents must have the same.
@@ -71,6 +74,10 @@ struct WaitPolicy {
 }
 
 impl WaitPolicy {
+    fn answer_within(&self) -> Duration {
+        if (self.interrupted)() { ANSWER_WITHIN_INTERRUPTED } else { connection::ANSWER_WITHIN }
+    }
+
     fn silence_max(&self) -> Duration {
         match ((self.interrupted)(), self.is_launched) {
             (false, _) => OUTAGE_MAX,
@@ -314,7 +321,7 @@ impl Cluster for FleetCluster {
             link.connection.end();
         }
         let begun = Instant::now();
-        while begun.elapsed() < OUTAGE_MAX
+        while begun.elapsed() < self.wait_policy.answer_within()
             && self
                 .agents
                 .iter_mut()

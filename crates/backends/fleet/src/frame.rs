@@ -35,7 +35,7 @@ pub(crate) fn write(stream: &mut impl Write, message: &impl Serialize) -> io::Re
 }
 
 pub(crate) fn read<T: DeserializeOwned>(stream: &mut impl Read) -> io::Result<T> {
-    decode(&read_bytes(stream)?)
+    decode(&read_bytes(stream, BYTES_MAX)?)
 }
 
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
@@ -43,11 +43,11 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
 }
 
 /// Reads a message without decoding it.
-pub(crate) fn read_bytes(stream: &mut impl Read) -> io::Result<Vec<u8>> {
+pub(crate) fn read_bytes(stream: &mut impl Read, bytes_max: usize) -> io::Result<Vec<u8>> {
     let mut length = [0; 4];
     stream.read_exact(&mut length).map_err(|_| eof_error())?;
     let length = u32::from_be_bytes(length) as usize;
-    if length > BYTES_MAX {
+    if length > bytes_max.min(BYTES_MAX) {
         return Err(invalid_data_error("it is not a message"));
     }
     // The buffer grows with the data, so a wrong length takes no memory.

@@ -92,9 +92,9 @@ impl Launcher {
 const SSH_UNATTENDED: [&str; 5] =
     ["-T", "-oBatchMode=yes", "-oConnectTimeout=10", "-oControlPersist=no", "-oRemoteCommand=none"];
 
-/// A host gets no way into the user's machine, whatever the configuration says.
-const SSH_NO_FORWARDING: [&str; 4] =
-    ["-oForwardAgent=no", "-oForwardX11=no", "-oClearAllForwardings=yes", "-oTunnel=no"];
+/// A host gets no way into the user's machine, whatever the configuration says. `-k` keeps the tickets of Kerberos here.
+const SSH_NO_FORWARDING: [&str; 5] =
+    ["-oForwardAgent=no", "-oForwardX11=no", "-oClearAllForwardings=yes", "-oTunnel=no", "-k"];
 
 /// The seconds between two checks of a silent connection by ssh.
 const SSH_ALIVE_SECONDS: u64 = 10;

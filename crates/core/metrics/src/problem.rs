@@ -24,6 +24,8 @@ pub enum Problem {
     Interrupted,
     /// The run ended before this variant was measured.
     MissingVariant { name: String },
+    /// The cluster of this variant could not start or continue.
+    FailedVariant { name: String, why: String },
     /// The measured phase took no time, or nodes sent no packet in it.
     NothingMeasured,
     /// Only `booted` nodes knew all members when the measured phase began.
@@ -192,6 +194,7 @@ impl Problem {
         match self {
             Self::Interrupted
             | Self::MissingVariant { .. }
+            | Self::FailedVariant { .. }
             | Self::NothingMeasured
             | Self::IncompleteBoot { .. }
             | Self::LostNodes { .. }

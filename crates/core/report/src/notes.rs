@@ -226,8 +226,12 @@ fn agents(variant: &VariantResult) -> Option<String> {
     };
     let accuracy = units::duration_us(fleet.time_uncertainty_us);
     let mut text = format!("{agents} ran the nodes. Times between agents are accurate to {accuracy}");
-    let lost: Vec<_> =
-        fleet.agents.iter().filter(|agent| agent.lost).map(|agent| agent.address.as_str()).collect();
+    let lost: Vec<_> = fleet
+        .agents
+        .iter()
+        .filter(|agent| agent.lost)
+        .map(|agent| if agent.name.is_empty() { &*agent.address } else { &*agent.name })
+        .collect();
     if !lost.is_empty() {
         text += &format!(". These agents were lost before the end: {}", lost.join(", "));
     }

@@ -14,4 +14,4 @@ mod text;
 pub use directory::{Existing, RunDirectory, write};
 pub use failure::{failed, unusable};
 pub use new_directory::NewDirectory;
-pub use text::{read_text, read_text_inside};
+pub use text::{is_in_result, read_scenario, read_text, read_text_inside};

@@ -8,7 +8,7 @@ use std::path::Path;
 use clap::Args;
 use rumormill_harness::{Error, Registry};
 use rumormill_scenario::presets;
-use rumormill_sweep::files::read_text;
+use rumormill_sweep::files::{is_in_result, read_text};
 
 use crate::{
     backends::programs,
@@ -93,6 +93,10 @@ pub(crate) fn run(args: CheckArgs, registry: &Registry) -> Result<u8, Error> {
 /// Whether an argument names a recipe, and no scenario. The text of a file decides, even if it is not valid TOML.
 fn is_recipe(subject: &str, registry: &Registry) -> bool {
     let path = Path::new(subject);
+    // A result can come from a stranger, and a recipe runs commands.
+    if path.is_file() && is_in_result(path) {
+        return false;
+    }
     let Ok(text) = read_text(path) else {
         // The error of a missing scenario file names the option for such a word.
         let is_option_value = values::index::<u64>(subject).is_ok()

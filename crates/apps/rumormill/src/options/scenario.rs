@@ -9,15 +9,10 @@ use clap::Args;
 use humantime::format_duration;
 use rumormill_config::UserConfig;
 use rumormill_harness::{Error, Registry};
-use rumormill_load::LoadResult;
 use rumormill_metrics::Strategy;
 use rumormill_protocol::parse_bytes_per_second;
-use rumormill_report::Index;
 use rumormill_scenario::{ScenarioBuilder, ValueFile, presets};
-use rumormill_sweep::files::{
-    read_text, read_text_inside,
-    result::{RESULT, SCENARIO},
-};
+use rumormill_sweep::files::{read_scenario, read_text, read_text_inside, result::SCENARIO};
 
 use super::{config, lists, value_file, values::time};
 use crate::terminal::output;
@@ -246,15 +241,7 @@ pub(crate) fn apply_file(builder: &mut ScenarioBuilder, path: &Path) -> Result<(
         return Err(Error::BadInput(format!("{name} is not a scenario file, which is TOML: {advice}")));
     }
     let directory = path.parent().unwrap_or(Path::new(""));
-    let is_in_result = [RESULT, Index::NAME, LoadResult::NAME]
-        .iter()
-        .any(|name| directory.join(name).symlink_metadata().is_ok());
-    let text = if is_in_result {
-        read_text_inside(directory, &path.file_name().unwrap_or_default().to_string_lossy())
-    } else {
-        read_text(path)
-    };
-    let text = text.map_err(|problem| {
+    let text = read_scenario(path).map_err(|problem| {
         Error::BadInput(format!("{name}: {problem}; {}", advice_for_unreadable_file(path, builder)))
     })?;
     builder.read_files(directory, read_text_inside);

@@ -172,6 +172,15 @@ fn a_foreign_result_brings_no_page_and_reaches_no_file_of_the_user() {
 
     fs::write(path("foreign/other.toml"), "network.matrix = '../private/changes.jsonl'").expect("writable");
     assert!(printed("run foreign/other.toml").1.contains("leads out of the directory"));
+    fs::write(path("foreign/other.toml"), format!("start = 'touch {}'\nready = 'up'", path("ran").display()))
+        .expect("writable");
+    assert!(!printed("check foreign/other.toml").0 && !path("ran").exists());
+
+    assert!(printed("run --on sim -n 5 -d 2s --repetitions 2 --out twice").0);
+    fs::rename(path("twice/r02/histograms"), path("mine")).expect("it was saved");
+    symlink(path("mine"), path("twice/r02/histograms")).expect("writable");
+    printed("run --on sim -n 5 -d 2s --out twice --overwrite");
+    assert!(path("mine/rumormill.hlog").exists());
     for (name, line) in [
         ("report.html", "report foreign"),
         ("series.csv", "report foreign"),

@@ -1,6 +1,7 @@
 //! An agent whose nodes run. It carries out actions and answers questions at their due times, and reports events without being asked.
 
 use std::{
+    cmp::Reverse,
     collections::BTreeMap,
     ops::Range,
     sync::{Arc, mpsc::Sender},
@@ -25,6 +26,9 @@ const LOOK_LATE_NS_MAX: u64 = 200_000_000;
 
 /// The load of a look covers at least this time, because the kernel counts in coarse ticks.
 const GAUGE_NS_MIN: u64 = 900_000_000;
+
+/// The number of stalls in a snapshot.
+const STALLS_MAX: usize = 8_192;
 
 pub(super) struct Running {
     cluster: Box<dyn Cluster>,
@@ -209,6 +213,9 @@ impl Running {
 
     fn take_snapshot(&mut self) -> anyhow::Result<SnapshotForm> {
         let mut snapshot = self.cluster.snapshot()?;
+        // The coordinator limits the size of an answer, so only the longest stalls travel.
+        snapshot.stalls.sort_by_key(|stall| Reverse(stall.lasted));
+        snapshot.stalls.truncate(STALLS_MAX);
         for stall in &mut snapshot.stalls {
             stall.began += self.origin;
         }

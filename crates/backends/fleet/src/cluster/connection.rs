@@ -40,6 +40,10 @@ const REPLIES_MAX: usize = 4_096;
 /// The size of the waiting replies from which the reading thread pauses. The agent then keeps its reports.
 const WAITING_BYTES_MAX: usize = 8 << 20;
 
+/// The longest reply, and its growth with the cluster. A decoded reply can need 30 times as much memory.
+const REPLY_BYTES: usize = 4 << 20;
+const REPLY_BYTES_PER_NODE: usize = 16 << 10;
+
 /// No answer to a ping is longer.
 const PONG_BYTES_MAX: usize = 32;
 
@@ -52,7 +56,7 @@ pub(super) enum ConnectionError {
     /// The agent has sent this sentence.
     #[error("{0}")]
     AgentFailed(String),
-    #[error("there was no answer within {} s", ANSWER_WITHIN.as_secs())]
+    #[error("it does not answer")]
     NoAnswer,
     #[error("it has been silent for {:.0} s", .0.as_secs_f64())]
     Silent(Duration),
@@ -113,6 +117,7 @@ impl Connection {
             version: spec.version.clone(),
             program: process.as_ref().and_then(|process| process.program.clone()),
             log: spec.log,
+            reply_bytes_max: REPLY_BYTES + REPLY_BYTES_PER_NODE * spec.nodes,
             epoch: epoch.clone(),
             shared: shared.clone(),
         };
@@ -134,7 +139,7 @@ impl Connection {
     /// Waits for the next reply. Fails if the agent is lost, with the reason.
     pub(super) fn read_reply(&self, wait_policy: &WaitPolicy) -> Result<Reply, ConnectionError> {
         let begun = Instant::now();
-        while begun.elapsed() <= ANSWER_WITHIN {
+        while begun.elapsed() <= wait_policy.answer_within() {
             if let Some(reply) = self.next_reply(CHECK_INTERVAL, wait_policy)? {
                 return Ok(reply);
             }
@@ -259,6 +264,7 @@ struct AgentReader {
     /// The program that the host can ask for before the agent starts.
     program: Option<Arc<OwnProgram>>,
     log: fn(&str),
+    reply_bytes_max: usize,
     epoch: Arc<OnceLock<Instant>>,
     shared: Arc<Shared>,
 }
@@ -288,7 +294,7 @@ impl AgentReader {
             return Err(ConnectionError::OtherVersion { agent: version, coordinator: self.version.clone() });
         }
         loop {
-            let bytes = frame::read_bytes(&mut output)?;
+            let bytes = frame::read_bytes(&mut output, self.reply_bytes_max)?;
             if bytes.len() <= PONG_BYTES_MAX
                 && let Reply::Pong { sent_ns, clock_ns } = frame::decode(&bytes)?
             {

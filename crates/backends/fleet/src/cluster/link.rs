@@ -1,5 +1,5 @@
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     ops::Range,
     time::{Duration, Instant},
 };
@@ -10,7 +10,7 @@ use rumormill_protocol::{NodeId, Time};
 
 use super::{
     WaitPolicy,
-    connection::{ANSWER_WITHIN, Connection, ConnectionError},
+    connection::{Connection, ConnectionError},
 };
 use crate::{
     clock::OffsetEstimate,
@@ -21,6 +21,10 @@ use crate::{
 
 /// The number of an agent's events that can wait for the recorder. An honest agent has those of a fifth of a second here.
 const UNDRAINED_EVENTS_MAX: usize = 1 << 22;
+
+/// The longest answer to a question with a time, and its growth with the agent's nodes. Hundreds of such answers can wait for their use.
+const TIMED_ANSWER_BYTES: usize = 256 << 10;
+const TIMED_ANSWER_BYTES_PER_NODE: usize = 2 << 10;
 
 /// The coordinator's data about one agent.
 pub(super) struct AgentLink {
@@ -33,8 +37,8 @@ pub(super) struct AgentLink {
     actions: Actions,
     /// The clock of the agent's schedule minus that of the run. It never changes, so tasks keep their order.
     schedule_offset_ns: Option<i64>,
-    /// The questions without an answer.
-    awaited: BTreeSet<OrderId>,
+    /// The questions without an answer, each with the greatest size of that.
+    awaited: BTreeMap<OrderId, usize>,
     pub(super) answers: BTreeMap<OrderId, Received>,
     /// The events that were not drained yet.
     pub(super) events: Vec<TimedEvent>,
@@ -83,7 +87,7 @@ impl AgentLink {
             nodes,
             actions: Actions::default(),
             schedule_offset_ns: None,
-            awaited: BTreeSet::new(),
+            awaited: BTreeMap::new(),
             answers: BTreeMap::new(),
             events: Vec::new(),
             reported_until: Time::ZERO,
@@ -117,7 +121,14 @@ impl AgentLink {
     /// Sends a question. Without a time, the agent answers when it arrives.
     pub(super) fn ask(&mut self, id: OrderId, at: Option<Time>, question: Question) {
         let due_ns = at.map_or(0, |at| self.due_ns(at));
-        self.awaited.insert(id);
+        self.awaited.insert(
+            id,
+            if at.is_some() {
+                TIMED_ANSWER_BYTES + TIMED_ANSWER_BYTES_PER_NODE * self.nodes.len()
+            } else {
+                usize::MAX
+            },
+        );
         self.connection.send_request(AgentRequest::Ask { id, due_ns, question });
     }
 
@@ -134,8 +145,8 @@ impl AgentLink {
         reference_offset_ns: Option<i64>,
         wait_policy: &WaitPolicy,
     ) -> Result<bool, ConnectionError> {
-        while self.reported_until < until || self.awaited.first().is_some_and(|id| id.at <= until) {
-            if self.waits_since.get_or_insert_with(Instant::now).elapsed() > ANSWER_WITHIN {
+        while self.reported_until < until || self.awaited.keys().next().is_some_and(|id| id.at <= until) {
+            if self.waits_since.get_or_insert_with(Instant::now).elapsed() > wait_policy.answer_within() {
                 return Err(ConnectionError::NoAnswer);
             }
             match self.connection.next_reply(Duration::ZERO, wait_policy)? {
@@ -172,7 +183,9 @@ impl AgentLink {
 
     /// Returns `None` if the answer is not valid.
     fn take_answer(&mut self, id: OrderId, answer: Answer) -> Option<()> {
-        self.awaited.take(&id)?;
+        if postcard::to_stdvec(&answer).ok()?.len() > self.awaited.remove(&id)? {
+            return None;
+        }
         let mut snapshot = |form, load| {
             self.snapshot
                 .apply(form)

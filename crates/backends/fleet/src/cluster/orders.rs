@@ -11,7 +11,7 @@ use rumormill_protocol::Time;
 
 use super::{
     FleetCluster,
-    connection::{ANSWER_WITHIN, ConnectionError},
+    connection::ConnectionError,
     link::{AgentLink, Received},
 };
 use crate::message::{AgentRequest, Answer, OrderId, Question};
@@ -98,6 +98,8 @@ impl RemoteCluster for FleetCluster {
         planned.sort_by_key(|(at, _)| *at);
         self.planned = planned.into();
         self.started_at = timetable.start;
+        // The first estimates of the clocks are rough, and no measured time uses them.
+        self.agents.iter_mut().for_each(|link| link.uncertainty_ns_max = 0);
         self.look_times.has_boot_looks = false;
     }
 
@@ -107,7 +109,7 @@ impl RemoteCluster for FleetCluster {
         self.agents.iter().for_each(|link| link.connection.send_request(AgentRequest::Ping(Some(sent_ns))));
         // The next poll gives up an agent that does not answer.
         while !self.has_lost_agent()
-            && begun.elapsed() < ANSWER_WITHIN
+            && begun.elapsed() < self.wait_policy.answer_within()
             && self.agents.iter().any(|link| link.connection.awaits_pong(sent_ns, &self.wait_policy))
         {
             self.send_due();

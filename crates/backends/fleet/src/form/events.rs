@@ -23,7 +23,7 @@ struct NodeEvents {
 }
 
 /// Maximum number of events in a form.
-pub(crate) const EVENTS_MAX: usize = 1 << 18;
+pub(crate) const EVENTS_MAX: usize = 1 << 16;
 
 impl EventsForm {
     pub(crate) fn from_events(mut events: Vec<TimedEvent>) -> Self {

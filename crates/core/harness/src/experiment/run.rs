@@ -32,6 +32,7 @@ impl Experiment {
     ) -> Result<(RunResult, Vec<Record>), Error> {
         self.announce(registry, progress);
         let mut measured = Vec::<MeasuredVariant>::new();
+        let mut problem = None;
         // Run the variants in reverse order, because the last one uses the least memory. The allocator may keep
         // memory of one variant, which would count in the peak of the next one.
         for (index, variant) in self.variants.iter().rev().enumerate() {
@@ -45,12 +46,22 @@ impl Experiment {
                 // Keep the finished variants, which may have taken hours.
                 Err(failure) => {
                     progress.failed(variant.name, &failure.to_string());
+                    problem = Some(Problem::FailedVariant {
+                        name: variant.name.to_owned(),
+                        why: failure.to_string(),
+                    });
                     break;
                 }
             }
         }
         measured.reverse();
-        Ok(self.result(registry, measured))
+        let (mut result, records) = self.result(registry, measured);
+        if let Some(problem) = problem
+            && !progress.interrupted()
+        {
+            result.verdict.add(problem);
+        }
+        Ok((result, records))
     }
 
     /// Says what will run, which settings have no effect, and whether the machine is busy.

@@ -14,6 +14,7 @@ fn examples() -> Vec<Problem> {
     vec![
         Interrupted,
         MissingVariant { name: "delta".into() },
+        FailedVariant { name: "delta".into(), why: "cannot start 1 of 3 agents. b: its connection has ended".into() },
         NothingMeasured,
         IncompleteBoot { booted: 97, nodes: 100 },
         LostNodes { lost: 3, nodes: 100 },

@@ -27,6 +27,8 @@ impl fmt::Display for Problem {
                 "The run was interrupted, so the metrics cover only a part of it. Repeat the run, and let it finish."),
             Self::MissingVariant { name } => write!(out,
                 "{name}: The run ended before this variant was measured. Repeat the run, and let it finish."),
+            Self::FailedVariant { name, why } => write!(out,
+                "{name}: This variant failed: {why}. Repeat the run after a repair."),
             Self::NothingMeasured => write!(out,
                 "The measured phase has no data: it took no time, or no node sent a packet. Make phases.measure longer than \
                  node.protocol_period."),

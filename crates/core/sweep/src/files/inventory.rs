@@ -46,7 +46,9 @@ pub fn files(directory: &RunDirectory) -> BTreeSet<PathBuf> {
         }
         let aside = RunDirectory::existing(&path).all_aside();
         waiting.extend(aside.iter().map(|other| (other.path().to_owned(), depth + 1)));
-        files.extend(names.iter().map(|name| path.join(name)).filter(|file| is_own(file)));
+        files.extend(
+            names.iter().filter_map(|name| super::inside::path(&path, name).ok()).filter(|file| is_own(file)),
+        );
     }
     files
 }

@@ -1,6 +1,9 @@
 use std::{fs::File, io::Read, path::Path};
 
+use rumormill_report::Index;
 use rumormill_scenario::ReadTextError;
+
+use super::result::{RESULT, SCENARIO};
 
 /// Limit for the size of a file that the user wrote.
 const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -25,4 +28,23 @@ pub fn read_text(path: &Path) -> Result<String, ReadTextError> {
 /// As [`read_text`], and if the name is not [inside](super::inside::path) the directory.
 pub fn read_text_inside(directory: &Path, name: &str) -> Result<String, ReadTextError> {
     read_text(&super::inside::path(directory, name).map_err(ReadTextError::Unreadable)?)
+}
+
+/// Reads a scenario file that the user has named. Inside a result, it must not be a link.
+///
+/// # Errors
+/// As [`read_text_inside`].
+pub fn read_scenario(path: &Path) -> Result<String, ReadTextError> {
+    match path.parent() {
+        Some(directory) if is_in_result(path) => {
+            read_text_inside(directory, &path.file_name().unwrap_or_default().to_string_lossy())
+        }
+        _ => read_text(path),
+    }
+}
+
+/// Whether a file lies in the directory of a result. The name of its scenario is enough.
+pub fn is_in_result(path: &Path) -> bool {
+    let has = |name| path.with_file_name(name).symlink_metadata().is_ok();
+    path.ends_with(SCENARIO) || [RESULT, Index::NAME, "load.json"].into_iter().any(has)
 }
