@@ -124,7 +124,10 @@ pub(crate) fn read(text: &str, result: &RunResult, records: &mut [Record]) -> Re
             links_up: row.parse_integer("links")?,
             known_pairs: row.parse_integer("known_pairs")?,
             lag_p99_us: row.parse_integer("lag_p99_us")?,
-            delivered_per_second: row.parse_float("delivered_writes_per_s").unwrap_or(0.0),
+            delivered_per_second: match row.parse_float("delivered_writes_per_s") {
+                Err(FileProblem::MissingColumn(_)) => 0.0,
+                parsed => parsed?,
+            },
             convergence_p99_us: row.parse_integer("convergence_p99_us").ok(),
         };
         if let Some(record) = find_record(row.text("variant")?, result, records) {

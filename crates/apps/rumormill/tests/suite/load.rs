@@ -200,7 +200,7 @@ fn a_queue_is_the_limit_of_the_protocol_and_lost_writes_are_counted() {
         )["variants"][0]
             .clone()
     };
-    let queue = planted("--set node.per_second=5");
+    let queue = planted("--set node.per_second=5 --max-rate 100");
     assert!((17.0..=20.0).contains(&number(&queue["sustained_writes_per_second"])), "{queue:#}");
     assert!(queue["limited_by"] == "protocol" && !answer(&queue).contains("cliff"), "{queue:#}");
     let lossy = planted("--set node.loses_each=120 --max-rate 10");
@@ -232,7 +232,7 @@ fn the_cause_begins_with_the_limit_that_broke() {
         (format!("{SLOW_LINK} --require bandwidth<=1MB/s"), 0, "link", "convergence-p99 <= 1s"),
         (format!("{SLOW_LINK} --require bandwidth<=10kB/s"), 0, "limit", "Your own limit"),
         (
-            format!("{SLOW_LINK} --set workload.joins_per_second=0.1 --max-rate 1 --rate 1"),
+            "--on sim -n 10 --set cluster.keys_per_node=20 --set workload.joins_per_second=0.1 --max-rate 1 --rate 1".to_owned(),
             0,
             "none",
             "at least",
@@ -259,13 +259,14 @@ fn the_cause_begins_with_the_limit_that_broke() {
     }
 }
 
-/// The server sends 8 copies of each write, which are about 15 writes/s with its link. So it needs at least 4 s for the rest of the spike.
+/// The uplink carries at most 25 writes/s. So at least 45 writes wait after the spike, and need 2 s.
 #[test]
 fn each_stage_has_its_rates_and_a_spike_its_recovery() {
     let stages = [(10, 2), (3, 40), (30, 2)]
         .map(|(seconds, rate)| format!("{{duration='{seconds}s',writes_per_second={rate}}}"))
         .join(",");
-    let cluster = "--on sim -n 10 --protocol central --rate 2 --value-size 1kB --values random --set network.rate=1mbit";
+    let cluster =
+        "--on sim -n 2 --writers 1 --rate 2 --value-size 1kB --values random --set network.rate=200kbit";
     let result = json(&output(
         home().path(),
         &format!("run --json {cluster} --set cluster.keys_per_node=400 --set stage=[{stages}]"),
@@ -273,8 +274,8 @@ fn each_stage_has_its_rates_and_a_spike_its_recovery() {
     let variant = &result["variants"][0];
     let spike = &variant["stages"][1];
     assert_eq!(spike["offered_per_second"], 40.0);
-    assert!((12.0..20.0).contains(&number(&spike["delivered_per_second"])), "{spike:#}");
-    assert!((4e6..12e6).contains(&number(&spike["recovery_us"])), "{spike:#}");
+    assert!((18.0..25.0).contains(&number(&spike["delivered_per_second"])), "{spike:#}");
+    assert!((1.8e6..5e6).contains(&number(&spike["recovery_us"])), "{spike:#}");
     assert_eq!(variant["throughput"]["backlog_grows"], false);
 }
 
@@ -301,7 +302,7 @@ fn a_limit_of_the_answer_sets_the_exit_code_and_diff_finds_a_lower_rate() {
 #[test]
 fn report_makes_the_same_files_again_and_the_files_of_the_user_stay() {
     let home = home();
-    load(home.path(), &format!("{TINY} --protocols rumormill,central"), 0);
+    load(home.path(), &format!("{TINY} --protocols rumormill,central --require convergence-p99<=2s"), 0);
     let page = home.path().join("out/report.html");
     let first = fs::read_to_string(&page).expect("a page");
     assert!(first.contains("load-latency") && first.contains("load-bandwidth") && first.contains("central"));

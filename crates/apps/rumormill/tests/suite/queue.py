@@ -4,21 +4,20 @@ import collections
 
 import rumormill
 
-PAUSE_S = 1 / float(rumormill.settings.get("per_second", 1000))
-LOSES_EACH = float(rumormill.settings.get("loses_each", "inf"))
-
 
 class Node(rumormill.Node):
     def start(self, members):
         self.members = members
         self.waiting = collections.deque()
         self.writes = 0
+        self.pause_s = 1 / float(rumormill.settings.get("per_second", 1000))
+        self.loses_each = float(rumormill.settings.get("loses_each", "inf"))
 
     def write(self, key, value):
         self.writes += 1
-        if self.writes % LOSES_EACH:
+        if self.writes % self.loses_each:
             if not self.waiting:
-                self.wake_after(PAUSE_S)
+                self.wake_after(self.pause_s)
             self.waiting.append(b"%d %d" % self.write_id)
 
     def wake(self):
@@ -26,7 +25,7 @@ class Node(rumormill.Node):
         for member in self.members:
             self.send(member, message, "delta")
         if self.waiting:
-            self.wake_after(PAUSE_S)
+            self.wake_after(self.pause_s)
 
     def receive(self, sender, data):
         self.has_write(tuple(map(int, data.split())))

@@ -184,7 +184,7 @@ impl Host {
     }
 }
 
-/// What the user has been told.
+/// The progress that the user has seen.
 struct StartProgress {
     /// For each agent, whether its connection was named.
     announced: Vec<bool>,

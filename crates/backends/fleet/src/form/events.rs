@@ -137,7 +137,7 @@ mod tests {
                 events.push(timed(us, node * 4, Event::DeclaredDead(NodeId(victim * 97))));
             }
         }
-        let bytes = travel(events.clone()).0;
+        let bytes: usize = events.chunks(EVENTS_MAX).map(|part| travel(part.to_vec()).0).sum();
         let count = events.len();
         assert!(bytes < 3 * count, "{bytes} bytes for {count} events");
     }

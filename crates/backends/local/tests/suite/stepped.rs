@@ -56,7 +56,7 @@ fn neither_threads_nor_the_ends_of_steps_change_the_traffic() {
 }
 
 #[test]
-fn packets_of_other_programs_arrive_with_the_next_packet_of_a_node() {
+fn packets_of_other_programs_are_counted_with_the_next_packet_of_a_node() {
     let mut cluster = launch(Clock::Stepped, 5, &InputLog::default());
     warm(&mut cluster);
     let socket = UdpSocket::bind("127.0.0.1:0").expect("a free port");
@@ -64,8 +64,7 @@ fn packets_of_other_programs_arrive_with_the_next_packet_of_a_node() {
     run_until(&mut cluster, |cluster| {
         snapshot(cluster).nodes[0].traffic_counters.wire_bytes_received > 20_000
     });
-    socket.set_read_timeout(Some(Duration::from_secs(60))).expect("a valid timeout");
-    socket.recv(&mut [0; 2_000]).expect("the node answers with a stateless reset");
+    assert_eq!(snapshot(&mut cluster).nodes[0].traffic_counters.foreign_packets, 1);
     assert_eq!(snapshot(&mut cluster).kernel_drops, 0);
 }
 

@@ -537,9 +537,9 @@ fn loss_of_the_real_network_is_named_by_host_and_makes_a_run_invalid() {
         verdicts.push(verdict);
     }
     expect![[r#"
-        The network lost 0.800 % of the UDP packets to b (4 of 500 test packets), and the scenario did not ask for this loss. Check the firewall and the links of this host.
-        The network lost 0.100 % of the UDP packets to b (9 of 9,000 test packets), and the scenario did not ask for this loss. Check the firewall and the links of this host.
-        The network lost 20.0 % of the UDP packets to b (100 of 500 test packets), and the scenario did not ask for this loss. Check the firewall and the links of this host.
+        The network lost 0.800 % of the UDP packets between the hosts (4 of 500 test packets). The metrics include this loss. Lower network.real_loss_max to refuse it.
+        The network lost 0.100 % of the UDP packets between the hosts (9 of 9,000 test packets). The metrics include this loss. Lower network.real_loss_max to refuse it.
+        The network lost 20.0 % of the UDP packets to b (100 of 500 test packets). Check the firewalls and the links, or raise network.real_loss_max to accept this loss.
     "#]].assert_eq(&texts(&verdicts));
 }
 
