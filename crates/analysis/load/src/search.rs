@@ -12,6 +12,9 @@ const PRECISION: f64 = 1.1;
 const SIMULATED_MARGIN: f64 = 0.9;
 const REAL_MARGIN: f64 = 0.8;
 
+/// The same if the cores of the machine are the limit. Batches shrink with the rate, so a lower rate frees little CPU time.
+const FULL_MACHINE_MARGIN: f64 = 0.6;
+
 /// The number of seeds that confirm an answer in virtual time.
 const SEEDS: usize = 3;
 
@@ -76,17 +79,29 @@ pub(crate) struct RateSearch {
     first_rate: f64,
     max_rate: f64,
     is_simulated: bool,
+    /// The answer as a share of the highest kept rate.
+    margin: f64,
     tried: Vec<Tried>,
 }
 
 impl RateSearch {
     pub(crate) const fn new(first_rate: f64, max_rate: f64, is_simulated: bool) -> Self {
-        Self { first_rate, max_rate, is_simulated, tried: Vec::new() }
+        Self {
+            first_rate,
+            max_rate,
+            is_simulated,
+            margin: if is_simulated { SIMULATED_MARGIN } else { REAL_MARGIN },
+            tried: Vec::new(),
+        }
     }
 
     /// Adds the outcome of a step.
     pub(crate) fn record(&mut self, step: NextStep, outcome: &LoadStep) {
         let busiest_use = outcome.link_share.into_iter().chain(outcome.cpu_share).reduce(f64::max);
+        if !self.is_simulated && !outcome.kept && outcome.cpu_share.is_some_and(|share| share >= DOUBTFUL_USE)
+        {
+            self.margin = FULL_MACHINE_MARGIN;
+        }
         self.tried.push(Tried { step, is_kept: outcome.kept, busiest_use });
     }
 
@@ -167,10 +182,6 @@ impl RateSearch {
             .reduce(f64::max)
     }
 
-    const fn margin(&self) -> f64 {
-        if self.is_simulated { SIMULATED_MARGIN } else { REAL_MARGIN }
-    }
-
     /// The next step below the lowest broken rate, before any long step. `None` if no rate is kept.
     fn narrow(&self, broken: f64) -> Option<(f64, StepLength)> {
         let is_short = |tried: &Tried| tried.step.length == StepLength::Short;
@@ -182,7 +193,7 @@ impl RateSearch {
         let unproven = kept.filter(|kept| self.at(*kept).all(is_short));
         match closer.or(unproven).or((!has_witness).then_some(broken)) {
             Some(rate) => Some((rate, StepLength::Medium)),
-            None => Some((rounded(kept? * self.margin()), StepLength::Long)),
+            None => Some((rounded(kept? * self.margin), StepLength::Long)),
         }
     }
 
@@ -198,11 +209,11 @@ impl RateSearch {
         match self.answer() {
             answer if last.is_kept && answer != Some(last.step.rate) => Some(last.step.rate),
             // A fast descent can have gone too far.
-            Some(answer) => between(answer, broken? * self.margin() / PRECISION),
+            Some(answer) => between(answer, broken? * self.margin / PRECISION),
             None => {
                 let failures =
                     self.tried.iter().filter(|tried| tried.step.is_long() && !tried.is_kept).count();
-                self.below(broken?, self.margin().powi(1 << failures.saturating_sub(2).min(8)))
+                self.below(broken?, self.margin.powi(1 << failures.saturating_sub(2).min(8)))
             }
         }
     }
