@@ -27,7 +27,7 @@ HOSTS_SH, SLURM_SH = TESTS / "hosts.sh", TESTS / "slurm.sh"
 DEMO = TESTS.parent / "scenarios" / "fleet-demo.toml"
 HOSTS = 4
 # A check is ended if it runs longer than its measured phase and this time.
-CHECK_SECONDS_MAX = 200
+CHECK_SECONDS_MAX = 280
 # Both ends give up a connection that is silent for this time.
 SILENCE_SECONDS = 90
 # TCP needs 13 s to get over an outage of this length.

@@ -86,7 +86,8 @@ def throttled(fleet):
 
 
 def missing_image(fleet):
-    return fleet.fail(5, "ImagePullBackOff", "--agents", "2", "--pod-cpu", "50m", "--image", "localhost/absent:1")
+    # The status changes between ErrImagePull and ImagePullBackOff.
+    return fleet.fail(5, "ImagePull", "--agents", "2", "--pod-cpu", "50m", "--image", "localhost/absent:1")
 
 
 def too_little_memory(fleet):

@@ -89,6 +89,7 @@ HARD_NETWORK = {
     "rate": (0.6, ["100kbit", "300kbit", "1mbit", "10mbit"]),
     "down": (0.6, ["100kbit", "300kbit", "1mbit", "10mbit"]),
     "congestion_control": (0.3, ["cubic", "bbr"]),
+    "real_loss_max": (0.1, [0.0, 0.01]),
 }
 # Only gossipsub has topics.
 TOPICS = {"topics": (0.5, [2, 8]), "subscribers": (0.5, [0.3])}

@@ -9,6 +9,9 @@ import { count, digits, duration } from "./units.js";
 import { comparison } from "./metrics.js";
 import { outline as outlineOf, start } from "./simulator.js";
 
+// The key Enter in a form must not load the page again.
+document.addEventListener("submit", (event) => event.preventDefault());
+
 /** A simulation from an address starts without a question if it needs less memory. */
 const MEMORY_BYTES_ASKED = 5e8;
 const STEP_MS = 20;

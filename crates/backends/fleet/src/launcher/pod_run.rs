@@ -83,7 +83,9 @@ impl PodRun {
     /// A sentence about the first pod that does not run.
     pub(crate) fn explanation(&self) -> Option<String> {
         let mut troubles = self.troubles();
-        troubles.sort_by_key(|trouble| trouble.reason == "ContainerCreating");
+        troubles.sort_by_key(|trouble| {
+            (!HOPELESS.contains(&trouble.reason.as_str()), trouble.reason == "ContainerCreating")
+        });
         let Trouble { pod, reason, message } = troubles.first()?;
         let fix = match reason.as_str() {
             "ImagePullBackOff" | "ErrImagePull" | "ErrImageNeverPull" | "InvalidImageName" => {
