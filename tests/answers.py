@@ -26,7 +26,9 @@ NOTHING = "nothing went wrong"
 def contradictions(variant, printed, explained):
     """Returns a text for each contradiction. `printed` is the finished `run`, and `explained` the finished `explain`, if there is one."""
     words, _, table = printed.stdout.partition("\n\n")
-    words = " ".join(words.split())
+    # The first sentence stands above the table, and the others below it.
+    below = table.partition("\n\n")[2].partition("Verdict:")[0]
+    words = " ".join(f"{words} {below}".split())
     found = []
     for name, label, bad, good in COUNTS:
         count = number(row(table, label))
