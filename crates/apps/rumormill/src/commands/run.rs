@@ -101,6 +101,8 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
     if let Some(commands) = args.fleet.check_and_preview(first)? {
         return output::print(&commands).map(|()| DONE);
     }
+    args.options.backend.force |=
+        matrix.cells.iter().all(|cell| was_sustained(&args.options, &cell.scenario));
     let plan = Plan::new(&matrix, registry, |scenario| args.experiment(scenario, registry))?;
     let changes = user_config.changes(first, registry.protocols())?;
     if chosen_clock == Some(Clock::Stepped) && !args.options.output.quiet {
@@ -171,6 +173,19 @@ fn refuse_cluster_options(options: &RunOptions) -> Result<(), Error> {
         return Ok(());
     };
     Err(Error::BadInput(problem))
+}
+
+/// Whether the scenario is that of a load test in real time, which has sustained its rate. A measurement outweighs the estimate of the CPU time.
+fn was_sustained(options: &RunOptions, scenario: &Scenario) -> bool {
+    let file = options.source.file.as_deref().and_then(|file| rumormill_load::files::find(file.parent()?));
+    let Some(Ok(test)) = file.as_deref().map(rumormill_load::files::read) else { return false };
+    let rate = scenario.peak_writes_per_second();
+    scenario.clock() == Some(Clock::Real)
+        && options.scenario.nodes.is_none()
+        && test
+            .variants
+            .iter()
+            .any(|variant| variant.backend == scenario.run.on && rate <= variant.sustained_writes_per_second)
 }
 
 #[cfg(test)]
