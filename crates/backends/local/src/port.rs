@@ -187,7 +187,7 @@ impl Port {
 
     /// Passes on the waiting packets with their senders. The shard wakes the node again if more packets wait, or when the next one arrives.
     pub(crate) fn receive(&mut self, inbox: &mut Inbox, mut deliver: impl FnMut(SocketAddr, BytesMut)) {
-        // QUIC would answer a stranger, and the answers would count as bandwidth.
+        // QUIC would answer any sender, and the answers would count as bandwidth.
         let mut deliver = |source, packet| {
             if self.numbers.contains_key(&source) {
                 deliver(source, packet);

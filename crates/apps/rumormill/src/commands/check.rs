@@ -93,7 +93,7 @@ pub(crate) fn run(args: CheckArgs, registry: &Registry) -> Result<u8, Error> {
 /// Whether an argument names a recipe, and no scenario. The text of a file decides, even if it is not valid TOML.
 fn is_recipe(subject: &str, registry: &Registry) -> bool {
     let path = Path::new(subject);
-    // A result can come from a stranger, and a recipe runs commands.
+    // A result can come from anybody, and a recipe runs commands.
     if path.is_file() && is_in_result(path) {
         return false;
     }

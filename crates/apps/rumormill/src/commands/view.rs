@@ -310,7 +310,7 @@ fn open_result(directory: &Path, registry: &Registry) -> Result<(Value, Option<K
         }
     }
     if !runs.is_empty() {
-        // The page in the directory can come from a stranger.
+        // The page in the directory can come from anybody.
         let stored = results::StoredRun::read(directory)?;
         let page =
             exports(&result, &stored.json, &stored.kept.records).into_iter().find(|file| file.name == PAGE);

@@ -16,7 +16,7 @@ use crate::AgentStart;
 /// The number of logins at a time. A jump host with a default sshd refuses some if more than 10 are open.
 const LOGINS_AT_ONCE: usize = 6;
 
-/// After this time, a login no longer holds up others.
+/// A login holds up others for at most this time.
 const LOGIN_TURN: Duration = Duration::from_secs(8);
 
 /// The number of logins to one host. The pause between two begins with 1 s, and doubles.

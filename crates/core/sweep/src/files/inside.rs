@@ -1,4 +1,4 @@
-//! Paths inside a directory that can come from a stranger. They follow no link, and never leave the directory.
+//! Paths inside a directory that can come from anybody. They follow no link, and never leave the directory.
 
 use std::{
     fs::{self, File},
