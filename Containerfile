@@ -4,7 +4,7 @@ WORKDIR /source
 COPY . .
 RUN cargo install --locked --path crates/apps/rumormill --root /install
 
-# tests/kubernetes.sh reads the path, the user and the entry point from the following lines.
+# .ci/checks/kubernetes.sh reads the path, the user and the entry point from the following lines.
 FROM docker.io/library/debian:bookworm-slim
 COPY --from=build /install/bin/rumormill /usr/local/bin/rumormill
 USER 65532:65532

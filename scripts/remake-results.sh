@@ -5,7 +5,7 @@
 #   scripts/remake-results.sh --list        lists the names, with a description and the time on two cores
 #   scripts/remake-results.sh --quick       runs all of them at a small size to check that they work; keeps no results
 #
-# RUMORMILL names the program. Without it the script builds one. The tables of docs/results/MEASUREMENTS.md come from these results. A
+# RUMORMILL names the program. Without it the script builds one. The tables of docs/results/measurements.md come from these results. A
 # test compares them and prints the correct table (cargo test -p rumormill-report published).
 #
 # The script keeps result.json of each run. For compare-10000 it also keeps the data of the report.

@@ -81,7 +81,7 @@ class Node {
 
 /**
  * Runs nodes of this class until rumormill ends. The first lines tell what the library lacks, such as "lacks suspected" if your nodes never call
- * suspected. Add "reusable" if the library is slow to load, and keeps nothing outside its nodes. docs/guide/LIBRARY.md explains all these lines.
+ * suspected. Add "reusable" if the library is slow to load, and keeps nothing outside its nodes. docs/guide/library.md explains all these lines.
  */
 async function run(Class, ...firstLines) {
   firstLines.forEach((line) => stdout.write(`${line}\n`));

@@ -4,7 +4,7 @@
 #   examples/library/go/build.sh SOURCES OUT [--repair | FILE...]
 #
 # SOURCES is a checkout of one of these. The sources stay as they are:
-#   https://github.com/hashicorp/memberlist, with --repair also with the repair of FOUND.md
+#   https://github.com/hashicorp/memberlist, with --repair also with the repair of found.md
 #   https://github.com/hashicorp/serf
 #   https://github.com/moby/moby, for Docker Swarm's NetworkDB
 #   https://github.com/grafana/loki, for the key-value store and the ring of dskit

@@ -219,7 +219,7 @@ func newCluster(start func(*Node) Member, purpose func([]byte, bool) string) *cl
 	return c
 }
 
-// Reads the lines of rumormill, which docs/guide/LIBRARY.md describes. Time stands still while this goroutine reads.
+// Reads the lines of rumormill, which docs/guide/library.md describes. Time stands still while this goroutine reads.
 func (c *cluster) serve(input io.Reader, output io.Writer) {
 	begin, lines := time.Now(), bufio.NewReaderSize(input, 1<<16)
 	for inputs := 0; ; {

@@ -321,8 +321,8 @@ pub fn section(findings: &[LibraryFinding]) -> String {
     let mut text = format!(
         "## {TITLE}\n\n\
          `rumormill hunt` looked for the worst failure of a cluster of {NODES} nodes, and for the smallest fault that causes it. Each library ran \
-         its own code in virtual time ([LIBRARY.md](../guide/LIBRARY.md)). The last column has the simulated protocol of rumormill. \
-         [FOUND.md](FOUND.md) explains the finds.\n\n\
+         its own code in virtual time ([library.md](../guide/library.md)). The last column has the simulated protocol of rumormill. \
+         [found.md](found.md) explains the finds.\n\n\
          The rows have no order. Their failures differ, and rates from 20 seeds are rough: 9 and 14 can differ by chance. \
          The summary names a library only if its search was clean, with the same cluster, faults and invariants as the others.\n\n\
          `rumormill reproduce found NAME` repeats a row, and tells how to build the library. `scenarios/league/found.toml` has all versions and settings.\n\n\

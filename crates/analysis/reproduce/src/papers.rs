@@ -15,7 +15,7 @@ use crate::{
     store::keep,
 };
 
-/// The text below the title of docs/results/PAPERS.md.
+/// The text below the title of docs/results/papers.md.
 const INTRODUCTION: &str = "\
 `rumormill reproduce NAME` repeats one of these results in the simulator, in at most 3 minutes on 2 cores. Only valkey-failover needs 8
 minutes. `scenarios/papers` has a file for each. The interval is that of the mean over repetitions with different seeds. `within` means that
@@ -142,7 +142,7 @@ pub fn reproduce(
     Ok(results)
 }
 
-/// The results as a Markdown page, such as docs/results/PAPERS.md.
+/// The results as a Markdown page, such as docs/results/papers.md.
 pub fn page(results: &[Reproduction]) -> String {
     papers_page(INTRODUCTION, results)
 }

@@ -10,7 +10,7 @@ use rumormill_scenario::{Clock, Scenario};
 
 use crate::{PacketCost, needs};
 
-/// Bytes of full state per second that one core of the reference machine can process at a load of [`BUSY_SHARE`]. docs/design/METHOD.md
+/// Bytes of full state per second that one core of the reference machine can process at a load of [`BUSY_SHARE`]. docs/design/method.md
 /// lists it.
 const BYTES_PER_SECOND_PER_CORE: f64 = 25e6;
 const BUSY_SHARE: f64 = 0.6;

@@ -1,4 +1,4 @@
-//! Estimates the resources that a cluster of real nodes needs. docs/design/METHOD.md lists the
+//! Estimates the resources that a cluster of real nodes needs. docs/design/method.md lists the
 //! constants.
 
 use std::time::Duration;

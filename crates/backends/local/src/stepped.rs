@@ -1,4 +1,4 @@
-//! Nodes with the stepped clock, which waits for them. docs/design/CLOCK.md explains the design.
+//! Nodes with the stepped clock, which waits for them. docs/design/clock.md explains the design.
 //!
 //! A step lasts at most the shortest latency. So all packets that arrive in a step were sent before it, and the shards need not hear
 //! of each other until its end.

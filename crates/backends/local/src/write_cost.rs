@@ -1,4 +1,4 @@
-//! Estimates the CPU time that real nodes need for writes. docs/design/METHOD.md lists the constants.
+//! Estimates the CPU time that real nodes need for writes. docs/design/method.md lists the constants.
 
 use rumormill_protocol::Footprint;
 use rumormill_scenario::Scenario;

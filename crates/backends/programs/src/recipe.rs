@@ -34,7 +34,7 @@ const BUILT_IN: [(&str, &str); 7] = [
     ("libp2p-gossipsub", include_str!("../recipes/libp2p-gossipsub.toml")),
 ];
 
-/// Describes how a program runs as a node. `docs/guide/PROGRAMS.md` explains the format.
+/// Describes how a program runs as a node. `docs/guide/programs.md` explains the format.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Recipe {

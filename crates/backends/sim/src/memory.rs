@@ -1,4 +1,4 @@
-//! Estimates the memory and the CPU time of a simulated cluster. docs/design/METHOD.md lists the constants.
+//! Estimates the memory and the CPU time of a simulated cluster. docs/design/method.md lists the constants.
 
 use rumormill_harness::{Error, NodeFactory, how_many};
 use rumormill_protocol::units;

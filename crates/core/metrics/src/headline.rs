@@ -1,4 +1,4 @@
-//! The 95 % confidence intervals of the three headlines, from one run. `tests/check-intervals.py` compares them with many seeds.
+//! The 95 % confidence intervals of the three headlines, from one run. `.ci/checks/check-intervals.py` compares them with many seeds.
 
 use std::collections::BTreeMap;
 

@@ -14,7 +14,7 @@ use crate::{CpuQuota, Drift, LostPackets, QueueDepth, Reduction, VerdictStatus};
 
 /// A reason or a warning of a verdict. Its `Display` states the problem, and then the remedy. Shares range from 0 to 1.
 ///
-/// The name of a variant is its [code](Self::code), which scripts rely on. `docs/reference/VERDICTS.md` lists all codes.
+/// The name of a variant is its [code](Self::code), which scripts rely on. `docs/reference/verdicts.md` lists all codes.
 #[derive(Clone, Debug, PartialEq, IntoStaticStr, VariantNames)]
 #[strum(serialize_all = "kebab-case")]
 #[expect(missing_docs, reason = "the comment of each variant explains its fields")]

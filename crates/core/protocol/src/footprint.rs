@@ -1,4 +1,4 @@
-//! Estimates of the resources that a node needs. docs/design/METHOD.md lists the constants.
+//! Estimates of the resources that a node needs. docs/design/method.md lists the constants.
 
 use std::time::Duration;
 

@@ -383,7 +383,7 @@ fn footer(result: &RunResult) -> Markup {
             (preformatted(&epidemic::formulas(result)))
             p {
                 "Times have 3 significant digits. Each byte counts once, at its sender. "
-                "docs/design/METHOD.md of rumormill explains how each metric is measured. "
+                "docs/design/method.md of rumormill explains how each metric is measured. "
                 code { "rumormill report DIR" }
                 " creates this page again from result.json and the files beside it."
             }

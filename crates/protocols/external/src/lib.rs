@@ -1,7 +1,7 @@
 //! Nodes of another program in virtual time, in any language.
 //!
 //! One process runs all nodes of a cluster. It has no sockets and reads no clock: rumormill is its network, its clock and its faults. Both
-//! sides send lines of text over stdin and stdout, which `docs/guide/LIBRARY.md` describes. The simulator lets the process continue until its next
+//! sides send lines of text over stdin and stdout, which `docs/guide/library.md` describes. The simulator lets the process continue until its next
 //! event, and the process stops as soon as a node has something to say.
 
 mod child;

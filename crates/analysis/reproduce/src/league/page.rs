@@ -1,4 +1,4 @@
-//! The answers as a Markdown page, such as docs/results/COMPARISON.md.
+//! The answers as a Markdown page, such as docs/results/comparison.md.
 
 use rumormill_harness::{Error, Registry};
 
@@ -18,7 +18,7 @@ intervals. Clusters of 10,000 nodes ran once. A `>` marks a lower bound, because
 overlap. So a place can be a range, such as \"2 to 5\", and chance can explain any order within it. The first metric with different values decides.
 
 **Whose code runs.** foca and iroh-gossip run their own protocol code, with rumormill's transport. The rows of memberlist, Serf, Consul, chitchat
-and gossipsub are rumormill's models of these libraries ([PROTOCOLS.md](../reference/PROTOCOLS.md)). The end of this page compares some
+and gossipsub are rumormill's models of these libraries ([protocols.md](../reference/protocols.md)). The end of this page compares some
 models with real nodes. Only the question about short faults runs the own code of each library.
 
 **Rules.** rumormill compares its own node with the libraries of others, and all follow the same rules. A library has its default settings,

@@ -22,7 +22,7 @@ pub(crate) struct KeysArgs {
     /// Lists only keys that contain this word, or that mean the same, such as `bandwidth` or `firewall`. The word `metrics` lists the short names for --require
     #[arg(value_name = "WORD")]
     pub(crate) word: Option<String>,
-    /// Prints the tables of docs/reference/SCENARIO.md
+    /// Prints the tables of docs/reference/scenario.md
     #[arg(long, conflicts_with_all = ["word", "json"])]
     pub(crate) markdown: bool,
     /// Prints the keys as JSON, for scripts
@@ -126,7 +126,7 @@ Numbers can have the forms that rumormill prints: `10,000`, `10k`, `1.5 kB`, `5%
 quotation marks around them, as in `loss = \"5%\"`. A comma separates thousands only before exactly three digits, so `100,200` is one number.
 In a list, each comma separates two items, so write `10k` there.
 
-[METHOD.md](../design/METHOD.md) explains faults, networks and writes. [PRESETS.md](PRESETS.md) shows what the presets of `[node]` cost.
+[method.md](../design/method.md) explains faults, networks and writes. [presets.md](presets.md) shows what the presets of `[node]` cost.
 ";
 
 const GROUPS: &str = "
@@ -135,7 +135,7 @@ const GROUPS: &str = "
 Groups run different settings in one cluster, as in the middle of an upgrade. All other nodes have the settings of `[node]`.
 ";
 
-/// The Markdown tables of docs/reference/SCENARIO.md.
+/// The Markdown tables of docs/reference/scenario.md.
 fn markdown(all: &[ScenarioKey]) -> String {
     let mut text = HEAD.to_owned();
     for keys in all.chunk_by(|key, next| table(key) == table(next) && key.protocols == next.protocols) {
@@ -182,10 +182,10 @@ mod tests {
 
     #[test]
     fn docs_scenario_md_is_up_to_date() {
-        let documented = include_str!("../../../../../docs/reference/SCENARIO.md");
+        let documented = include_str!("../../../../../docs/reference/scenario.md");
         assert!(
             documented.replace('\r', "") == markdown(&keys(crate::standard_registry().protocols())),
-            "docs/reference/SCENARIO.md is out of date; remake it with: rumormill keys --markdown > docs/reference/SCENARIO.md"
+            "docs/reference/scenario.md is out of date; remake it with: rumormill keys --markdown > docs/reference/scenario.md"
         );
     }
 

@@ -44,7 +44,7 @@ pub(crate) struct ReproduceArgs {
     /// Repeats all results
     #[arg(long)]
     all: bool,
-    /// Prints a Markdown page, such as docs/results/PAPERS.md
+    /// Prints a Markdown page, such as docs/results/papers.md
     #[arg(long)]
     markdown: bool,
     /// Keeps the metrics of each result in DIR/NAME

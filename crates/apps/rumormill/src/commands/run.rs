@@ -78,7 +78,7 @@ pub(crate) struct RunArgs {
     /// Program that runs as each node. Takes a recipe file, or a built-in recipe
     #[arg(long, value_name = "NAME|FILE.toml", conflicts_with_all = ["protocol", "on", "processes"])]
     pub(crate) program: Option<String>,
-    /// Command that starts your library as all nodes in virtual time, such as "python3 gossip.py". docs/guide/LIBRARY.md explains it
+    /// Command that starts your library as all nodes in virtual time, such as "python3 gossip.py". docs/guide/library.md explains it
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["protocol", "program", "processes"])]
     pub(crate) library: Option<String>,
     #[command(flatten)]

@@ -65,7 +65,7 @@ fn the_page_and_its_chart_show_the_kept_metrics() {
     let chart = "images/pause-and-crash.svg";
     let arguments = format!("--markdown --kept {ROOT}/bench-results --picture ../{chart}");
     let page = league(&home.path().join("results"), &arguments);
-    assert_eq!(read(format!("{ROOT}/docs/results/COMPARISON.md")), page, "COMPARISON.md is out of date");
+    assert_eq!(read(format!("{ROOT}/docs/results/comparison.md")), page, "comparison.md is out of date");
     assert_eq!(read(format!("{ROOT}/docs/{chart}")), read(home.path().join(chart)), "{chart} is out of date");
     assert!(!page.contains("rumormill refuses"), "a limit of a library lacks its reason in libraries.toml");
 }

@@ -46,11 +46,11 @@ fn every_file_is_listed_and_names_existing_metrics_and_cells() {
     let error = String::from_utf8_lossy(&page.stderr);
     assert_eq!(error, "");
     let printed = String::from_utf8_lossy(&page.stdout).into_owned();
-    let document = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/results/PAPERS.md");
+    let document = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/results/papers.md");
     assert_eq!(
         fs::read_to_string(document).expect("it is there"),
         printed,
-        "docs/results/PAPERS.md is out of date"
+        "docs/results/papers.md is out of date"
     );
 }
 

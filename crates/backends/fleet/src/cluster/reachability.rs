@@ -48,7 +48,7 @@ impl FleetCluster {
         Err(ClusterError::Fleet(format!(
             "{} cannot reach {} on UDP port {port} (from {} to {}). {} of {} paths between the hosts are blocked. Give the firewall of \
              each host a rule that accepts UDP from the other hosts on the ports {range}{option}. If the hosts have several networks, choose \
-             one with --interface. docs/guide/HOSTS.md has the commands",
+             one with --interface. docs/guide/hosts.md has the commands",
             from.name,
             to.name,
             from.address,

@@ -95,7 +95,7 @@ A verdict in `result.json` has two lists. `reasons` say why the result is not va
 ```
 
 Scripts should compare the `code`, because a `text` can change in each version. In the verdict of a whole run, a text begins with the name of its
-variant. In a fleet, a text about a machine also names the worst host. [METHOD.md](../design/METHOD.md#verdicts) has the limits.
+variant. In a fleet, a text about a machine also names the worst host. [method.md](../design/method.md#verdicts) has the limits.
 
 Some codes have several rows, because their effect depends on the size of the problem. With `saturated (times)`, the bytes stay valid.
 
@@ -120,7 +120,7 @@ fn the_page_of_codes_has_an_example_of_each_problem() {
             &format!("| `{}` | {effect} | {} |\n", problem.code(), problem.to_string().replace('\n', " "));
         codes.push(problem.code());
     }
-    expect_file!["../../../../../docs/reference/VERDICTS.md"].assert_eq(&page);
+    expect_file!["../../../../../docs/reference/verdicts.md"].assert_eq(&page);
     codes.dedup();
     // A problem on a host has no code of its own.
     codes.push("on-host");

@@ -31,7 +31,7 @@ pub struct Verdict {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Remark {
-    /// The name of the problem for scripts, such as `busy-cores`. VERDICTS.md lists all codes. Later versions may add some.
+    /// The name of the problem for scripts, such as `busy-cores`. verdicts.md lists all codes. Later versions may add some.
     pub code: String,
     /// The problem and its remedy, for people.
     pub text: String,

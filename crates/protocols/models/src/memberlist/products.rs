@@ -1,4 +1,4 @@
-//! The products that embed memberlist. docs/reference/PROTOCOLS.md names the version and the source of each default.
+//! The products that embed memberlist. docs/reference/protocols.md names the version and the source of each default.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Describes the node to the benchmark: its configuration, its connections, and estimates of its resources. docs/design/METHOD.md lists the
+//! Describes the node to the benchmark: its configuration, its connections, and estimates of its resources. docs/design/method.md lists the
 //! constants.
 
 use std::{sync::Arc, time::Duration};

@@ -1,4 +1,4 @@
-//! The wire format, version 1. docs/design/WIRE.md describes all fields.
+//! The wire format, version 1. docs/design/wire.md describes all fields.
 //!
 //! A message consists of one header byte `vvkkkkkc` (version, kind, compressed) and the body. A compressed body consists of its length as a
 //! varint and one zstd frame.

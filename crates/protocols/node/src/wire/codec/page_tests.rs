@@ -1,4 +1,4 @@
-//! Compares `docs/design/WIRE.md` with the code.
+//! Compares `docs/design/wire.md` with the code.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -12,7 +12,7 @@ use crate::{
     wire::{Body, Digest, Hello, Message, Names, StateChecksum, Update},
 };
 
-const PAGE: &str = include_str!("../../../../../../docs/design/WIRE.md");
+const PAGE: &str = include_str!("../../../../../../docs/design/wire.md");
 const CODE: &str = include_str!("../codec.rs");
 
 /// Names and numbers of the page's table of kinds.

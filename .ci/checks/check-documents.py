@@ -1,0 +1,135 @@
+#!/usr/bin/env python3
+"""Runs every command of README.md and docs/guide/ with few nodes.
+
+    .ci/checks/check-documents.py [PAGE...]
+
+A code block holds commands if it begins with `rumormill` or `cargo`. A block without a language after ``` shows their output: the real
+output must have the same rows. Readers do not see the words after the language:
+
+    ```sh skip        commands that do not run here
+    ```sh needs serf  commands that run only if the program serf is installed and may run
+    ```toml cut.toml  a file for the following commands, in any language. >>cut.toml appends to it
+    ```yaml steps     a GitHub workflow. The commands of its steps run
+
+The blocks of one section (##) share a directory and run in order. RUMORMILL names the program [target/release/rumormill].
+Exit code 1 means that a command failed, or printed something else than the document shows.
+"""
+
+import concurrent.futures
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
+# The commands of these pages need hosts, other languages or your own code. Other checks run their examples.
+SKIPPED = {"extending.md", "hosts.md", "library.md", "programs.md"}
+# Only ends a command that hangs.
+LIMIT_SECONDS = 900
+# Limits and regressions (1) depend on the size, and verdicts (3) on the machine. Other exit codes end the block.
+PRELUDE = """
+set -o pipefail
+trap 'case $? in 1 | 3) ;; *) exit ;; esac' ERR
+rumormill() { "$RUMORMILL" "$@"; }
+# Other checks build the program and run its tests.
+cargo() { :; }
+git() { :; }
+GITHUB_SHA=HEAD GITHUB_STEP_SUMMARY=summary.md RUNNER_TEMP=runner
+"""
+
+
+def main() -> int:
+    guide = [ROOT / "README.md", *sorted(page for page in (ROOT / "docs/guide").glob("*.md") if page.name not in SKIPPED)]
+    documents = [pathlib.Path(path) for path in sys.argv[1:]] or guide
+    # A section begins with its heading. Sections of real nodes mostly wait, so several run at the same time.
+    sections = [
+        (f"{document.name}: {section.splitlines()[0]}", section)
+        for document in documents
+        for section in re.split(r"^## ", document.read_text(encoding="utf-8"), flags=re.M)
+    ]
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        reports = list(pool.map(lambda section: check(*section), sections))
+    problems = [line for report in reports for line in report if line.startswith("FAIL")]
+    print("\n".join(line for report in reports for line in report))
+    return 1 if problems else 0
+
+
+def check(heading: str, section: str) -> list[str]:
+    """Runs the blocks of a section, and returns a line for each command."""
+    report, output = [], ""
+    with tempfile.TemporaryDirectory() as home:
+        for name in ("bench-results", "scenarios", "crates", "examples"):
+            pathlib.Path(home, name).symlink_to(ROOT / name)
+        for info, text in re.findall(r"^```([^\n]*)\n(.*?)^```$", section, re.M | re.S):
+            language, *hints = info.split() or [""]
+            if language in ("toml", "hcl", "csv", "yaml") and hints and hints[0] not in ("steps", "skip"):
+                name = hints[0].removeprefix(">>")
+                with open(pathlib.Path(home, name), "a" if name != hints[0] else "w", encoding="utf-8") as file:
+                    file.write(small(text))
+            elif text.startswith(("rumormill ", "cargo ")) or hints == ["steps"]:
+                commands = steps(text) if hints == ["steps"] else text
+                is_skipped = hints == ["skip"] or hints[:1] == ["needs"] and not shutil.which(hints[1])
+                code, output = (0, "") if is_skipped else run(small(commands), home)
+                # Programs as nodes need rights that not every machine gives.
+                is_skipped = is_skipped or code == 2 and "namespaces" in output
+                state = "skip" if is_skipped else "ok  " if code in (0, 1, 3) else "FAIL"
+                report.append(f"{state} {heading}: {commands.splitlines()[0]}")
+                report += output.splitlines() if state == "FAIL" else []
+            elif not language and output:
+                missing = [label for label in labels(text) if label not in output]
+                report += [f"FAIL {heading}: the output has no row \"{label}\"" for label in missing]
+    return report
+
+
+def run(commands: str, home: str) -> tuple[int, str]:
+    """Runs commands in a directory, and returns their exit code and output."""
+    done = subprocess.run(
+        ["timeout", str(LIMIT_SECONDS), "bash", "-c", PRELUDE + commands],
+        cwd=home,
+        env={**os.environ, "RUMORMILL": str(PROGRAM)},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        check=False,
+    )
+    return done.returncode, done.stdout
+
+
+def small(text: str) -> str:
+    """The same commands or file with at most 20 nodes. Different sizes stay different. Real nodes run for 6 s, and load tests end early."""
+    text = re.sub(r"--nodes \S+", lambda nodes: nodes[0].replace("k", "000"), text)
+    text = re.sub(r"nodes[ =]+[\d\[][\d, ]*", lambda nodes: re.sub(r"\d{2,}", few, nodes[0]), text)
+    lines = text.replace("cargo run --release -- ", "rumormill ").split("\n")
+    lines = [line if re.search("--on sim|epidemic|--print", line) else quick(line) for line in lines]
+    return "\n".join(lines).replace("rumormill load", "rumormill load --max-rate 20")
+
+
+def few(number: re.Match) -> str:
+    return number[0] if int(number[0]) <= 20 else str(10 + 2 * len(number[0]))
+
+
+def quick(line: str) -> str:
+    line = re.sub(r" --duration \S+", "", line)
+    size = "--duration 6s" if "--nodes" in line else "--duration 6s --nodes 20"
+    return re.sub(r"rumormill (run|compare|load)", rf"\g<0> {size}", line)
+
+
+def steps(workflow: str) -> str:
+    """The commands of a GitHub workflow."""
+    variables = re.findall(r"^ +([A-Z]+): (.+)$", workflow, re.M)
+    found = re.findall(r"^( *)(?:- )?run: (?:\|\n((?:\1 .*\n)+)|(.*\n))", workflow, re.M)
+    lines = [f"{name}='{value}'\n" for name, value in variables] + [several or one for _, several, one in found]
+    return re.sub(r"\$\{\{.*?\}\}", "HEAD", "".join(lines))
+
+
+def labels(output: str) -> list[str]:
+    """The first cells of the rows of a table, without percentiles."""
+    return [row[1] for row in re.finditer(r"^(\S+(?: [^\s,]+)*)(?:, p\d+)?.*? {2,}[\d<>]", output, re.M)]
+
+
+if __name__ == "__main__":
+    sys.exit(main())

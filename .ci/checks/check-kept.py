@@ -1,0 +1,152 @@
+#!/usr/bin/env python3
+"""Checks that the kept values in docs/results/papers.md and docs/results/comparison.md fit the program.
+
+    .ci/checks/check-kept.py                  checks all
+    .ci/checks/check-kept.py --renew [NAME...]  measures these results again, or all, and makes both documents from them
+    .ci/checks/check-kept.py --renew league --protocols NAME,...   measures only the libraries with these protocols again
+
+Measuring again takes an hour. The check takes seconds, because the same simulated run always has the same packets, events and metrics. A small
+run of each scenario and of each library has a fingerprint in bench-results/fingerprints.json. If it differs, the code has changed since then.
+Then measure the result again. If there is no time for it, delete the fingerprint: the check then lists the result as outdated, until somebody
+measures it.
+
+RUMORMILL names the program [target/release/rumormill]. Without the feature `iroh`, the results of this protocol are left out. Exit code 1 means that a
+kept result does not fit.
+"""
+
+import argparse
+import concurrent.futures
+import hashlib
+import json
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+import tomllib
+
+from scenario_file import toml
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
+KEPT = ROOT / "bench-results"
+FINGERPRINTS = KEPT / "fingerprints.json"
+LEAGUE = "league"
+# The program runs in the directory of the documents, because the page links to the chart with this path.
+DOCUMENTS = ROOT / "docs/results"
+CHART = "../images/pause-and-crash.svg"
+# The size of the small runs, and the repetitions of an epidemic.
+NODES, REPETITIONS = 50, 20
+# The tables of a file that are not about a single run.
+SWEEP_TABLES = {"paper", "question", "matrix", "repetitions"}
+# These metrics depend on the machine.
+MACHINE_METRICS = {"cpu_seconds", "peak_rss_bytes"}
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--renew", action="store_true", help="measure again")
+    parser.add_argument("--protocols", help="with --renew league: the protocols to measure, with commas between them")
+    parser.add_argument("names", nargs="*", metavar="NAME", help="a result of rumormill reproduce, or league")
+    options = parser.parse_args()
+    runs = small_runs()
+    names = options.names or [*(path.stem for path in sorted((ROOT / "scenarios/papers").glob("*.toml"))), LEAGUE]
+    chosen = {key: run for key, run in runs.items() if key.split("/")[0] in names}
+    if unknown := set(names) - {key.split("/")[0] for key in runs}:
+        parser.error(f"unknown results: {', '.join(sorted(unknown))}")
+    if options.protocols:
+        if not options.renew or names != [LEAGUE]:
+            parser.error("--protocols works only with --renew league")
+        chosen = {key: run for key, run in chosen.items() if run["protocol"] in options.protocols.split(",")}
+    known = json.loads(FINGERPRINTS.read_text()) if FINGERPRINTS.exists() else {}
+    if options.renew:
+        measure(names, options.protocols)
+    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+        found = dict(zip(chosen, pool.map(fingerprint, chosen, chosen.values())))
+    if options.renew:
+        measured = {key: value for key, value in found.items() if value}
+        text = json.dumps({key: value for key, value in sorted((known | measured).items()) if key in runs}, indent=2)
+        FINGERPRINTS.write_text(text + "\n")
+        return 0
+    outdated = [key for key, value in found.items() if value and key not in known]
+    if outdated:
+        print(f"Outdated, because older code measured them: {', '.join(outdated)}")
+    changed = [key for key, value in found.items() if value and key in known and known[key] != value]
+    for key in changed:
+        print(f"{key}: the kept values come from other code. Run .ci/checks/check-kept.py --renew {key.split('/')[0]}")
+    print(f"{len(found)} kept results checked, {len(changed)} do not fit")
+    return 1 if changed else 0
+
+
+def small_runs():
+    """A small scenario for each published result, and for each library of the comparison."""
+    runs = {path.stem: tomllib.loads(path.read_text()) for path in sorted((ROOT / "scenarios/papers").glob("*.toml"))}
+    for scenario in runs.values():
+        for key, values in scenario.get("matrix", {}).items():
+            if "." in key and key != "cluster.nodes" and not key.startswith("fault."):
+                table, name = key.split(".", 1)
+                scenario.setdefault(table, {})[name] = values[0]
+    # This question has writes, loss and failure detection.
+    loss = (ROOT / "scenarios/league/loss.toml").read_text()
+    for library in tomllib.loads((ROOT / "scenarios/league/libraries.toml").read_text())["library"]:
+        scenario = tomllib.loads(loss) | {"protocol": library["protocol"], "node": library.get("node", {})}
+        if "zone_routing" in scenario["node"]:
+            scenario["topology"] = "three-zones"
+        runs[f"{LEAGUE}/{library['name']}"] = scenario
+    for name, scenario in runs.items():
+        for key in SWEEP_TABLES & scenario.keys():
+            del scenario[key]
+        scenario.setdefault("cluster", {})["nodes"] = NODES
+        if "spread" in scenario:
+            scenario["repetitions"] = REPETITIONS
+    return runs
+
+
+def kept_metrics(name):
+    """The paths of the metrics that the kept result has."""
+    place = KEPT / LEAGUE / "loss" if name.startswith(LEAGUE) else KEPT / "papers" / name
+    [variant] = json.loads((place / "index.json").read_text())["runs"][0]["variants"]
+    return sorted(variant["metrics"].keys() - MACHINE_METRICS)
+
+
+def metric(variant, path):
+    for key in path.split("."):
+        variant = variant.get(key) if isinstance(variant, dict) else None
+    return variant
+
+
+def fingerprint(name, scenario):
+    """A hash of the packets, events and metrics of a run, or the reason why it does not run. `None` if the program lacks the protocol."""
+    with tempfile.TemporaryDirectory() as home:
+        file = pathlib.Path(home, "scenario.toml")
+        file.write_text(toml(scenario))
+        backend = [] if "spread" in scenario else ["--on", "sim"]
+        command = [PROGRAM, "run", file, *backend, "--quiet", "--json", "--out", f"{home}/result"]
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+    if done.returncode:
+        return None if scenario.get("protocol") == "iroh" else done.stderr.strip()
+    [variant] = json.loads(done.stdout)["variants"]
+    measured = [metric(variant, path) for path in ("packet_hash", "event_hash", *kept_metrics(name))]
+    return hashlib.sha256(json.dumps(measured).encode()).hexdigest()[:16]
+
+
+def measure(names, protocols):
+    """Measures results again, and writes the documents that show them."""
+    papers = [name for name in names if name != LEAGUE]
+    for chosen, out in ((papers, KEPT / "papers"), ([LEAGUE] if LEAGUE in names else [], KEPT)):
+        if chosen:
+            reproduce(*chosen, "--out", out, "--overwrite", *(["--protocols", protocols] if protocols else []))
+    (DOCUMENTS / "papers.md").write_text(reproduce("--all", "--markdown", "--kept", KEPT / "papers"))
+    (DOCUMENTS / "comparison.md").write_text(reproduce(LEAGUE, "--markdown", "--kept", KEPT, "--picture", CHART))
+
+
+def reproduce(*arguments):
+    done = subprocess.run([PROGRAM, "reproduce", *arguments], cwd=DOCUMENTS, stdout=subprocess.PIPE, text=True, check=False)
+    # Exit code 1: a value differs from the published one. The document shows it.
+    if done.returncode not in (0, 1):
+        sys.exit(f"rumormill reproduce ended with exit code {done.returncode}")
+    return done.stdout
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,167 @@
+#!/usr/bin/env python3
+"""Checks fleets on a real Kubernetes, in a namespace with the Pod Security level `restricted`.
+
+usage: .ci/checks/kubernetes.sh RUMORMILL .ci/checks/check-kubernetes.py RUMORMILL
+
+The only node has a taint, so each pod needs the toleration of a template. A result that is saturated because the machine was busy is no
+failure. No pod may remain.
+"""
+
+import concurrent.futures
+import json
+import pathlib
+import subprocess
+import sys
+import tempfile
+import time
+
+NAMESPACE = "locked"
+IMAGE = "localhost/rumormill:test"
+TEMPLATE = """\
+spec:
+  nodeSelector:
+    kubernetes.io/hostname: node1
+  tolerations:
+    - {key: benchmark, operator: Exists}
+"""
+# These limits only end a check that hangs.
+RUN_SECONDS_MAX = 180
+POD_SECONDS_MAX = 60
+
+
+class Wrong(Exception):
+    """A failed check."""
+
+
+def main():
+    program = pathlib.Path(sys.argv[1]).resolve(strict=True)
+    kubectl("create", "namespace", NAMESPACE)
+    kubectl("label", "namespace", NAMESPACE, "pod-security.kubernetes.io/enforce=restricted")
+    kubectl("taint", "node", "node1", "benchmark:NoSchedule")
+    try:
+        usual = subprocess.run(["kubectl", "run", "usual", "--namespace", NAMESPACE, "--image", IMAGE], capture_output=True, text=True, check=False)
+        expect("violates PodSecurity" in usual.stderr, f"the namespace accepts a pod with the usual rights: {usual.stderr}")
+        # The pods of each group fit on two cores.
+        for checks in [[cluster, missing_image], [throttled, too_little_memory, no_node, coordinator_killed]]:
+            with concurrent.futures.ThreadPoolExecutor(len(checks)) as beside:
+                list(beside.map(lambda check: run_check(check, program), checks))
+        expect(not pods(), f"pods are left: {pods()}")
+    except Wrong as wrong:
+        sys.exit(f"check-kubernetes: {wrong}")
+
+
+def run_check(check, program):
+    begun = time.monotonic()
+    with tempfile.TemporaryDirectory() as home:
+        fleet = Fleet(program, pathlib.Path(home), check.__name__.replace("_", "-"))
+        finding = check(fleet)
+        expect(not fleet.pods(), f"{fleet.name}: pods are left: {fleet.pods()}")
+    print(f"-- {fleet.name}: passed in {time.monotonic() - begun:.0f} s: {finding}", flush=True)
+
+
+def cluster(fleet):
+    """Runs one cluster with writes and crashes in two pods."""
+    variant = fleet.measure("--preset", "compare", "--set", "phases.warm_up=5s", "--agents", "2", "--pod-cpu", "700m", "--nodes", "20", "--duration", "5s")
+    agents, verdict = variant["fleet"]["agents"], variant["verdict"]
+    expect(verdict["status"] in ("valid", "saturated"), f"the verdict is {verdict}")
+    expect(len({agent["address"] for agent in agents}) == 2, f"the pods share an address: {agents}")
+    expect(all(agent["cpu_quota"]["cores"] == 0.7 and agent["loss"]["incoming"]["sent"] > 0 for agent in agents), f"the agents are {agents}")
+    convergence, detection = variant["convergence"], variant["detection"]
+    expect(convergence["writes"] > 0 and detection["failures"] > 0, f"there were no writes or crashes: {convergence}, {detection}")
+    if verdict["status"] == "valid":
+        expect(convergence["unconverged_writes"] == 0 and detection["undetected"] == 0, f"events are missing: {convergence}, {detection}")
+    return f"{verdict['status']} {verdict['reasons'] or ''}"
+
+
+def throttled(fleet):
+    """Gives a pod too little CPU time for its writes."""
+    options = ["--preset", "idle", "--nodes", "10", "--rate", "300", "--duration", "3s", "--set", "phases.warm_up=1s", "--set", "phases.cool_down=1s"]
+    variant = fleet.measure("--agents", "1", "--pod-cpu", "100m", "--force", *options)
+    quota, reasons = variant["cpu_quota"], variant["verdict"]["reasons"]
+    expect(quota["cores"] == 0.1, f"the quota is {quota}")
+    # On a busy machine, the pod may not even get its quota.
+    is_named = any(reason["code"] == "throttled" and "rumormill-throttled-" in reason["text"] for reason in reasons)
+    expect(is_named == (quota["throttled_share"] > 0.1), f"the quota is {quota}, and the reasons are {reasons}")
+    return quota
+
+
+def missing_image(fleet):
+    # The status changes between ErrImagePull and ImagePullBackOff.
+    return fleet.fail(5, "ImagePull", "--agents", "2", "--pod-cpu", "50m", "--image", "localhost/absent:1")
+
+
+def too_little_memory(fleet):
+    options = ["--preset", "idle", "--nodes", "1000", "--pod-memory", "48Mi"]
+    return fleet.fail(2, "of memory, but", "--agents", "1", "--pod-cpu", "500m", *options)
+
+
+def no_node(fleet):
+    return fleet.fail(5, "Unschedulable", "--agents", "1", "--pod-cpu", "100000", "--wait", "15s")
+
+
+def coordinator_killed(fleet):
+    """Kills a coordinator whose pod waits for a node."""
+    with subprocess.Popen(fleet.command("--agents", "1", "--pod-cpu", "100000"), cwd=fleet.home, stderr=subprocess.DEVNULL) as coordinator:
+        try:
+            wait_until(fleet.pods, "the pod was not created")
+        finally:
+            coordinator.kill()
+    wait_until(lambda: not fleet.pods(), "the pod of a killed coordinator is left")
+    return "its pod was deleted"
+
+
+class Fleet:
+    """The runs of one check. Their pods have its name."""
+
+    def __init__(self, program, home, name):
+        self.program, self.home, self.name = program, home, name
+        (home / "pod.yaml").write_text(TEMPLATE, encoding="utf-8")
+
+    def command(self, *options):
+        defaults = {"--image": IMAGE, "--pod-memory": "256Mi", "--wait": "2m"}
+        unset = [word for option, value in defaults.items() if option not in options for word in (option, value)]
+        engine = ["--engine", "kubernetes", "--namespace", NAMESPACE, "--pod-template", "pod.yaml"]
+        return [self.program, "run", *engine, "--set", f"name={self.name}", "--out", "result", "--quiet", *unset, *options]
+
+    def run(self, *options):
+        return subprocess.run(self.command(*options), cwd=self.home, capture_output=True, text=True, timeout=RUN_SECONDS_MAX, check=False)
+
+    def measure(self, *options):
+        """Returns the variant of the result."""
+        ended = self.run(*options)
+        expect(ended.returncode in (0, 3), f"{self.name}: exit code {ended.returncode}: {ended.stderr}")
+        return json.loads((self.home / "result/result.json").read_text(encoding="utf-8"))["variants"][0]
+
+    def fail(self, code, reason, *options):
+        """Expects this exit code, and the reason in the last message. Returns that message."""
+        ended = self.run(*options)
+        message = ended.stderr.strip().rpartition("\n")[2]
+        expect(ended.returncode == code and reason in message, f"{self.name}: exit code {ended.returncode}: {ended.stderr}")
+        return message
+
+    def pods(self):
+        return [pod for pod in pods() if pod.startswith(f"pod/rumormill-{self.name}-")]
+
+
+def pods():
+    return kubectl("get", "pods", "--namespace", NAMESPACE, "--output", "name").split()
+
+
+def kubectl(*words):
+    return subprocess.run(["kubectl", *words], check=True, stdout=subprocess.PIPE, text=True, timeout=POD_SECONDS_MAX).stdout
+
+
+def wait_until(holds, otherwise):
+    end = time.monotonic() + POD_SECONDS_MAX
+    while not holds():
+        expect(time.monotonic() < end, otherwise)
+        time.sleep(1)
+
+
+def expect(holds, otherwise):
+    if not holds:
+        raise Wrong(otherwise)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,112 @@
+#!/usr/bin/env bash
+# Checks the examples of --library in Python, JavaScript, Rust (chitchat) and Go (memberlist). The same seed must give the same result.
+#
+# RUMORMILL names the program [target/release/rumormill]. The Go example needs Go 1.25 or later. Without it, the script installs Go with
+# micromamba into a temporary directory. GO_SOURCES names a directory with the sources of memberlist, such as /usr/share/gocode.
+# Without it, the script downloads Debian's packages. It reports the examples that it cannot run. With RUMORMILL_CI_REQUIRE=all, a skipped
+# example is an error.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+rumormill=${RUMORMILL:-target/release/rumormill}
+home=$(mktemp -d)
+trap 'rm -rf "$home"' EXIT
+
+main() {
+    local hang
+    silent_hang &
+    hang=$!
+    repeatable Python "python3 examples/library/heartbeat.py"
+    if command -v node >/dev/null; then
+        repeatable JavaScript "node examples/library/heartbeat.js"
+        gossipsub
+    else
+        skip JavaScript "node is not installed"
+    fi
+    cargo build --quiet --release --locked --manifest-path examples/library/rust/Cargo.toml --target-dir "$home/rust"
+    repeatable Rust "$home/rust/release/chitchat-nodes"
+    if ! go_is_new_enough && ! install_go >&2; then
+        skip Go "Go 1.25 or later is missing, and micromamba cannot install it"
+    elif [[ -z ${GO_SOURCES:-} ]] && ! download_sources >&2; then
+        skip Go "the sources of memberlist are missing, and apt-get cannot download them"
+    else
+        memberlist
+    fi
+    wait "$hang"
+}
+
+# A library that stops answering is a find of `hunt`. rumormill waits twice for a minute, so this runs beside the other checks.
+silent_hang() {
+    local code=0
+    # shellcheck disable=SC2016 # The shell of the library expands these variables.
+    echo 'echo lacks dead; while read -r what time rest; do case $what in pause) exec sleep 600 ;; run) echo "at $time" ;; esac; done' \
+        >"$home/hangs.sh"
+    "$rumormill" hunt --library "sh $home/hangs.sh" --nodes 3 --faults pause --budget 10m --quiet --out "$home/hang" >"$home/hang.txt" || code=$?
+    ((code == 1)) && grep 'the library hangs' "$home/hang.txt" && grep -q 'kind = "pause"' "$home/hang/smallest.toml"
+}
+
+# repeatable LANGUAGE COMMAND: runs a library twice.
+repeatable() {
+    local run
+    for run in 1 2; do
+        crash 30 "$2" "$home/$1-$run"
+    done
+    cmp "$home/$1-1/events.csv" "$home/$1-2/events.csv"
+    echo "$1: the same seed gives the same result"
+}
+
+# crash NODES COMMAND OUT: runs a library, and checks that all nodes notice the crash, and nothing else.
+crash() {
+    timeout 60 "$rumormill" run --preset crash --nodes "$1" --library "$2" --quiet --out "$3" \
+        --require 'unnoticed <= 0' --require 'false-dead <= 0' >/dev/null
+}
+
+# js-libp2p's gossipsub does not notice crashes, so `check --library` tries it.
+gossipsub() {
+    if ! timeout 120 npm ci --silent --prefix examples/library/gossipsub-js >&2; then
+        skip gossipsub "npm cannot install js-libp2p"
+    else
+        timeout 120 "$rumormill" check --library "node examples/library/gossipsub-js/gossipsub.js"
+    fi
+}
+
+memberlist() {
+    export GO111MODULE=off CGO_ENABLED=0 GOPATH=${GO_SOURCES:-$home/usr/share/gocode}
+    go test ./examples/library/go
+    examples/library/go/build.sh "$GOPATH/src/github.com/hashicorp/memberlist" "$home/memberlist" --repair
+    repeatable Go "$home/memberlist"
+}
+
+go_is_new_enough() {
+    local version
+    version=$(go version 2>/dev/null) && [[ $version =~ go1\.([0-9]+) ]] && ((BASH_REMATCH[1] >= 25))
+}
+
+install_go() {
+    timeout 120 micromamba create --quiet --yes --prefix "$home/go" --channel conda-forge 'go>=1.25' && PATH=$home/go/bin:$PATH
+}
+
+# Unpacks Debian's packages of memberlist and everything that it imports, without installing them.
+download_sources() {
+    local package packages kinds=(recommends suggests conflicts breaks replaces enhances)
+    if ((EUID == 0)); then
+        timeout 60 apt-get update --quiet=2 || return
+    fi
+    packages=$(apt-cache depends --recurse "${kinds[@]/#/--no-}" golang-github-hashicorp-memberlist-dev | grep '^golang-.*-dev$') || return
+    (
+        cd "$home"
+        # shellcheck disable=SC2086 # These are many names.
+        timeout 60 apt-get download --quiet=2 $packages || return
+        for package in *.deb; do
+            dpkg-deb --extract "$package" . || return
+        done
+    )
+}
+
+# skip LANGUAGE WHY
+skip() {
+    echo "check-library: NOT RUN: $1: $2" >&2
+    [[ ${RUMORMILL_CI_REQUIRE:-} != all ]]
+}
+
+main
+echo "check-library: passed in $SECONDS s"

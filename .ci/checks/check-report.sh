@@ -1,0 +1,124 @@
+#!/usr/bin/env bash
+# Checks the output files of runs:
+# - result.json matches its schema.
+# - An independent implementation of HdrHistogram reads the histograms.
+# - A headless Chromium shows the report without errors, at two widths, in light and dark colours.
+# - The page and the tables of a matrix agree with the results of its runs.
+# - rsvg-convert, CairoSVG and Chromium draw the charts in the same way.
+#
+# usage: check-report.sh [RUMORMILL]     RUMORMILL is the program [target/release/rumormill]
+#
+# The script needs Debian or Ubuntu with python3. It installs Chromium if necessary, and Python packages into a temporary
+# directory. SCREENSHOTS=DIR saves screenshots there. Exit code 69 means that a requirement cannot be installed.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+rumormill=${1:-target/release/rumormill}
+home=$(mktemp -d)
+trap 'rm -rf "$home"' EXIT
+
+main() {
+    tools
+    # These runs have writes, a crash and a fault that ends. They are simulated, so any machine is fast enough.
+    run compare --on sim --nodes 80 --seconds 12 --set workload.writes_per_second=4 --out "$home/compare"
+    printf '%s\n' 'name = "faults"' '[cluster]' 'nodes = 60' '[workload]' 'writes_per_second = 4.0' '[phases]' \
+        'measure = "30s"' '[[fault]]' 'at = "4s"' 'kind = "partition"' 'nodes = 9' 'for = "8s"' '[[fault]]' \
+        'at = "15s"' 'kind = "crash"' 'nodes = 3' >"$home/faults.toml"
+    run run "$home/faults.toml" --on sim --out "$home/faults"
+    run run --preset epidemic --nodes 1000 --set repetitions=10 --out "$home/epidemic"
+    printf '%s\n' 'name = "many"' 'repetitions = 2' '[workload]' 'writes_per_second = 4.0' '[phases]' 'measure = "5s"' \
+        '[network]' 'latency = "5ms"' '[matrix]' 'nodes = [10, 40, 120]' '"network.loss" = [0.0, 0.1]' >"$home/many.toml"
+    run run "$home/many.toml" --on sim --out "$home/many"
+    run compare --on sim --nodes 20 --seconds 12 --repetitions 3 --require 'convergence <= 10s' --out "$home/seeds"
+    run compare --on sim --nodes 10,30,100 --seconds 12 --out "$home/curve"
+    run compare --on sim --nodes 5,10,20 --rate 1,10,100 --seconds 12 --out "$home/map"
+    run load --on sim --nodes 3,5,10 --seconds 10 --set network.rate=500kbit --out "$home/load"
+    "$rumormill" diff "$home/seeds" --across variant=full,delta --out "$home/diff" >/dev/null
+    # A result without histograms and time series.
+    mkdir "$home/bare"
+    cp bench-results/compare-10000/result.json "$home/bare"
+    "$rumormill" report "$home/bare" >/dev/null
+
+    local runs=("$home/compare" "$home/faults" "$home/epidemic" "$home/bare") python=$home/python/bin/python
+    "$python" - docs/reference/result.schema.json "${runs[@]/%//result.json}" <<'PYTHON'
+import json, sys
+import jsonschema
+schema, *results = (json.load(open(path, encoding="utf-8")) for path in sys.argv[1:])
+for result in results:
+    jsonschema.Draft202012Validator(schema).validate(result)
+print(f"{len(results)} results match the schema")
+PYTHON
+    "$python" - "$home/many" <<'PYTHON'
+import csv, json, pathlib, sys
+home = pathlib.Path(sys.argv[1])
+rows = {row["directory"]: row for row in csv.DictReader(open(home / "metrics.csv", encoding="utf-8", newline=""))}
+runs = json.load(open(home / "index.json", encoding="utf-8"))["runs"]
+compared = 0
+for run in runs:
+    row = rows.pop(run["directory"])
+    variant = json.load(open(home / run["directory"] / "result.json", encoding="utf-8"))["variants"][0]
+    assert {key: str(value) for key, value in run["values"].items()}.items() <= row.items(), run
+    for path, value in run["variants"][0]["metrics"].items():
+        measured = variant
+        for key in path.split("."):
+            measured = measured[key]
+        assert measured == value == float(row[path]), (run["directory"], path, measured, value, row[path])
+        compared += 1
+assert not rows and compared > 10 * len(runs)
+print(f"{compared} metrics of {len(runs)} runs agree with their results")
+PYTHON
+    "$python" .ci/checks/read-histograms.py "$home/compare" "$home/faults"
+    # The program of the guide.
+    sed -n '/^```python$/,/^```$/{/^```/!p}' docs/guide/histograms.md | "$python" - "$home/compare/histograms/delta.hlog"
+    "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} \
+        --charts bandwidth,convergence,detection,causes,layers,delivery,percentiles,timeline,causes-over-time \
+        "$home/compare" "$home/faults"
+    "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts answer,rounds "$home/epidemic"
+    "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts lines "$home/many" "$home/curve" "$home/map" "$home/load"
+    "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts intervals "$home/bare" "$home/seeds" "$home/diff"
+
+    local charts=()
+    for run in compare faults epidemic many map; do
+        "$rumormill" report "$home/$run" --picture "$home/$run.svg" >/dev/null
+        charts+=("$home/$run.svg")
+    done
+    for chart in bandwidth convergence detection; do
+        "$rumormill" report "$home/compare" --picture "$home/$chart.svg" --chart "$chart" >/dev/null
+        charts+=("$home/$chart.svg")
+    done
+    "$python" .ci/checks/check-report-charts.py "${charts[@]}"
+}
+
+# Exit code 3 means that the result is not valid. Its files can be checked all the same.
+run() {
+    local code=0
+    "$rumormill" "$@" --quiet >/dev/null || code=$?
+    ((code == 0 || code == 3))
+}
+
+tools() {
+    if ! { browser && packages; }; then
+        echo "check-report: cannot install Chromium or the Python packages" >&2
+        exit 69
+    fi
+}
+
+browser() {
+    local root=()
+    ((EUID == 0)) || root=(sudo)
+    if type chromium rsvg-convert &>/dev/null && [[ $(ldconfig -p) == *libcairo.so* && -d /usr/share/fonts/truetype/dejavu ]] &&
+        python3 -c 'import ensurepip' 2>/dev/null; then
+        return
+    fi
+    timeout 120 "${root[@]}" apt-get update -qq &&
+        timeout 240 "${root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
+            chromium fonts-dejavu-core libcairo2 librsvg2-bin python3-venv >/dev/null
+}
+
+packages() {
+    python3 -m venv "$home/python" &&
+        timeout 120 "$home/python/bin/pip" install -q hdrhistogram==0.10.3 jsonschema==4.* websocket-client==1.* \
+            cairosvg==2.* pillow
+}
+
+main
+printf 'the report is correct (%d s)\n' "$SECONDS"
