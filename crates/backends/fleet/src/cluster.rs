@@ -10,7 +10,7 @@ use rumormill_harness::{
     Action, BootStamps, Capabilities, Cluster, ClusterError, ContentQuery, ContentReport, CounterSnapshot,
     Inspection, Interrupted, Look, OUTAGE_MAX, RemoteCluster, TimedEvent,
 };
-use rumormill_metrics::{ClockOffset, FleetResult, LoadReport};
+use rumormill_metrics::{ClockOffset, FleetResult, MachineUsage};
 use rumormill_protocol::{IpVersion, NodeId, Time};
 use tracing::{debug, info};
 
@@ -232,7 +232,7 @@ impl Cluster for FleetCluster {
         });
     }
 
-    fn load(&mut self, own: LoadReport) -> LoadReport {
+    fn load(&mut self, own: MachineUsage) -> MachineUsage {
         let (began, worked) = self.recording_began;
         self.coordinator_busy_share =
             self.worked().saturating_sub(worked).as_secs_f64() / (self.now - began).as_secs_f64().max(1.0);

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use rumormill_harness::{BootStamps, Capabilities, ContentQuery, ContentReport};
-use rumormill_metrics::{HostEnvironment, LoadReport};
+use rumormill_metrics::{HostEnvironment, MachineUsage};
 use rumormill_net::tls::real::Seal;
 use rumormill_protocol::{IpVersion, NodeId, Time, Value};
 use serde::{Deserialize, Serialize};
@@ -109,13 +109,13 @@ pub(crate) enum Question {
 pub(crate) enum Answer {
     Snapshot(SnapshotForm),
     /// Has the load of the last second.
-    Look(SnapshotForm, LoadForm),
+    Look(SnapshotForm, UsageJson),
     /// The question came too late for its time.
     MissedLook,
     /// The bytes that each node has sent, with headers.
     SentBytes(Vec<u64>),
     BeginLoad,
-    Load(LoadForm),
+    Load(UsageJson),
     BootStamps(Vec<BootStamps>),
     Inspect(InspectionsForm),
     Content(ContentReport),
@@ -130,17 +130,17 @@ pub(crate) enum Answer {
     ProbesReceived(Vec<u64>),
 }
 
-/// A [`LoadReport`] as JSON. It leaves out missing fields, which the encoding of the messages cannot do.
+/// A [`MachineUsage`] as JSON. It leaves out missing fields, which the encoding of the messages cannot do.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct LoadForm(String);
+pub(crate) struct UsageJson(String);
 
-impl LoadForm {
-    pub(crate) fn new(report: &LoadReport) -> serde_json::Result<Self> {
+impl UsageJson {
+    pub(crate) fn new(report: &MachineUsage) -> serde_json::Result<Self> {
         serde_json::to_string(report).map(Self)
     }
 
     /// `None` if the form is not valid.
-    pub(crate) fn read(&self) -> Option<LoadReport> {
+    pub(crate) fn read(&self) -> Option<MachineUsage> {
         serde_json::from_str(&self.0).ok()
     }
 }

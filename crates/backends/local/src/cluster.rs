@@ -13,7 +13,7 @@ use rumormill_harness::{
     Action, BootStamps, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Look, NodeLook,
     TimedEvent,
 };
-use rumormill_metrics::{Histogram, LoadReport, Shortcut};
+use rumormill_metrics::{Histogram, MachineUsage, Shortcut};
 use rumormill_net::{
     ContentQuery, ContentReport, Credentials, QuicTemplate, TrafficCounters,
     tls::real::{Authority, CRYPTO_PROVIDER, identify},
@@ -223,9 +223,9 @@ impl Cluster for LocalCluster {
         self.cpu_time_before = self.cpu_time();
     }
 
-    fn load(&mut self, own: LoadReport) -> LoadReport {
+    fn load(&mut self, own: MachineUsage) -> MachineUsage {
         let used = self.cpu_time().zip(self.cpu_time_before).map(|(now, before)| now.saturating_sub(before));
-        LoadReport { nodes_cpu_seconds: used.map(|time| time.as_secs_f64()), ..own }
+        MachineUsage { nodes_cpu_seconds: used.map(|time| time.as_secs_f64()), ..own }
     }
 
     fn lag(&mut self) -> Result<Histogram, ClusterError> {

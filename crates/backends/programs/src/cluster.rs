@@ -14,7 +14,7 @@ use rumormill_harness::{
     Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Interface, NodeSnapshot, Pulse,
     Stall, TimedEvent,
 };
-use rumormill_metrics::{Histogram, LoadReport, Problem};
+use rumormill_metrics::{Histogram, MachineUsage, Problem};
 use rumormill_protocol::{Cause, Command, Dot, Event, NodeId, Refusal, Status, Time};
 use rumormill_scenario::Clock;
 use tracing::{debug, info};
@@ -456,7 +456,7 @@ impl Cluster for ProgramCluster {
         self.usage = Usage::now();
     }
 
-    fn load(&mut self, own: LoadReport) -> LoadReport {
+    fn load(&mut self, own: MachineUsage) -> MachineUsage {
         let report = self.usage.add_to(own);
         self.stop_requests(false);
         self.ask_for_members();

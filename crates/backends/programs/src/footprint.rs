@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use rumormill_harness::{Action, Cluster, ClusterError, Interrupted, LoadMeter};
+use rumormill_harness::{Action, Cluster, ClusterError, Interrupted, UsageMeter};
 use rumormill_net::NetworkConfig;
 use rumormill_protocol::{Command, NodeId, WarmBoot};
 
@@ -89,7 +89,7 @@ pub fn measure(
         advance(&mut cluster, SETTLE_TIME, &interrupted)?;
         cluster.stop_requests(true);
         let usage = Usage::now();
-        let load = LoadMeter::start();
+        let load = UsageMeter::start();
         advance(&mut cluster, MEASUREMENT_TIME, &interrupted)?;
         let report = usage.add_to(load.stop());
         cluster.stop_requests(false);

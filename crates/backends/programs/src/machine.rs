@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fs, process};
 
-use rumormill_metrics::LoadReport;
+use rumormill_metrics::MachineUsage;
 
 /// Clock ticks per second in `/proc/PID/stat`. Linux has 100 on all machines (`USER_HZ`).
 const TICKS_PER_SECOND: f64 = 100.0;
@@ -17,7 +17,7 @@ impl Usage {
     }
 
     /// Returns the load of the coordinator (`own`) plus that of the programs since `self` was measured.
-    pub(crate) fn add_to(&self, own: LoadReport) -> LoadReport {
+    pub(crate) fn add_to(&self, own: MachineUsage) -> MachineUsage {
         let mut ticks = 0;
         for (number, now) in Self::now().0 {
             ticks += now.saturating_sub(self.0.get(&number).copied().unwrap_or(0));
@@ -26,7 +26,7 @@ impl Usage {
         // `foreign_share` includes the programs, so their share of the CPU time is subtracted.
         let cores = std::thread::available_parallelism().map_or(1, usize::from) as f64;
         let share = cpu_seconds / (cores * own.wall_seconds).max(f64::MIN_POSITIVE);
-        LoadReport {
+        MachineUsage {
             cpu_seconds: own.cpu_seconds + cpu_seconds,
             nodes_cpu_seconds: Some(cpu_seconds),
             foreign_share: own.foreign_share.map(|foreign| (foreign - share).max(0.0)),

@@ -8,10 +8,10 @@ use rumormill_protocol::{
 
 use crate::{
     Action, BootStamps, Look, Phase, TimedEvent,
-    load::{entries, warm_entries},
     observer::ObservedCluster,
     progress::Ticker,
     stop::Abort,
+    workload::{entries, warm_entries},
 };
 use rumormill_scenario::{Boot, Scenario};
 

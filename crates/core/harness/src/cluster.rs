@@ -1,7 +1,7 @@
 use std::{error, io, net::SocketAddr, sync::Arc, time::Duration};
 
 use rumormill_metrics::{
-    BootStamps, Capabilities, CounterSnapshot, FleetResult, Histogram, LoadReport, Look, TimedEvent,
+    BootStamps, Capabilities, CounterSnapshot, FleetResult, Histogram, Look, MachineUsage, TimedEvent,
 };
 use rumormill_protocol::{Contact, DriverFailure, IpVersion, NodeId, NodeSet, Time};
 use thiserror::Error;
@@ -77,7 +77,7 @@ pub trait Cluster {
 
     /// The load that the cluster put on its machines since [`begin_load`](Self::begin_load). `own` is the
     /// load of this process.
-    fn load(&mut self, own: LoadReport) -> LoadReport {
+    fn load(&mut self, own: MachineUsage) -> MachineUsage {
         own
     }
 

@@ -11,9 +11,9 @@ use crate::{
     Action,
     exits::exits,
     faults::FaultInjector,
-    load::WrittenValues,
     progress::Ticker,
     schedule::{Schedule, ScheduledStep},
+    workload::WrittenValues,
 };
 
 /// The generator gives up a write if it is later than this. Otherwise an overloaded run would not end on time.

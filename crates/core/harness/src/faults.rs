@@ -3,7 +3,7 @@ use std::{sync::Arc, time::Duration};
 use rumormill_metrics::INITIAL_WRITE;
 use rumormill_protocol::{Command, Contact, NodeId, NodeSet};
 
-use crate::{Action, Impairment, Pace, boot::random_members, load::entries, moved};
+use crate::{Action, Impairment, Pace, boot::random_members, moved, workload::entries};
 use rumormill_scenario::{Direction, FaultKind, Host, PlannedFault, Scenario};
 
 /// Translates faults, joins and leaves of a scenario into actions on nodes. Faults are numbered by their

@@ -15,7 +15,6 @@ mod factory;
 mod failure;
 mod faults;
 mod formed;
-mod load;
 mod machine;
 mod network;
 mod observer;
@@ -31,6 +30,7 @@ mod stop;
 #[cfg(test)]
 mod testing;
 mod variant;
+mod workload;
 
 pub use backend::Backend;
 pub use boot::warm_boot;
@@ -40,7 +40,7 @@ pub use experiment::Experiment;
 pub use factory::{NodeFactory, how_many};
 pub use failure::Error;
 pub use machine::{
-    Contention, Gauge, LoadMeter, MEMORY_SHARE, Pulse, Resources, SPARE_DESCRIPTORS, busy_share, cores,
+    Contention, Gauge, MEMORY_SHARE, Pulse, Resources, SPARE_DESCRIPTORS, UsageMeter, busy_share, cores,
     environment, interface_counters, room_for, set_jobs, usable_cores,
 };
 #[cfg(unix)]

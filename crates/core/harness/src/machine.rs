@@ -5,7 +5,6 @@ mod environment;
 // A browser has no kernel to ask, so a second file has the same functions without values.
 #[cfg_attr(not(unix), path = "machine/no_kernel.rs")]
 mod kernel;
-mod load;
 #[cfg(unix)]
 mod lock;
 mod proc;
@@ -13,13 +12,13 @@ mod pulse;
 mod quota;
 mod resources;
 mod room;
+mod usage;
 
 pub use contention::Contention;
 pub use environment::environment;
 pub(crate) use kernel::descriptor_limit;
 #[cfg(unix)]
 pub use kernel::raise_descriptor_limit;
-pub use load::{Gauge, LoadMeter, busy_share};
 #[cfg(unix)]
 pub use lock::Lock;
 pub use proc::interface_counters;
@@ -27,3 +26,4 @@ pub use pulse::Pulse;
 pub use quota::usable_cores;
 pub use resources::Resources;
 pub use room::{MEMORY_SHARE, SPARE_DESCRIPTORS, cores, room_for, set_jobs};
+pub use usage::{Gauge, UsageMeter, busy_share};

@@ -1,7 +1,7 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
 use rumormill_metrics::{
-    BUSY_WARNING_SHARE, DROPS_SATURATED_SHARE, Histogram, LAG_SATURATED_US, LAG_WARNING_US, LoadReport,
+    BUSY_WARNING_SHARE, DROPS_SATURATED_SHARE, Histogram, LAG_SATURATED_US, LAG_WARNING_US, MachineUsage,
     Phase, Recent, STALLED_SATURATED_SHARE, STALLED_WARNING_SHARE, Sample, TimeSeries,
 };
 use rumormill_protocol::{IpVersion, NodeId, NodeSet, Time};
@@ -162,7 +162,7 @@ impl Light {
 }
 
 impl Strain {
-    fn from_load(lag_p99_us: u64, load: &LoadReport, dropped_share: f64) -> Self {
+    fn from_load(lag_p99_us: u64, load: &MachineUsage, dropped_share: f64) -> Self {
         let swapped_in = load.swapped_in_pages.is_some_and(|pages| pages > 0);
         let stalled = load.memory_stalled_share.unwrap_or(0.0);
         Self {
@@ -476,7 +476,7 @@ mod tests {
 
     #[test]
     fn ratings_follow_the_limits_of_the_verdict() {
-        let load = |busy| LoadReport { machine_busy_share: Some(busy), ..LoadReport::default() };
+        let load = |busy| MachineUsage { machine_busy_share: Some(busy), ..MachineUsage::default() };
         let good = Strain {
             busy_share: Some(0.65),
             lag: Light::Good,
@@ -493,7 +493,7 @@ mod tests {
             ..good
         };
         assert_eq!(Strain::from_load(100_000, &load(0.9), 0.001), warned);
-        let swapping = LoadReport { swapped_in_pages: Some(1), ..load(0.91) };
+        let swapping = MachineUsage { swapped_in_pages: Some(1), ..load(0.91) };
         let all = Light::Saturated;
         assert_eq!(
             Strain::from_load(100_001, &swapping, 0.002),

@@ -4,20 +4,20 @@ mod crashes;
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use rumormill_metrics::{
-    Ending, InitialState, LAG_WARNING_US, LoadReport, Recorder, Recording, TimedSnapshot, VariantResult,
+    Ending, InitialState, LAG_WARNING_US, MachineUsage, Recorder, Recording, TimedSnapshot, VariantResult,
     statistics::BATCHES,
 };
 use rumormill_protocol::{Dot, NodeId, NodeSet, Time};
 use rumormill_scenario::Scenario;
 
 use crate::{
-    Action, Cluster, ClusterError, ContentReport, LoadMeter, Observer, Phase, Progress, Timetable,
+    Action, Cluster, ClusterError, ContentReport, Observer, Phase, Progress, Timetable, UsageMeter,
     dispatch::{Dispatch, Dispatcher, Note, Request, Transition},
     formed::Formed,
-    load::{WrittenValues, initial_keys, initial_version},
     observer::ObservedCluster,
     progress::Ticker,
     stop::Abort,
+    workload::{WrittenValues, initial_keys, initial_version},
 };
 
 /// Interval at which events are collected.
@@ -154,7 +154,7 @@ impl<'a> BootedCluster<'a> {
             formed: &self.formed,
             recorder,
             load: None,
-            load_report: LoadReport::default(),
+            machine_usage: MachineUsage::default(),
             sent_requests: VecDeque::new(),
             sent_transitions: VecDeque::new(),
         }
@@ -218,8 +218,8 @@ struct Run<'run, 'a> {
     timetable: Timetable,
     recorder: Recorder<'run>,
     /// Measures the load of the machine during the measured phase.
-    load: Option<LoadMeter>,
-    load_report: LoadReport,
+    load: Option<UsageMeter>,
+    machine_usage: MachineUsage,
     /// The steps that a remote cluster has got ahead and that the recorder lacks, with their times.
     sent_requests: VecDeque<(Time, Request)>,
     sent_transitions: VecDeque<(Time, Transition)>,
@@ -463,7 +463,7 @@ impl Run<'_, '_> {
             snapshot: self.take_snapshot()?,
             fleet: self.cluster.fleet(),
             capabilities: self.cluster.capabilities(),
-            load: self.load_report,
+            load: self.machine_usage,
             timeline: self.ticker.take_timeline(),
             ..Ending::default()
         })
@@ -472,14 +472,14 @@ impl Run<'_, '_> {
     fn start_load(&mut self) {
         self.cluster.begin_load();
         let is_alone = self.cluster.capabilities().uses_one_thread;
-        self.load = Some(if is_alone { LoadMeter::for_thread() } else { LoadMeter::start() });
+        self.load = Some(if is_alone { UsageMeter::for_thread() } else { UsageMeter::start() });
     }
 
     fn stop_load(&mut self) {
         if let Some(load) = self.load.take() {
-            self.load_report = self.cluster.load(load.stop());
+            self.machine_usage = self.cluster.load(load.stop());
             if !self.cluster.capabilities().is_real_time() {
-                self.load_report.cpu_quota = None;
+                self.machine_usage.cpu_quota = None;
             }
         }
     }

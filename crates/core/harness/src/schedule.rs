@@ -6,7 +6,7 @@ use std::{
 use rumormill_protocol::{Key, NodeId, Time, Value};
 use rumormill_scenario::{FaultKind, FaultPlan, PlannedFault, Scenario};
 
-use crate::load::{self, LoadGenerator, Writers, WrittenValues};
+use crate::workload::{self, StepGenerator, Writers, WrittenValues};
 
 /// Time between two answers of the discovery service, if nodes come and go.
 const DISCOVERS_EVERY: Duration = Duration::from_secs(2);
@@ -21,7 +21,7 @@ const DISCOVERS_EVERY: Duration = Duration::from_secs(2);
 pub(crate) struct Schedule {
     /// Starts and ends of faults, joins and leaves, in the order of time.
     events: VecDeque<(Time, ScheduledStep)>,
-    loads: Vec<Box<dyn LoadGenerator>>,
+    loads: Vec<Box<dyn StepGenerator>>,
     writers: Writers,
 }
 
@@ -97,7 +97,7 @@ impl Schedule {
         }
         events.sort_by_key(|(at, _)| *at);
         let writers = Writers::new(scenario, down);
-        Self { events: events.into(), loads: load::from_scenario(scenario, start, &writers), writers }
+        Self { events: events.into(), loads: workload::from_scenario(scenario, start, &writers), writers }
     }
 
     /// The time of the next action.

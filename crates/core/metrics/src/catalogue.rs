@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
 use crate::{
     Item, Metric, Section, Statistic, VariantResult, bandwidth, boot, churn, conflicts, consensus, content,
-    convergence, detection, election, epidemic, fault, load, membership, queues, shards, throughput,
+    convergence, detection, election, epidemic, fault, membership, queues, shards, throughput, usage,
     utilization, workload,
 };
 
@@ -34,7 +34,7 @@ fn catalogue(variants: &[VariantResult]) -> Vec<Section> {
         workload::section(),
         boot::section(variants),
         utilization::section(),
-        load::section(variants),
+        usage::section(variants),
     ]
 }
 

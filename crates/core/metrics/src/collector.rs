@@ -7,7 +7,7 @@ use rumormill_protocol::{Dot, Event, NodeId, Status, Time};
 use rumormill_scenario::Scenario;
 
 use crate::{
-    Anomaly, Capabilities, CounterSnapshot, Histograms, LoadReport, Look,
+    Anomaly, Capabilities, CounterSnapshot, Histograms, Look, MachineUsage,
     traffic::Traffic,
     truth::{GroundTruth, Pair, Reach, WriteRequest},
 };
@@ -119,7 +119,7 @@ pub(crate) struct End<'a> {
     /// The counters of the measured phase.
     pub(crate) traffic: &'a Traffic<'a>,
     /// The load of the machine in the measured phase.
-    pub(crate) load: &'a LoadReport,
+    pub(crate) load: &'a MachineUsage,
 }
 
 /// The parts of a result to which all families add.

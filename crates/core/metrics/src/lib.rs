@@ -28,7 +28,6 @@ mod histogram;
 mod histograms;
 mod judge;
 mod limit;
-pub mod load;
 mod log;
 pub mod membership;
 mod metric;
@@ -54,6 +53,7 @@ mod time;
 mod traffic;
 mod truth;
 mod unreported;
+pub mod usage;
 pub mod utilization;
 pub mod workload;
 mod write_sample;
@@ -85,7 +85,6 @@ pub use judge::{
     STALLED_WARNING_SHARE, judge,
 };
 pub use limit::{Limit, LimitError, LimitResult};
-pub use load::{CpuQuota, LoadReport};
 pub use log::{host_name, is_host_name, is_log, log_name, stem};
 pub use membership::MembershipResult;
 pub use metric::{Better, Item, Level, Metric, Section};
@@ -109,5 +108,6 @@ pub use snapshot::{BootStamps, Capabilities, CounterSnapshot, Interface, Look, T
 pub use stages::StageResult;
 pub use stall::Stall;
 pub use throughput::Throughput;
+pub use usage::{CpuQuota, MachineUsage};
 pub use utilization::{Busiest, Utilization};
 pub use workload::WorkloadResult;

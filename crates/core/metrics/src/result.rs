@@ -25,8 +25,9 @@ pub use self::{
 };
 use crate::{
     Bandwidth, BootResult, Churn, Conflicts, ConsensusResult, ContentResult, Convergence, Detection,
-    Difference, ElectionResult, EpidemicResult, FaultReport, Gap, LimitResult, LoadReport, MembershipResult,
-    Metric, QueueDepths, Shards, StageResult, Throughput, Utilization, WorkloadResult, statistics::Interval,
+    Difference, ElectionResult, EpidemicResult, FaultReport, Gap, LimitResult, MachineUsage,
+    MembershipResult, Metric, QueueDepths, Shards, StageResult, Throughput, Utilization, WorkloadResult,
+    statistics::Interval,
 };
 
 /// Version of the field names. It increases if a field is renamed, removed or gets another unit.
@@ -207,7 +208,7 @@ pub struct VariantResult {
     pub cpu_us_per_node_per_second: Option<f64>,
     /// Load of the machine in the measured phase. The fields are part of this object.
     #[serde(flatten)]
-    pub load: LoadReport,
+    pub load: MachineUsage,
     /// Standard errors of metrics, by their paths in this variant. They are estimated from the run itself.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub standard_errors: BTreeMap<String, f64>,
@@ -302,7 +303,7 @@ mod tests {
                 ..Bandwidth::default()
             },
             checks_per_period: 0.98,
-            load: LoadReport { machine_busy_share: Some(0.25), ..LoadReport::default() },
+            load: MachineUsage { machine_busy_share: Some(0.25), ..MachineUsage::default() },
             ..VariantResult::default()
         };
         RunResult {

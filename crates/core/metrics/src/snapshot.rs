@@ -5,7 +5,7 @@ use rumormill_protocol::{IpVersion, Time, Unreported};
 use rumormill_scenario::{Clock, Scenario};
 use serde::{Deserialize, Serialize};
 
-use crate::{Histogram, LoadReport, Shortcut, Stall};
+use crate::{Histogram, MachineUsage, Shortcut, Stall};
 
 /// The counters of a cluster at one moment.
 #[derive(Clone, Debug, Default)]
@@ -74,7 +74,7 @@ pub struct Look {
     /// Packets that the kernel dropped since the run began, because a socket buffer was full.
     pub kernel_drops: u64,
     /// The name and the recent load of the busiest host. `None` if the nodes run on this machine.
-    pub busiest_host: Option<(String, LoadReport)>,
+    pub busiest_host: Option<(String, MachineUsage)>,
 }
 
 impl From<CounterSnapshot> for Look {

@@ -1,7 +1,7 @@
 use maud::Markup;
 use rumormill_metrics::{
     Histogram, Histograms, Percentiles, Record, RunResult, Summary, VariantResult, bandwidth, convergence,
-    detection, load,
+    detection, usage,
 };
 use serde::Serialize;
 
@@ -51,7 +51,7 @@ const PLOTTED_METRICS: [(Percentiles, &str); 5] = [
     (convergence::T100, "convergence"),
     (convergence::DELIVERY, "delivery"),
     (detection::PAIRS, "detection"),
-    (load::SCHEDULER_LAG, "lag"),
+    (usage::SCHEDULER_LAG, "lag"),
 ];
 
 /// Creates all files beside `result.json`. `json` is the text of `result.json`. `records` has one entry

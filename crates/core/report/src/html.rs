@@ -10,7 +10,7 @@ mod tables;
 mod verdict;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
-use rumormill_metrics::{Record, RunResult, VariantResult, convergence, detection, load};
+use rumormill_metrics::{Record, RunResult, VariantResult, convergence, detection, usage};
 use rumormill_protocol::is_hidden;
 
 pub(crate) use matrix::write as matrix;
@@ -291,7 +291,7 @@ fn charts(variants: &[VariantResult], records: &[Record]) -> Markup {
     let over_time = chart::timelines(variants, records)
         .into_iter()
         .chain(chart::causes_over_time(variants, records))
-        .chain(chart::percentiles(load::SCHEDULER_LAG, variants, records));
+        .chain(chart::percentiles(usage::SCHEDULER_LAG, variants, records));
     html! {
         (chart_section("Bandwidth", "bytes", bandwidth.into_iter().flatten()))
         (chart_section("Convergence and detection", "convergence", times.into_iter().flatten()))

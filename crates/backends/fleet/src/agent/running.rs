@@ -9,8 +9,8 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
-use rumormill_harness::{Action, Cluster, Gauge, LoadMeter, TimedEvent};
-use rumormill_metrics::{Histogram, LoadReport};
+use rumormill_harness::{Action, Cluster, Gauge, TimedEvent, UsageMeter};
+use rumormill_metrics::{Histogram, MachineUsage};
 use rumormill_protocol::{NodeId, Time, WarmBoot};
 use tracing::{debug, trace};
 
@@ -18,7 +18,7 @@ use super::{AgentClock, REPORT_EVERY_NS, probes::Probes};
 use crate::{
     clock::OffsetEstimate,
     form::{ActionsForm, EVENTS_MAX, EventsForm, InspectionsForm, SnapshotForm, SnapshotWriter},
-    message::{Answer, LoadForm, OrderId, Question, Reply},
+    message::{Answer, OrderId, Question, Reply, UsageJson},
 };
 
 /// A look that arrives later than this would show another time than its own.
@@ -49,11 +49,11 @@ pub(super) struct Running {
     commands_late: Histogram,
     faults_late_us_max: u64,
     snapshot: SnapshotWriter,
-    load_meter: Option<LoadMeter>,
-    load: LoadReport,
+    usage_meter: Option<UsageMeter>,
+    load: MachineUsage,
     gauge: Gauge,
     /// The last report of the gauge, with its time.
-    recent_load: (u64, LoadReport),
+    recent_load: (u64, MachineUsage),
 }
 
 enum Task {
@@ -85,10 +85,10 @@ impl Running {
             commands_late: Histogram::default(),
             faults_late_us_max: 0,
             snapshot: SnapshotWriter::default(),
-            load_meter: None,
-            load: LoadReport::default(),
+            usage_meter: None,
+            load: MachineUsage::default(),
             gauge: Gauge::start(),
-            recent_load: (clock.now_ns(), LoadReport::default()),
+            recent_load: (clock.now_ns(), MachineUsage::default()),
         }
     }
 
@@ -173,20 +173,21 @@ impl Running {
                 if self.clock.now_ns() >= self.recent_load.0 + GAUGE_NS_MIN {
                     self.recent_load = (self.clock.now_ns(), self.gauge.take_report());
                 }
-                Answer::Look(snapshot, LoadForm::new(&self.recent_load.1)?)
+                Answer::Look(snapshot, UsageJson::new(&self.recent_load.1)?)
             }
             Question::SentBytes(ip) => Answer::SentBytes(self.cluster.sent_wire_bytes(ip)?),
             Question::BeginLoad => {
                 debug!("the measured phase begins");
                 self.commands_late = Histogram::default();
                 self.cluster.begin_load();
-                self.load_meter = Some(LoadMeter::start());
+                self.usage_meter = Some(UsageMeter::start());
                 Answer::BeginLoad
             }
             Question::Load => {
                 // The coordinator of an interrupted run can ask twice.
-                self.load = self.load_meter.take().map_or(self.load, |meter| self.cluster.load(meter.stop()));
-                Answer::Load(LoadForm::new(&self.load)?)
+                self.load =
+                    self.usage_meter.take().map_or(self.load, |meter| self.cluster.load(meter.stop()));
+                Answer::Load(UsageJson::new(&self.load)?)
             }
             Question::BootStamps => {
                 let mut all = self.cluster.boot_stamps()?;

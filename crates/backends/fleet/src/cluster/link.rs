@@ -5,7 +5,7 @@ use std::{
 };
 
 use rumormill_harness::{Action, CounterSnapshot, TimedEvent};
-use rumormill_metrics::{AgentResult, Histogram, LoadReport};
+use rumormill_metrics::{AgentResult, Histogram, MachineUsage};
 use rumormill_protocol::{NodeId, Time};
 
 use super::{
@@ -48,7 +48,7 @@ pub(super) struct AgentLink {
     waits_since: Option<Instant>,
     /// The last snapshot that the run has reached, and the load in the last such look.
     pub(super) reached: CounterSnapshot,
-    pub(super) recent_load: LoadReport,
+    pub(super) recent_load: MachineUsage,
     snapshot: SnapshotReader,
     /// The lag in the last snapshot that the runner has read, and in that at the start of the measured phase.
     pub(super) lag: Histogram,
@@ -66,7 +66,7 @@ pub(super) struct AgentLink {
 /// An answer that waits for its use.
 pub(super) enum Received {
     /// Its form builds on the previous one, so it is decoded when it arrives. A look has the load too.
-    Snapshot(Box<(CounterSnapshot, Option<LoadReport>)>),
+    Snapshot(Box<(CounterSnapshot, Option<MachineUsage>)>),
     Other(Answer),
 }
 
@@ -92,7 +92,7 @@ impl AgentLink {
             events: Vec::new(),
             reported_until: Time::ZERO,
             waits_since: None,
-            recent_load: LoadReport::default(),
+            recent_load: MachineUsage::default(),
             lag: Histogram::default(),
             lag_at_start: Histogram::default(),
             offset_ns: 0,

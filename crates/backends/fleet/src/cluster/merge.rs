@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 
 use rumormill_harness::CounterSnapshot;
-use rumormill_metrics::{CpuQuota, LoadReport};
+use rumormill_metrics::{CpuQuota, MachineUsage};
 
 use super::{FleetCluster, link::AgentLink};
 
@@ -27,7 +27,7 @@ impl FleetCluster {
     }
 
     /// The name and the load of the host with the busiest cores. `None` for processes of this machine.
-    pub(super) fn busiest_host(&self) -> Option<(String, LoadReport)> {
+    pub(super) fn busiest_host(&self) -> Option<(String, MachineUsage)> {
         let busy = |link: &AgentLink| link.recent_load.machine_busy_share.unwrap_or(0.0);
         let hosts = self.agents.iter().filter(|link| link.result.environment.is_some());
         hosts
@@ -36,7 +36,7 @@ impl FleetCluster {
     }
 
     /// Corrects the load of each agent, which takes the other processes of this run on its machine for foreign programs.
-    pub(super) fn exclude_own_load(&mut self, reports: &[(String, LoadReport)]) {
+    pub(super) fn exclude_own_load(&mut self, reports: &[(String, MachineUsage)]) {
         for link in &mut self.agents {
             let neighbours = reports.iter().filter(|(machine, _)| *machine == link.location.machine);
             let machine = merge_machine_load(&neighbours.map(|(_, report)| report).collect::<Vec<_>>());
@@ -56,17 +56,17 @@ pub(super) fn time_uncertainty_us(agents: impl Iterator<Item = u64>) -> u64 {
 
 /// Merges the load reports of several processes. CPU time and memory of processes on the same machine are
 /// added, and they do not count as foreign load. For different machines, the highest load counts.
-pub(super) fn merge(reports: &[(String, LoadReport)]) -> LoadReport {
-    let mut machines = BTreeMap::<&str, Vec<&LoadReport>>::new();
+pub(super) fn merge(reports: &[(String, MachineUsage)]) -> MachineUsage {
+    let mut machines = BTreeMap::<&str, Vec<&MachineUsage>>::new();
     for (machine, report) in reports {
         machines.entry(machine).or_default().push(report);
     }
-    let mut merged: Option<LoadReport> = None;
+    let mut merged: Option<MachineUsage> = None;
     for reports in machines.into_values() {
         let all = merge_machine_load(&reports);
         merged = Some(match merged {
             None => all,
-            Some(others) => LoadReport {
+            Some(others) => MachineUsage {
                 wall_seconds: others.wall_seconds.max(all.wall_seconds),
                 cpu_seconds: others.cpu_seconds + all.cpu_seconds,
                 nodes_cpu_seconds: nodes_cpu_seconds([&others, &all]),
@@ -86,14 +86,14 @@ pub(super) fn merge(reports: &[(String, LoadReport)]) -> LoadReport {
     merged.unwrap_or_default()
 }
 
-fn merge_machine_load(reports: &[&LoadReport]) -> LoadReport {
+fn merge_machine_load(reports: &[&MachineUsage]) -> MachineUsage {
     let busy = reports.iter().filter_map(|report| report.machine_busy_share).reduce(f64::max);
     // The load of a process is the total minus the foreign part.
     let own: f64 = reports
         .iter()
         .filter_map(|report| Some((report.machine_busy_share? - report.foreign_share?).max(0.0)))
         .sum();
-    LoadReport {
+    MachineUsage {
         wall_seconds: reports.iter().map(|report| report.wall_seconds).fold(0.0, f64::max),
         cpu_seconds: reports.iter().map(|report| report.cpu_seconds).sum(),
         nodes_cpu_seconds: nodes_cpu_seconds(reports.iter().copied()),
@@ -110,11 +110,11 @@ fn merge_machine_load(reports: &[&LoadReport]) -> LoadReport {
     }
 }
 
-fn nodes_cpu_seconds<'a>(reports: impl IntoIterator<Item = &'a LoadReport>) -> Option<f64> {
+fn nodes_cpu_seconds<'a>(reports: impl IntoIterator<Item = &'a MachineUsage>) -> Option<f64> {
     reports.into_iter().filter_map(|report| report.nodes_cpu_seconds).reduce(|sum, seconds| sum + seconds)
 }
 
-fn most_throttled<'a>(reports: impl IntoIterator<Item = &'a LoadReport>) -> Option<CpuQuota> {
+fn most_throttled<'a>(reports: impl IntoIterator<Item = &'a MachineUsage>) -> Option<CpuQuota> {
     let quotas = reports.into_iter().filter_map(|report| report.cpu_quota);
     quotas.max_by(|left, right| left.throttled_share.total_cmp(&right.throttled_share))
 }
@@ -135,12 +135,12 @@ mod tests {
 
     #[test]
     fn loads_are_added_per_machine_and_the_busiest_machine_counts() {
-        let report = |busy, foreign, cpu_seconds| LoadReport {
+        let report = |busy, foreign, cpu_seconds| MachineUsage {
             machine_busy_share: Some(busy),
             foreign_share: Some(foreign),
             cpu_seconds,
             peak_rss_bytes: 100,
-            ..LoadReport::default()
+            ..MachineUsage::default()
         };
         // Two processes use 0.2 and 0.3 of a machine whose total is 0.6. Another machine is almost idle.
         let here = |report| ("here".to_owned(), report);

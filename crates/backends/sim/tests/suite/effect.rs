@@ -1,6 +1,6 @@
 //! Each key that changes nothing is named in the result.
 
-use rumormill_metrics::{LoadReport, Remark, VariantResult, Verdict};
+use rumormill_metrics::{MachineUsage, Remark, VariantResult, Verdict};
 use rumormill_sim::simulated;
 
 use crate::simulated::{registry, simulate};
@@ -49,7 +49,7 @@ fn measure(protocol: &str, change: Option<&str>) -> (VariantResult, Vec<Remark>)
     }
     let mut result = simulate(builder);
     let variant = result.variants.remove(0);
-    let load = LoadReport::default();
+    let load = MachineUsage::default();
     let verdict = Verdict::default();
     (VariantResult { load, verdict, fidelity: None, ..variant }, result.verdict.warnings)
 }

@@ -45,7 +45,7 @@ impl BootedCluster<'_> {
         run.recorder.begin_measured(snapshot);
         // Agents measure their load only by a timetable. Their lag still shows an overload.
         if run.cluster.remote().is_some() {
-            run.load_report = variant.load;
+            run.machine_usage = variant.load;
         } else {
             run.start_load();
         }

@@ -1,7 +1,7 @@
 //! Disturbances of a cluster in real time.
 
 use super::{Conditions, RealTime, delay, hosts};
-use crate::{LoadReport, Problem, Relief, Severity, StallEffect, VariantResult, Verdict};
+use crate::{MachineUsage, Problem, Relief, Severity, StallEffect, VariantResult, Verdict};
 
 /// Scheduler lag (p99, in µs) above which a run on real nodes is saturated.
 pub const LAG_SATURATED_US: u64 = 100_000;
@@ -43,7 +43,7 @@ pub(super) struct Machine<'a> {
     /// The number of its nodes.
     pub(super) nodes: u64,
     pub(super) lag_p99_us: u64,
-    pub(super) load: &'a LoadReport,
+    pub(super) load: &'a MachineUsage,
 }
 
 /// A rule that finds the problems of one machine.
@@ -201,7 +201,7 @@ fn relief(Machine { nodes, load, .. }: Machine<'_>) -> Relief {
 }
 
 /// The share of the CPU that other programs used, if they caused most of the load.
-fn mostly_foreign(load: &LoadReport) -> Option<f64> {
+fn mostly_foreign(load: &MachineUsage) -> Option<f64> {
     let busy = load.machine_busy_share?;
     load.foreign_share.filter(|&foreign| foreign > busy / 2.0)
 }
@@ -211,7 +211,7 @@ fn mostly_foreign(load: &LoadReport) -> Option<f64> {
 ///
 /// `None` if other programs used more CPU than this run, or if the run used less than is available. The
 /// estimate is too high for an overloaded run, because the CPU time that it lacked is not known.
-fn fitting_by_cpu(nodes: u64, load: &LoadReport) -> Option<u64> {
+fn fitting_by_cpu(nodes: u64, load: &MachineUsage) -> Option<u64> {
     let foreign = load.foreign_share?;
     let process_share = load.machine_busy_share? - foreign;
     let allowed = BUSY_WARNING_SHARE - foreign;
@@ -220,7 +220,7 @@ fn fitting_by_cpu(nodes: u64, load: &LoadReport) -> Option<u64> {
 }
 
 /// Estimates how many nodes fit into memory, if memory use grows with the number of nodes.
-fn fitting_by_memory(nodes: u64, load: &LoadReport) -> Option<u64> {
+fn fitting_by_memory(nodes: u64, load: &MachineUsage) -> Option<u64> {
     let taken = load.peak_rss_bytes as f64;
     let left = load.memory_available_bytes? as f64;
     let share = MEMORY_FITTING_SHARE * (taken + left) / taken;

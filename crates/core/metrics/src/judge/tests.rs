@@ -3,7 +3,7 @@ use rumormill_scenario::Clock;
 
 use super::{machine::rounded_down, *};
 use crate::{
-    AgentResult, Awaited, ConsensusResult, CpuQuota, ElectionResult, FleetResult, LoadReport, NetworkLoss,
+    AgentResult, Awaited, ConsensusResult, CpuQuota, ElectionResult, FleetResult, MachineUsage, NetworkLoss,
     QueueDepth, Summary,
 };
 
@@ -16,7 +16,7 @@ fn calm() -> (VariantResult, Conditions) {
     variant.bandwidth.kernel_wire_bytes = Some(10_000);
     variant.bandwidth.handed_over_wire_bytes = 10_000;
     variant.bandwidth.wire_bytes_per_node_per_second.mean = 100.0;
-    variant.load = LoadReport {
+    variant.load = MachineUsage {
         wall_seconds: 60.0,
         cpu_seconds: 12.0,
         nodes_cpu_seconds: Some(11.0),

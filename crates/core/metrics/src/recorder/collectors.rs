@@ -14,7 +14,6 @@ use crate::{
     detection::DetectionCollector,
     election::ElectionCollector,
     fault::RecoveryCollector,
-    load,
     membership::MembershipCollector,
     queues::QueuesCollector,
     shards::ShardsCollector,
@@ -22,7 +21,7 @@ use crate::{
     throughput::ThroughputCollector,
     traffic::checks_per_period,
     truth::GroundTruth,
-    utilization,
+    usage, utilization,
     workload::WorkloadCollector,
 };
 
@@ -146,7 +145,7 @@ impl Collectors {
                 traffic.seconds(),
                 end.scenario.node.traits.period,
             ),
-            scheduler_lag_us: details.histograms.keep(load::SCHEDULER_LAG, lag),
+            scheduler_lag_us: details.histograms.keep(usage::SCHEDULER_LAG, lag),
             faults,
             detection,
             convergence,

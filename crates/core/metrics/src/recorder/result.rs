@@ -6,7 +6,7 @@ use rumormill_protocol::{NodeId, Product, Time};
 
 use super::Recorder;
 use crate::{
-    Anomaly, AnomalyKind, BootResult, Capabilities, FleetResult, Gap, LoadReport, Phase, Recording,
+    Anomaly, AnomalyKind, BootResult, Capabilities, FleetResult, Gap, MachineUsage, Phase, Recording,
     TimeSeries, TimedSnapshot, VariantResult,
     collector::{Details, End, Observation},
     headline, judge,
@@ -32,7 +32,7 @@ pub struct Ending {
     /// The properties of the cluster at the end.
     pub capabilities: Capabilities,
     /// The load of the machine in the measured phase.
-    pub load: LoadReport,
+    pub load: MachineUsage,
     /// The agents that ran the nodes. The recorder fills in their bytes and the negative latencies.
     pub fleet: Option<FleetResult>,
     /// The phases that began, in order, with their start times.

@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{LoadReport, Summary};
+use crate::{MachineUsage, Summary};
 
 /// The agents that ran a cluster's nodes, and how well their clocks agree. An agent is a process, usually one
 /// per host.
@@ -104,7 +104,7 @@ pub struct AgentResult {
     pub loss: Option<NetworkLoss>,
     /// Load of the agent and its machine in the measured phase. The fields are part of this object.
     #[serde(flatten)]
-    pub load: LoadReport,
+    pub load: MachineUsage,
 }
 
 /// The loss between an agent and all others, from the boot to the end of the run. Agents measure it with test packets, which no fault of the

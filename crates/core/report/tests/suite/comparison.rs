@@ -3,7 +3,7 @@
 use expect_test::{expect, expect_file};
 use rumormill_metrics::{
     AgentResult, Bandwidth, BootResult, Conflicts, Convergence, Detection, Difference, Environment,
-    FailureTimes, FaultReport, FleetResult, Layers, LoadReport, METHOD_VERSION, MembershipResult, Problem,
+    FailureTimes, FaultReport, FleetResult, Layers, METHOD_VERSION, MachineUsage, MembershipResult, Problem,
     Reduction, Relief, ReplicationResult, RunResult, SCHEMA_VERSION, Severity, SpreadResult, Staleness,
     Strategy, Summary, VariantResult, Verdict, statistics::Interval,
 };
@@ -83,7 +83,7 @@ fn variant(name: &str, wire: f64, cause: &str, verdict: Verdict) -> VariantResul
         faults: vec![fault(FaultKind::Crash, 2, None, None)],
         checks_per_period: 1.0,
         scheduler_lag_us: summary(90_000, 800),
-        load: LoadReport {
+        load: MachineUsage {
             cpu_quota: None,
             wall_seconds: 30.0,
             cpu_seconds: 6.0,

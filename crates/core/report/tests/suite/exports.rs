@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use rumormill_metrics::{
     CensoredHistogram, Environment, EpidemicResult, FaultReport, Histogram, Histograms, METHOD_VERSION,
     NodeTraffic, Opinions, Problem, Record, RunResult, SAMPLES_MAX, SCHEMA_VERSION, Span, VariantResult,
-    Verdict, convergence, detection, load,
+    Verdict, convergence, detection, usage,
 };
 use rumormill_report::{
     Detail, Export, Index, IndexEntry, MergedHistograms, Picture, comparison, export_names, exports,
@@ -36,7 +36,7 @@ fn record(variant: &mut VariantResult, samples: usize) -> Record {
     variant.detection.first_suspect_us = keep.keep(detection::FIRST_SUSPECT, histogram([900_000, 1_700_000]));
     variant.detection.pairs_us =
         keep.keep(detection::PAIRS, histogram((1..=200).map(|pair| 2_000_000 + pair * 999)));
-    variant.scheduler_lag_us = keep.keep(load::SCHEDULER_LAG, histogram((1..=500).map(|wake| wake * 3)));
+    variant.scheduler_lag_us = keep.keep(usage::SCHEDULER_LAG, histogram((1..=500).map(|wake| wake * 3)));
     record.spans = (0..samples)
         .map(|second| Span {
             delivered_per_second: 10.0,
@@ -310,7 +310,7 @@ fn the_names_of_a_results_files_are_known() {
         // A run without writes has no curve.
         result.variants[0] = VariantResult { convergence: Default::default(), ..result.variants[0].clone() };
         records[0].histograms = Histograms::default();
-        records[0].histograms.keep(load::SCHEDULER_LAG, histogram([1]));
+        records[0].histograms.keep(usage::SCHEDULER_LAG, histogram([1]));
         result.variants[0].detection = Default::default();
         assert!(names(&result).iter().eq(made(&result, &records).keys()));
     }

@@ -1,6 +1,6 @@
 use std::{fs, thread, time::Duration};
 
-use rumormill_metrics::LoadReport;
+use rumormill_metrics::MachineUsage;
 use web_time::Instant;
 
 use super::{
@@ -13,13 +13,13 @@ use super::{
 /// Measures the resources that a phase uses. Run only one at a time, because the start resets the peak memory
 /// of the process.
 #[derive(Debug)]
-pub struct LoadMeter {
+pub struct UsageMeter {
     began_at: Instant,
     clock: CpuClock,
     at_start: Reading,
 }
 
-impl LoadMeter {
+impl UsageMeter {
     /// Starts the measurement of this process.
     pub fn start() -> Self {
         Self::with_clock(CpuClock::Process)
@@ -36,8 +36,8 @@ impl LoadMeter {
         Self { began_at: Instant::now(), clock, at_start: Reading::take(clock) }
     }
 
-    /// Ends the measurement, and returns the resources used since [`LoadMeter::start`].
-    pub fn stop(self) -> LoadReport {
+    /// Ends the measurement, and returns the resources used since [`UsageMeter::start`].
+    pub fn stop(self) -> MachineUsage {
         self.at_start.usage_until(&Reading::take(self.clock), self.began_at.elapsed())
     }
 }
@@ -49,7 +49,7 @@ pub fn busy_share() -> Option<f64> {
     gauge.take_report().foreign_share
 }
 
-/// Measures the resources used between two looks. Independent of [`LoadMeter`].
+/// Measures the resources used between two looks. Independent of [`UsageMeter`].
 #[derive(Debug)]
 pub struct Gauge {
     at: Instant,
@@ -63,7 +63,7 @@ impl Gauge {
     }
 
     /// Resources used since the last update. The memory peak is that of the current phase.
-    pub fn take_report(&mut self) -> LoadReport {
+    pub fn take_report(&mut self) -> MachineUsage {
         let now = Self::start();
         let report = self.last.usage_until(&now.last, now.at - self.at);
         *self = now;
@@ -103,7 +103,7 @@ impl Reading {
     }
 
     /// Resources used between this reading and a later one.
-    fn usage_until(&self, now: &Self, wall: Duration) -> LoadReport {
+    fn usage_until(&self, now: &Self, wall: Duration) -> MachineUsage {
         let cpu_seconds = now.cpu_seconds - self.cpu_seconds;
         let shares = self.machine.zip(now.machine).and_then(|(then, now)| shares(then, now, cpu_seconds));
         let stalled = self.memory_stalled_us.zip(now.memory_stalled_us);
@@ -112,7 +112,7 @@ impl Reading {
         // well.
         let granted = usable_cores() * wall.as_secs_f64();
         let of_granted = if granted > 0.0 { (cpu_seconds / granted).min(1.0) } else { 0.0 };
-        LoadReport {
+        MachineUsage {
             wall_seconds: wall.as_secs_f64(),
             cpu_seconds,
             nodes_cpu_seconds: None,
@@ -155,7 +155,7 @@ mod tests {
 
     #[test]
     fn work_costs_cpu_and_no_more_than_the_cores_have() {
-        let load = LoadMeter::start();
+        let load = UsageMeter::start();
         let mut sum = 0u64;
         for number in 0..20_000_000u64 {
             sum = black_box(sum.wrapping_add(number));
@@ -170,14 +170,14 @@ mod tests {
     #[test]
     fn the_peak_is_that_of_the_phase() {
         let used = {
-            let load = LoadMeter::start();
+            let load = UsageMeter::start();
             let block = black_box(vec![1u8; 64 << 20]);
             let report = load.stop();
             drop(block);
             report.peak_rss_bytes
         };
         assert!(used >= 64 << 20, "{used}");
-        let after = LoadMeter::start().stop().peak_rss_bytes;
+        let after = UsageMeter::start().stop().peak_rss_bytes;
         assert!(after > 0 && after < used, "{after} after {used}");
     }
 

@@ -3,7 +3,7 @@ use std::collections::VecDeque;
 use rumormill_protocol::{NodeId, Purpose, Random, Time, generator, stream};
 use rumormill_scenario::Scenario;
 
-use super::{LoadGenerator, Writers, WrittenValues, key, keys::Keys};
+use super::{StepGenerator, Writers, WrittenValues, key, keys::Keys};
 use crate::schedule::ScheduledStep;
 
 /// Writes at fixed times. All writes of one moment have different keys, so that none replaces another.
@@ -46,7 +46,7 @@ impl FixedWriteGenerator {
     }
 }
 
-impl LoadGenerator for FixedWriteGenerator {
+impl StepGenerator for FixedWriteGenerator {
     fn next_at(&self) -> Option<Time> {
         self.batches.front().map(|batch| batch.at)
     }

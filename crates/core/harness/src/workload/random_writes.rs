@@ -5,7 +5,7 @@ use rumormill_protocol::{Purpose, Random, Time, generator, stream};
 use rumormill_scenario::{Scenario, WriteStage};
 
 use super::{
-    LoadGenerator, Writers, WrittenValues,
+    StepGenerator, Writers, WrittenValues,
     keys::Keys,
     slots::{Slot, slots},
 };
@@ -67,7 +67,7 @@ impl RandomWrites {
     }
 }
 
-impl LoadGenerator for RandomWrites {
+impl StepGenerator for RandomWrites {
     fn next_at(&self) -> Option<Time> {
         self.times.last().copied()
     }

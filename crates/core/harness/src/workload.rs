@@ -22,7 +22,7 @@ pub(crate) use self::{
 use crate::schedule::ScheduledStep;
 
 /// One kind of load: steps at times that are fixed before the run.
-pub(crate) trait LoadGenerator {
+pub(crate) trait StepGenerator {
     /// The time of the next step.
     fn next_at(&self) -> Option<Time>;
 
@@ -36,7 +36,7 @@ pub(crate) fn from_scenario(
     scenario: &Scenario,
     start: Time,
     writers: &Writers,
-) -> Vec<Box<dyn LoadGenerator>> {
+) -> Vec<Box<dyn StepGenerator>> {
     let measured = start + scenario.phases.warm_up;
     let rate = scenario.workload.writes_per_second;
     let warm_up = vec![WriteStage::constant(scenario.phases.warm_up, rate)];

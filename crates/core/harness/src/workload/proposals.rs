@@ -4,7 +4,7 @@ use rand::{RngExt, seq::SliceRandom};
 use rumormill_protocol::{NodeId, Purpose, Random, Time, generator, stream};
 use rumormill_scenario::Scenario;
 
-use super::{LoadGenerator, Writers, WrittenValues, values::random_value};
+use super::{StepGenerator, Writers, WrittenValues, values::random_value};
 use crate::schedule::ScheduledStep;
 
 /// The size of a proposed value, in bytes. A hash of a configuration has this size.
@@ -49,7 +49,7 @@ impl Proposals {
     }
 }
 
-impl LoadGenerator for Proposals {
+impl StepGenerator for Proposals {
     fn next_at(&self) -> Option<Time> {
         self.next_at
     }

@@ -19,7 +19,7 @@ use crate::{
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(default)]
-pub struct LoadReport {
+pub struct MachineUsage {
     /// Duration on the wall clock.
     pub wall_seconds: f64,
     /// CPU time of this process, user and system, over all threads.
@@ -46,7 +46,7 @@ pub struct LoadReport {
     pub cpu_quota: Option<CpuQuota>,
 }
 
-impl LoadReport {
+impl MachineUsage {
     /// The CPU time of a real node per second, if all nodes together were up for `node_seconds`.
     pub(crate) fn cpu_us_per_node_second(&self, node_seconds: f64) -> Option<f64> {
         self.nodes_cpu_seconds.filter(|_| node_seconds > 0.0).map(|seconds| seconds * 1e6 / node_seconds)
