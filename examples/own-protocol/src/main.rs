@@ -105,14 +105,18 @@ impl Protocol for Mine {
     }
 
     fn handle_link(&mut self, _: Time, peer: NodeId, link: LinkEvent) {
-        self.outputs.extend((link == LinkEvent::Up).then_some(Output::Connect(peer)));
+        if link == LinkEvent::Up {
+            self.outputs.push_back(Output::Connect(peer));
+        }
     }
 
     fn handle_message(&mut self, now: Time, from: NodeId, Gossip(writes): Gossip) {
         let Some((status, _, heard)) = self.members.get_mut(&from) else { return };
         *heard = now;
         let is_news = mem::replace(status, Status::Alive) != Status::Alive;
-        self.outputs.extend(is_news.then_some(Output::Event(Event::Alive(from))));
+        if is_news {
+            self.outputs.push_back(Output::Event(Event::Alive(from)));
+        }
         writes.into_iter().for_each(|(counter, key, value)| self.take(from, counter, key, value));
     }
 
@@ -134,7 +138,9 @@ impl Protocol for Mine {
                 (same, _) => (same, Event::Alive(to)),
             };
             let is_news = mem::replace(status, then) != then;
-            self.outputs.extend(is_news.then_some(Output::Event(event)));
+            if is_news {
+                self.outputs.push_back(Output::Event(event));
+            }
             let channel = Channel::Stream;
             let cause = Cause::Probe;
             let message = gossip.clone();
@@ -161,7 +167,9 @@ impl Mine {
         let Some((_, version, _)) = self.members.get_mut(&writer) else { return };
         if counter > *version && self.values.len() < VALUES_MAX {
             let applied = Event::Applied(Dot { writer, counter });
-            self.outputs.extend((writer != self.start.me).then_some(Output::Event(applied)));
+            if writer != self.start.me {
+                self.outputs.push_back(Output::Event(applied));
+            }
             self.values.insert((writer, key), value);
             *version = counter;
         }

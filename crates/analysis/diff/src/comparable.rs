@@ -105,7 +105,7 @@ impl Partners {
     }
 }
 
-/// Gives a name that of its pair. Returns whether it has one.
+/// Replaces a name with the name of its pair. Returns whether it has a pair.
 fn rename(name: &mut String, pairs: &BTreeMap<String, String>) -> bool {
     pairs.get(name).map(|pair| name.clone_from(pair)).is_some()
 }
@@ -120,14 +120,14 @@ impl SettingDifferences {
         let changed = old.changed_settings.as_deref().zip(new.changed_settings.as_deref());
         let has_other_nodes = all.iter().any(KeyDifference::is_of_nodes);
         let has_other_protocol = all.iter().any(|difference| difference.path == "protocol");
-        let known = self.of_experiment.len();
+        let count_before = self.of_experiment.len();
         for difference in all {
             let is_default = changed.is_some_and(|(old, new)| difference.is_changed_default([old, new]));
             let lines = match is_default {
                 // Each protocol has its own keys.
                 true if has_other_protocol && difference.is_of_nodes() => continue,
                 true => &mut self.of_defaults,
-                // Other nodes need another time until their traffic is steady.
+                // Different node settings need a different warm-up until the traffic is steady.
                 false
                     if difference.is_of_nodes() || has_other_nodes && difference.path == "phases.warm_up" =>
                 {
@@ -137,8 +137,8 @@ impl SettingDifferences {
             };
             lines.push(difference.text);
         }
-        // The scenarios tell most differences in fewer lines.
-        if self.of_experiment.len() == known {
+        // List the differences between the results only if the scenarios show none. That keeps the list short.
+        if self.of_experiment.len() == count_before {
             self.of_experiment.extend(run_differences(old, new));
         }
     }

@@ -10,13 +10,15 @@ use crate::{
     ComparedCell, ComparedMetric, Diff, NotValid, SettingDifferences, Sides, comparable, limits, regression,
 };
 
-/// The test of a change gives both sides the same noise. From this ratio on, the interval comes from the noise of each side instead.
+/// The significance test assumes equal noise on both sides. Above this ratio between the values, the confidence
+/// interval uses the separate noise of each side.
 const LARGE_RATIO: f64 = 1.5;
 
 /// The user's definition of a regression. By default, each compared metric counts.
 #[derive(Clone, Debug, Default)]
 pub struct Criteria {
-    /// The smallest change that counts, relative to the old value. The default is 0 for simulations with the same messages, and 0.05 otherwise.
+    /// The smallest change that counts, relative to the old value. The default is 0 for simulations with the same
+    /// messages, and 0.05 otherwise.
     pub min_effect: Option<f64>,
     /// The limits of `--require`. With a limit, only the limited metrics and the main ones count.
     pub limits: Vec<Limit>,
@@ -32,10 +34,9 @@ pub enum Conclusion {
     NoRegression,
     /// A metric became worse, or a limit is not kept.
     Regression,
-    /// Two settings were compared without limits. They often make one metric better and another one worse, and only the user knows
-    /// what that is worth.
+    /// Two settings were compared without limits. Only the user can weigh a better metric against a worse one.
     NotJudged,
-    /// The results have another cluster, network or workload.
+    /// The results differ in the cluster, the network or the workload.
     NotComparable,
 }
 
@@ -72,7 +73,8 @@ impl Comparison {
         Ok(comparison)
     }
 
-    /// Compares two settings of one experiment, which come from [`split`](crate::split). Only limits and chosen metrics judge them.
+    /// Compares two settings of one experiment, which come from [`split`](crate::split). Only limits and chosen
+    /// metrics judge them.
     ///
     /// # Errors
     /// If a result is not valid.

@@ -1,7 +1,8 @@
 //! Compares two results, and decides whether the new one is worse. The crate reads no files and prints nothing.
 //!
-//! Read [`Comparison`] first. `comparable` checks that both results are valid, and finds the settings that differ. `regression` tests each
-//! metric, `limits` applies the user's limits, and `text` puts the [`Diff`] into words. [`LoadComparison`] does the same for two load tests.
+//! Read [`Comparison`] first. `comparable` checks that both results are valid, and finds the settings that differ.
+//! `regression` tests each metric, `limits` applies the user's limits, and `text` puts the [`Diff`] into words.
+//! [`LoadComparison`] does the same for two load tests.
 
 mod across;
 mod comparable;

@@ -22,11 +22,11 @@ const MAIN_METRICS: [MetricSpec; 8] = [
     detection::FALSE_DEATHS,
 ];
 
-/// Explains each broken limit, and each regression of a metric that counts without a limit. `None` if the user chose neither limits nor
-/// metrics.
+/// Explains each broken limit, and each regression of a metric that counts without a limit. `None` if the user chose
+/// neither limits nor metrics.
 pub(crate) fn broken(
     criteria: &Criteria,
-    found: &Diff,
+    diff: &Diff,
     sides: &Sides<Vec<ComparedCell>>,
 ) -> Option<Vec<String>> {
     let Criteria { limits, only, .. } = criteria;
@@ -34,12 +34,12 @@ pub(crate) fn broken(
         return None;
     }
     let mut broken: Vec<_> =
-        limits.iter().flat_map(|limit| explain_broken_limit(limit, found, sides)).collect();
+        limits.iter().flat_map(|limit| explain_broken_limit(limit, diff, sides)).collect();
     let mut unlimited =
         if only.is_empty() { MAIN_METRICS.map(MetricSpec::metric).to_vec() } else { only.clone() };
     unlimited.retain(|metric| limits.iter().all(|limit| limit.metric() != metric));
     for metric in unlimited {
-        for row in found.regressions().filter(|row| row.metric == metric) {
+        for row in diff.regressions().filter(|row| row.metric == metric) {
             let old = metric.unit.show(row.old);
             let new = metric.unit.show(row.new);
             broken.push(format!("{}: {} became worse, from {old} to {new}.", row.variant, metric.label));
@@ -49,14 +49,14 @@ pub(crate) fn broken(
 }
 
 /// Explains for each variant of each cell how it breaks a limit.
-fn explain_broken_limit(limit: &Limit, found: &Diff, sides: &Sides<Vec<ComparedCell>>) -> Vec<String> {
+fn explain_broken_limit(limit: &Limit, diff: &Diff, sides: &Sides<Vec<ComparedCell>>) -> Vec<String> {
     let metric = limit.metric();
     let mut broken = Vec::new();
     for cell in &sides.new {
         let before = sides.old.iter().find(|old| old.name == cell.name);
         for VariantResult { name, .. } in cell.runs.iter().take(1).flat_map(|run| &run.variants) {
             let place = if cell.name.is_empty() { name.clone() } else { format!("{}, {name}", cell.name) };
-            let mut rows = found.rows.iter().filter(|row| row.cell == cell.name && row.variant == *name);
+            let mut rows = diff.rows.iter().filter(|row| row.cell == cell.name && row.variant == *name);
             let (new, old) = if let Some(row) = rows.find(|row| row.metric == *metric) {
                 // A limit on a change uses the value corrected for the number of writes. Other limits use the measured value.
                 let new = if limit.is_change() { row.new } else { row.new_measured };

@@ -185,8 +185,8 @@ impl RateChange {
     ) -> Self {
         let old = before.sustained_writes_per_second;
         let new = after.sustained_writes_per_second;
-        let usual_effect = if after.backend.has_virtual_time() { SIMULATED_EFFECT } else { REAL_EFFECT };
-        let min_effect = min_effect.unwrap_or(usual_effect);
+        let default_effect = if after.backend.has_virtual_time() { SIMULATED_EFFECT } else { REAL_EFFECT };
+        let min_effect = min_effect.unwrap_or(default_effect);
         let is_lower = lies_below(after, before, min_effect);
         // A test that ended at its last rate says nothing about higher ones.
         let is_regression = is_judged
@@ -219,14 +219,12 @@ impl RateChange {
     }
 }
 
-/// Whether the range in which one cluster breaks lies below that of another. The middles must differ by `min_effect`, and neither may lie in
-/// the other range.
+/// Whether the range in which one cluster breaks lies below that of another. The middles must differ by `min_effect`,
+/// and neither may lie in the other range.
 fn lies_below(one: &VariantLoad, other: &VariantLoad, min_effect: f64) -> bool {
-    let [[low, high], [other_low, other_high]] = [one, other].map(|variant| {
-        variant
-            .breaks_between
-            .filter(|_| variant.confirmed)
-            .unwrap_or([variant.sustained_writes_per_second; 2])
+    let [[low, high], [other_low, other_high]] = [one, other].map(|variant| match variant.breaks_between {
+        Some(edge) if variant.confirmed => edge,
+        _ => [variant.sustained_writes_per_second; 2],
     });
     let middle = (low * high).sqrt();
     let other_middle = (other_low * other_high).sqrt();

@@ -38,21 +38,23 @@ const FAMILIES: f64 = 2.0;
 /// by a large factor is found, and a factor of 2 is not.
 const ASSUMED_ERROR: f64 = 0.2;
 
-/// Whether a run has the time only once: until the cluster has recovered from all faults, and until nodes that joined together are known.
+/// Whether a run has only one sample of this metric: the recovery time after all faults, or the time until nodes that
+/// joined together are known.
 fn is_once_per_run(metric: &Metric) -> bool {
     metric.is(detection::NO_FALSE_DEATH) || metric.is(churn::KNOWN.at(Statistic::P50))
 }
 
-/// Compares the cells and variants that have the same name. `min_effect` is the smallest change that counts, relative to the old value. The
-/// default is 0 for simulations with the same messages, and 5 % otherwise.
+/// Compares the cells and variants that have the same name. `min_effect` is the smallest change that counts, relative
+/// to the old value. The default is 0 for simulations with the same messages, and 5 % otherwise.
 pub(crate) fn judge(old: &[ComparedCell], new: &[ComparedCell], min_effect: Option<f64>) -> Diff {
     let pairs: Vec<(&ComparedCell, &ComparedCell)> = old
         .iter()
         .filter_map(|cell| Some((cell, new.iter().find(|other| other.name == cell.name)?)))
         .collect();
-    let exact = pairs.iter().all(|(old, new)| same_course(&old.runs, &new.runs));
-    let (method, usual) = if exact { (Method::Exact, 0.0) } else { (Method::Statistical, MIN_EFFECT) };
-    let min_effect = min_effect.unwrap_or(usual);
+    let exact = pairs.iter().all(|(old, new)| have_same_messages(&old.runs, &new.runs));
+    let (method, default_effect) =
+        if exact { (Method::Exact, 0.0) } else { (Method::Statistical, MIN_EFFECT) };
+    let min_effect = min_effect.unwrap_or(default_effect);
     let tests: Vec<Test> = pairs.iter().flat_map(|(old, new)| cell_tests(old, new)).collect();
     let repetitions =
         Sides { old, new }.map(|cells| cells.iter().map(|cell| cell.runs.len()).min().unwrap_or(0));
@@ -72,17 +74,17 @@ pub(crate) fn judge(old: &[ComparedCell], new: &[ComparedCell], min_effect: Opti
 
 /// Whether each run has a counterpart on the other side that simulated the same messages with the same
 /// effects. Then only the sizes of messages can differ. Results of the epidemic model must be equal.
-fn same_course(old: &[RunResult], new: &[RunResult]) -> bool {
+fn have_same_messages(old: &[RunResult], new: &[RunResult]) -> bool {
     old.len() == new.len()
         && old.iter().zip(new).all(|(old, new)| {
             let mut variants = old.variants.iter().zip(&new.variants);
             old.seed == new.seed
                 && old.backend.has_virtual_time()
-                && variants.all(|(old, new)| same_messages(old, new))
+                && variants.all(|(old, new)| variants_have_same_messages(old, new))
         })
 }
 
-fn same_messages(old: &VariantResult, new: &VariantResult) -> bool {
+fn variants_have_same_messages(old: &VariantResult, new: &VariantResult) -> bool {
     (old.event_hash.is_some() || old.epidemic.is_some())
         && old.epidemic == new.epidemic
         && old.bandwidth.messages_per_node_per_second == new.bandwidth.messages_per_node_per_second
@@ -97,9 +99,11 @@ fn cell_tests(old: &ComparedCell, new: &ComparedCell) -> Vec<Test> {
         let all = [old.variants(name), new.variants(name)].concat();
         let sides = Sides { old, new }.map(|cell| runs_with_variant(&cell.runs, name));
         for metric in sections(&all).into_iter().flat_map(|section| section.metrics) {
-            let samples =
-                metric.is_compared().then(|| Samples::new(metric, sides.as_ref().map(Vec::as_slice)));
-            tests.extend(samples.flatten().map(|samples| Test::new(&old.name, name, samples)));
+            if metric.is_compared()
+                && let Some(samples) = Samples::new(metric, sides.as_ref().map(Vec::as_slice))
+            {
+                tests.push(Test::new(&old.name, name, samples));
+            }
         }
     }
     tests
@@ -143,7 +147,7 @@ impl Test {
         let Samples { metric, values, kind, parts_variance, in_pairs } = &samples;
         let Sides { old: olds, new: news } =
             values.as_ref().map(|side| side.iter().map(|value| value.adjusted).collect::<Vec<_>>());
-        let repeated = olds.len() > 1 && news.len() > 1 && !in_pairs;
+        let has_repetitions = olds.len() > 1 && news.len() > 1 && !in_pairs;
         let noise = parts_variance.or_else(|| own_noise(&samples)).or_else(|| assumed_noise(&olds, &news));
         let moderated = if *in_pairs {
             Moderated::from_pairs(&olds, &news)
@@ -151,7 +155,7 @@ impl Test {
             Moderated::new([&olds, &news], noise)
         };
         let difference = mean(&news).0 - mean(&olds).0;
-        let rank = repeated.then(|| mann_whitney(&olds, &news));
+        let rank = has_repetitions.then(|| mann_whitney(&olds, &news));
         let (probability, reason) = match kind {
             Kind::Few(why) | Kind::Unreached(why) | Kind::Machine(why) => (None, Some(why.clone())),
             Kind::Count(cases) => {
@@ -175,15 +179,15 @@ impl Test {
             _ => Finding::NotJudged,
         };
         let middles = values.as_ref().map(|side| middle_value(kind, side));
-        let sized = *kind == Kind::Size;
+        let is_size = *kind == Kind::Size;
         let noise =
             moderated.and_then(|moderated| relative_distance(moderated.noise(), middles.old.adjusted));
         Self {
             cell: cell.to_owned(),
             variant: variant.to_owned(),
             middles,
-            noise: noise.filter(|_| sized),
-            rank_probability: rank.filter(|_| sized),
+            noise: if is_size { noise } else { None },
+            rank_probability: if is_size { rank } else { None },
             probability,
             finding,
             reason,
@@ -197,8 +201,8 @@ impl Test {
         relative_distance(new - old, old)
     }
 
-    /// Judges a metric of runs that simulated the same messages. If the middle does not show a regression, the row shows the run that changed
-    /// most.
+    /// Judges a metric of runs that simulated the same messages. If the average hides a regression, the row shows the
+    /// pair of runs with the largest regression.
     fn judge_exactly(mut self, min_effect: f64) -> ComparedMetric {
         let Samples { metric, values, kind, .. } = &self.samples;
         let sign = if metric.better == Better::Higher { -1.0 } else { 1.0 };
@@ -223,7 +227,7 @@ impl Test {
             self.middles =
                 Sides { old, new }.map(|value| SampleValue { adjusted: value.measured, ..**value });
         }
-        let reason = self.reason.take().filter(|_| finding == Finding::NotJudged);
+        let reason = if finding == Finding::NotJudged { self.reason.take() } else { None };
         let decision = Decision { probability: None, corrected: None, finding, repetitions_needed: None };
         Self { noise: None, rank_probability: None, reason, ..self }.row(decision)
     }
@@ -269,9 +273,9 @@ fn judge_statistically(tests: Vec<Test>, min_effect: f64, repetitions: Sides<usi
     });
     let (wire, others) =
         judged.into_iter().partition::<Vec<_>, _>(|&index| tests[index].samples.metric.is(WIRE));
-    for places in [wire, others] {
-        let family: Vec<_> = places.iter().map(|&index| &tests[index]).collect();
-        for (index, decision) in places.into_iter().zip(decide(&family, min_effect, repetitions)) {
+    for indexes in [wire, others] {
+        let family: Vec<_> = indexes.iter().map(|&index| &tests[index]).collect();
+        for (index, decision) in indexes.into_iter().zip(decide(&family, min_effect, repetitions)) {
             decisions[index] = decision;
         }
     }
@@ -285,21 +289,21 @@ fn decide(family: &[&Test], min_effect: f64, repetitions: Sides<usize>) -> Vec<D
         FAMILIES * smallest(repetitions.old, repetitions.new) * family.len() as f64 <= FAMILY_LEVEL;
     let mut probabilities = Vec::new();
     for test in family {
-        let rank_probability = test.rank_probability.filter(|_| can_rank);
+        let rank_probability = if can_rank { test.rank_probability } else { None };
         probabilities.push(rank_probability.or(test.probability).unwrap_or(1.0));
     }
     let mut decisions = Vec::new();
     for ((test, &probability), corrected) in family.iter().zip(&probabilities).zip(holm(&probabilities)) {
         let metric = &test.samples.metric;
         let corrected = (FAMILIES * corrected).min(1.0);
-        let enough = test.change().is_none_or(|change| change.abs() >= min_effect);
+        let is_large_enough = test.change().is_none_or(|change| change.abs() >= min_effect);
         let beyond_noise = match test.change().zip(test.noise) {
             Some((change, noise)) => change.abs() > noise,
             // Counts, and metrics that were 0, have no confidence interval.
             None => probability <= SINGLE_LEVEL,
         };
         let Sides { old, new } = test.middles;
-        let finding = match (corrected <= FAMILY_LEVEL, enough) {
+        let finding = match (corrected <= FAMILY_LEVEL, is_large_enough) {
             _ if test.finding != Finding::NotJudged => test.finding,
             (false, _) if !beyond_noise => Finding::Chance,
             (_, false) => Finding::Small,
@@ -327,7 +331,7 @@ fn p_value_if_independent(sides: &Sides<Vec<(u64, u64)>>) -> f64 {
     fisher(old, new)
 }
 
-/// The middle of the values of one side. If fewer than half of the runs have a count above 0, the median would hide them.
+/// The mean of one side's counts, or the median of other values. A median would hide counts that are 0 in most runs.
 fn middle_value(kind: &Kind, side: &[SampleValue]) -> SampleValue {
     let adjusted = average(kind, side.iter().map(|value| value.adjusted));
     SampleValue {
@@ -346,7 +350,8 @@ fn average(kind: &Kind, values: impl Iterator<Item = f64>) -> f64 {
 
 /// A distance as a share of the old value. `None` if the old value is 0.
 fn relative_distance(distance: f64, old: f64) -> Option<f64> {
-    Some(distance / old.abs()).filter(|share| share.is_finite())
+    let share = distance / old.abs();
+    if share.is_finite() { Some(share) } else { None }
 }
 
 /// Finds a change from no hits to hits in all cases, or back. It counts even with few cases, because many
@@ -361,7 +366,7 @@ fn all_or_nothing_change(sides: &Sides<Vec<(u64, u64)>>, better: Better) -> Find
     }
 }
 
-/// For each run, whether it ended before this time was over.
+/// For each run, one case that is a hit if the value is only a lower bound.
 fn unreached_by_run(values: &Sides<Vec<SampleValue>>) -> Sides<Vec<(u64, u64)>> {
     values.as_ref().map(|side| side.iter().map(|value| (u64::from(value.is_bound), 1)).collect())
 }

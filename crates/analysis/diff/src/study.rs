@@ -15,18 +15,20 @@ impl Comparison {
             .get_or_insert_default()
             .add_settings(self.lists().into_iter().flat_map(|(_, lines)| lines));
         let mut merged = MergedHistograms::default();
-        for (_, run) in self.runs().iter().filter(|_| index.has_one_scenario()) {
-            let record_of = |variant: &VariantResult| {
-                records.iter().find(|record| is_record_of(record, variant)).cloned()
-            };
-            merged.add(
-                &index,
-                run,
-                &run.variants
-                    .iter()
-                    .map(|variant| record_of(variant).unwrap_or_default())
-                    .collect::<Vec<_>>(),
-            );
+        if index.has_one_scenario() {
+            for (_, run) in &self.runs() {
+                let record_of = |variant: &VariantResult| {
+                    records.iter().find(|record| is_record_of(record, variant)).cloned()
+                };
+                merged.add(
+                    &index,
+                    run,
+                    &run.variants
+                        .iter()
+                        .map(|variant| record_of(variant).unwrap_or_default())
+                        .collect::<Vec<_>>(),
+                );
+            }
         }
         let tables = html! {
             @for (heading, lines) in self.lists() {

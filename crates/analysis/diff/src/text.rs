@@ -45,8 +45,11 @@ impl Comparison {
     pub(crate) fn finding(&self) -> String {
         let rows = &self.diff.rows;
         let size = |row: &ComparedMetric| row.change.map_or(0.0, |change| change.ln_1p().abs());
-        let regressions = self.diff.regressions().filter(|_| self.conclusion == Conclusion::Regression);
-        let regression = regressions.min_by_key(|row| Reverse(row.metric.level));
+        let regression = if self.conclusion == Conclusion::Regression {
+            self.diff.regressions().min_by_key(|row| Reverse(row.metric.level))
+        } else {
+            None
+        };
         let bandwidth = rows
             .iter()
             .filter(|row| row.metric.is(WIRE))
@@ -171,7 +174,9 @@ fn change_in_words(row: &ComparedMetric) -> String {
 /// The block of limits.
 pub(crate) fn limits(broken: &[String]) -> String {
     let mut items: Vec<_> = broken.iter().map(|line| (false, line.clone())).collect();
-    items.extend(broken.is_empty().then(|| (true, "All limits are kept.".to_owned())));
+    if broken.is_empty() {
+        items.push((true, "All limits are kept.".to_owned()));
+    }
     Checklist { heading: "Limits".to_owned(), items }.text()
 }
 
@@ -235,11 +240,10 @@ fn diff_markdown(comparison: &Comparison) -> String {
 /// Unless the results are judged, a change is neither better nor worse.
 fn cells(row: &ComparedMetric, is_judged: bool) -> [String; 4] {
     let unit = row.metric.unit;
-    let noise = row
-        .noise
-        .filter(|_| row.new != 0.0)
-        .map(|noise| format!(" ±{}", units::significant(noise)))
-        .unwrap_or_default();
+    let noise = match row.noise {
+        Some(noise) if row.new != 0.0 => format!(" ±{}", units::significant(noise)),
+        _ => String::new(),
+    };
     let finding = match row.finding {
         Finding::Worse | Finding::Better if !is_judged => {
             if row.new > row.old { "higher" } else { "lower" }.to_owned()

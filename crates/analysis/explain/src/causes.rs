@@ -13,12 +13,12 @@ use crate::{
     trace::{Put, RecordedRun},
 };
 
-/// Nodes that a step names.
+/// The largest number of nodes that a step lists by name.
 const NAMED_MAX: usize = 3;
 
 /// Adds the proven causes of an anomaly. Without a proven fault, adds those that hit nodes of the story.
-pub(crate) fn add(steps: &mut Steps, seen: &RecordedRun, causes: &Causes, anomaly: &Anomaly) {
-    let scope = DeathScope::new(anomaly, seen);
+pub(crate) fn add(steps: &mut Steps, recording: &RecordedRun, causes: &Causes, anomaly: &Anomaly) {
+    let scope = DeathScope::new(anomaly, recording);
     let otherwise = describe_opposite(anomaly, scope);
     for cause in &causes.all {
         let mut proof = Proof::default();
@@ -42,16 +42,16 @@ pub(crate) fn add(steps: &mut Steps, seen: &RecordedRun, causes: &Causes, anomal
                 (steps.add(span.start, *node, text), "if these arrive".to_owned())
             }
             ProvenCause::News(event, lasts) => {
-                let step = steps.add_opinion(seen, event);
+                let step = steps.add_opinion(recording, event);
                 proof.messages.extend(step.message);
-                let change = match event.delivery.filter(|_| !lasts.is_zero()) {
-                    Some(delivery) => {
+                let change = match event.delivery {
+                    Some(delivery) if !lasts.is_zero() => {
                         proof.lasts_us = Some(lasts.as_micros() as u64);
                         let from = delivery.from;
                         let to = event.node;
                         format!("if the messages of {from} to {to} are lost for {} s", lasts.as_secs())
                     }
-                    None => "if this message is lost".to_owned(),
+                    _ => "if this message is lost".to_owned(),
                 };
                 (step, change)
             }
@@ -68,7 +68,7 @@ pub(crate) fn add(steps: &mut Steps, seen: &RecordedRun, causes: &Causes, anomal
         proof.text = format!("{change}, {otherwise}");
         step.proof = Some(proof);
     }
-    faults::add(steps, seen, &causes.all, &otherwise);
+    faults::add(steps, recording, &causes.all, &otherwise);
     for proof in steps.all.iter_mut().filter_map(|step| step.proof.as_mut()) {
         proof.deaths = (!scope.is_whole()).then_some(scope);
     }
@@ -91,9 +91,9 @@ pub(crate) fn notes(causes: &Causes, kind: AnomalyKind) -> Vec<String> {
     if causes.seeds.hits < causes.seeds.runs {
         notes.push(format!("The rate of the seeds counts each run in which {}.", describe_kind(kind)));
     }
-    if causes.differs {
+    if causes.is_nondeterministic {
         notes.push("The library runs differently each time, so no cause can be tested.".to_owned());
-    } else if causes.is_short {
+    } else if causes.is_out_of_time {
         notes.push("The time was too short to test all possible causes.".to_owned());
     } else if causes.all.is_empty() && causes.similar.runs > 0 {
         notes.push("No cause is proven.".to_owned());

@@ -13,6 +13,12 @@ const BOLD_LETTER_WIDTH: f64 = 7.4;
 const TEXT_WIDTH: f64 = 250.0;
 const NODE_WIDTH: f64 = 40.0;
 
+/// The line of a lost message ends after this share of the way to its receiver.
+const LOST_LINE_SHARE: f64 = 0.8;
+
+/// The space at the left and at the right of a paragraph.
+const TEXT_MARGIN: f64 = 4.0;
+
 /// Draws the story as a message diagram in SVG: one vertical line for each node, and an arrow for each message.
 /// It needs no colours.
 pub fn chart(story: &Story) -> String {
@@ -65,9 +71,9 @@ pub fn chart(story: &Story) -> String {
 fn paragraph(body: &mut String, y: &mut f64, width: f64, is_bold: bool, words: &str) {
     let (letter, style) =
         if is_bold { (BOLD_LETTER_WIDTH, "font-weight=\"bold\"") } else { (LETTER_WIDTH, "") };
-    for line in wrap_text(words, ((width - 8.0) / letter) as usize) {
+    for line in wrap_text(words, ((width - 2.0 * TEXT_MARGIN) / letter) as usize) {
         *y += LINE_HEIGHT;
-        text(body, (4.0, *y), style, &line);
+        text(body, (TEXT_MARGIN, *y), style, &line);
     }
 }
 
@@ -79,7 +85,7 @@ fn draw(body: &mut String, step: &Step, (x, y): (f64, f64), column: impl Fn(u32)
         let _ = write!(body, "<circle cx=\"{x:.1}\" cy=\"{y}\" r=\"4\"/>");
         return;
     };
-    let end = if is_lost { from + 0.8 * (to - from) } else { to };
+    let end = if is_lost { from + LOST_LINE_SHARE * (to - from) } else { to };
     let style = if is_lost { "stroke-dasharray=\"4 3\"" } else { "marker-end=\"url(#tip)\"" };
     let above = y - 8.0;
     let _ = write!(

@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// Adds the faults that are causes. If there are none, adds those that hit nodes of the story before its end.
-pub(crate) fn add(steps: &mut Steps, seen: &RecordedRun, causes: &[ProvenCause], otherwise: &str) {
+pub(crate) fn add(steps: &mut Steps, recording: &RecordedRun, causes: &[ProvenCause], otherwise: &str) {
     let nodes = steps.nodes();
     let last_us = steps.all.iter().map(|step| step.at_us).max().unwrap_or_default();
     let proven = |wanted: usize| {
@@ -19,10 +19,10 @@ pub(crate) fn add(steps: &mut Steps, seen: &RecordedRun, causes: &[ProvenCause],
             _ => None,
         })
     };
-    let is_proven = (0..seen.faults.len()).any(|number| proven(number).is_some());
-    for (number, fault) in seen.faults.iter().enumerate() {
+    let is_proven = (0..recording.faults.len()).any(|number| proven(number).is_some());
+    for (number, fault) in recording.faults.iter().enumerate() {
         let enough = proven(number);
-        let begins = seen.time_of(fault.at);
+        let begins = recording.time_of(fault.at);
         let is_near =
             steps.offset_us(begins) <= last_us && fault.nodes.iter().any(|node| nodes.contains(node));
         // The story itself tells when its nodes start and stop.
@@ -37,19 +37,22 @@ pub(crate) fn add(steps: &mut Steps, seen: &RecordedRun, causes: &[ProvenCause],
         let Some(&node) = spared.or(hit.iter().find(is_in_story)).or(hit.first()) else { continue };
         let FaultSentences { begin, end } = sentences(fault, node, hit.len() - 1);
         steps.add(begins, node, begin).proof = enough.map(|enough| Proof {
-            text: format!("{}, {otherwise}", without(node, enough.len(), hit.len())),
+            text: format!("{}, {otherwise}", describe_change(node, enough.len(), hit.len())),
             fault: Some(number),
             spared: enough.iter().map(|node| node.0).collect(),
             ..Proof::default()
         });
-        if let Some(ends) = fault.end().filter(|ends| !end.is_empty() && seen.time_of(*ends) <= seen.end) {
-            steps.add(seen.time_of(ends), node, end);
+        if let Some(ends) =
+            fault.end().filter(|ends| !end.is_empty() && recording.time_of(*ends) <= recording.end)
+        {
+            steps.add(recording.time_of(ends), node, end);
         }
     }
 }
 
-/// The change of a fault that hits this number of nodes. It is enough if it spares one of `enough` nodes.
-fn without(node: NodeId, enough: usize, hit: usize) -> String {
+/// Describes the change that prevents the anomaly. The fault hits `hit` nodes, and sparing any one of `enough` nodes
+/// is sufficient.
+fn describe_change(node: NodeId, enough: usize, hit: usize) -> String {
     match enough {
         _ if hit == 1 || enough == 0 => "without this".to_owned(),
         _ if enough == hit => "if it spares one of them".to_owned(),
@@ -68,7 +71,9 @@ struct FaultSentences {
 
 /// The begin and the end of a fault that hits a node and others.
 fn sentences(fault: &PlannedFault, node: NodeId, others: usize) -> FaultSentences {
-    if let Some(side) = fault.apart.as_ref().filter(|_| fault.kind == FaultKind::Partition) {
+    if fault.kind == FaultKind::Partition
+        && let Some(side) = &fault.apart
+    {
         return cut_between(fault, side);
     }
     let FaultWords { begins, ends, .. } = fault.kind.words();

@@ -1,7 +1,8 @@
 //! Tells why something went wrong in a simulated cluster.
 //!
-//! The same seed always gives the same run. So [`explain`] simulates a variant again, and records what happened. Then it repeats the run with
-//! small changes. If a change prevents the anomaly, it shows a cause, and the story has the proof. All other steps only state what happened.
+//! The same seed always gives the same run. So [`explain`] simulates a variant again, and records what happened. Then
+//! it repeats the run with small changes. If a change prevents the anomaly, it shows a cause, and the story has the
+//! proof. All other steps only state what happened.
 
 mod causes;
 mod chart;
@@ -29,7 +30,7 @@ use proof::Causes;
 pub use scope::DeathScope;
 use story::Steps;
 pub use story::{Arrow, Proof, Step, Story};
-use trace::{Noted, Trace};
+use trace::{Trace, TracedProgress};
 
 /// The time for the tests of causes that is enough in most cases.
 pub const TESTS_MAX: Duration = Duration::from_secs(30);
@@ -45,22 +46,23 @@ pub enum Subject {
     Write(u64),
 }
 
-/// Simulates a variant again, and tells how this happened. Tests the causes of an anomaly for at most the time `tests`. Also returns the new
-/// result. It can differ if another version of the program made the first one.
+/// Simulates a variant again, and returns the story of the subject and the new result. The result can differ if
+/// another version of the program made the first one. `test_budget` limits the time for testing causes.
 ///
 /// # Errors
 /// If the variant cannot run, or if the anomaly does not happen again.
 pub fn explain(
     variant: &Variant,
     subject: &Subject,
-    tests: Duration,
+    test_budget: Duration,
     registry: &Registry,
     progress: &mut dyn Progress,
 ) -> Result<(Story, VariantResult), Error> {
     let trace = Arc::new(Trace::new(subject, &variant.scenario));
     let experiment = Experiment::new(variant.scenario.clone(), vec![trace.watch(variant)])?;
-    let (result, _) = experiment.measure_variants(registry, &mut Noted { progress, trace: &trace })?;
-    let seen = trace.to_recorded_run(&variant.scenario);
+    let (result, _) =
+        experiment.measure_variants(registry, &mut TracedProgress { progress, trace: &trace })?;
+    let recording = trace.to_recorded_run(&variant.scenario);
     let metrics = result.variants.into_iter().next().unwrap_or_default();
     let (headline, nodes) = match subject {
         Subject::Node(node) => (format!("The life of {node}"), vec![node.0]),
@@ -76,48 +78,55 @@ pub fn explain(
     }
     let causes = match subject {
         Subject::Anomaly(_)
-            if !tests.is_zero() && is_nondeterministic(variant, &metrics, registry, progress)? =>
+            if !test_budget.is_zero() && is_nondeterministic(variant, &metrics, registry, progress)? =>
         {
-            Causes { differs: true, ..Causes::default() }
+            Causes { is_nondeterministic: true, ..Causes::default() }
         }
-        Subject::Anomaly(anomaly) if !tests.is_zero() => {
-            proof::causes(&seen, &metrics, variant, anomaly, Instant::now() + tests, progress.interruption())?
-        }
+        Subject::Anomaly(anomaly) if !test_budget.is_zero() => proof::causes(
+            &recording,
+            &metrics,
+            variant,
+            anomaly,
+            Instant::now() + test_budget,
+            progress.interruption(),
+        )?,
         _ => Causes::default(),
     };
-    let mut steps = Steps::new(seen.measured);
+    let mut steps = Steps::new(recording.measured);
     let mut notes = Vec::new();
     match subject {
         Subject::Node(node) => {
-            members::add_lifecycle(&mut steps, &seen, *node);
-            faults::add(&mut steps, &seen, &[], "");
+            members::add_lifecycle(&mut steps, &recording, *node);
+            faults::add(&mut steps, &recording, &[], "");
         }
         Subject::Write(number) => {
-            writes::slowest(&mut steps, &seen, *number);
-            faults::add(&mut steps, &seen, &[], "");
+            writes::slowest(&mut steps, &recording, *number);
+            faults::add(&mut steps, &recording, &[], "");
         }
         Subject::Anomaly(anomaly) => {
             match anomaly.kind {
-                AnomalyKind::Silence => members::silence(&mut steps, &seen),
+                AnomalyKind::Silence => members::silence(&mut steps, &recording),
                 AnomalyKind::RestartUnknown | AnomalyKind::JoinUnknown | AnomalyKind::RestartMissing => {
-                    members::restart(&mut steps, &seen, anomaly);
+                    members::restart(&mut steps, &recording, anomaly);
                 }
-                AnomalyKind::ShardUnserved => shards::outage(&mut steps, &seen, anomaly),
+                AnomalyKind::ShardUnserved => shards::outage(&mut steps, &recording, anomaly),
                 AnomalyKind::Split
                 | AnomalyKind::FalseDeath
                 | AnomalyKind::DeathByFault
                 | AnomalyKind::DeathByPartition => {
-                    members::false_death(&mut steps, &seen, anomaly);
+                    members::false_death(&mut steps, &recording, anomaly);
                 }
-                AnomalyKind::CrashUnnoticed => members::crash(&mut steps, &seen, anomaly),
-                AnomalyKind::MissingWrite => writes::narrate_missing_write(&mut steps, &seen, anomaly),
-                AnomalyKind::LostWrite => writes::narrate_lost_write(&mut steps, &seen, anomaly),
+                AnomalyKind::CrashUnnoticed => members::crash(&mut steps, &recording, anomaly),
+                AnomalyKind::MissingWrite => writes::narrate_missing_write(&mut steps, &recording, anomaly),
+                AnomalyKind::LostWrite => writes::narrate_lost_write(&mut steps, &recording, anomaly),
                 AnomalyKind::SlowestWrite => {
-                    writes::slowest(&mut steps, &seen, anomaly.write.unwrap_or_default());
+                    writes::slowest(&mut steps, &recording, anomaly.write.unwrap_or_default());
                 }
             }
-            causes::add(&mut steps, &seen, &causes, anomaly);
-            notes.extend(shards::refusal(&metrics).filter(|_| anomaly.kind == AnomalyKind::ShardUnserved));
+            causes::add(&mut steps, &recording, &causes, anomaly);
+            if anomaly.kind == AnomalyKind::ShardUnserved {
+                notes.extend(shards::refusal(&metrics));
+            }
             notes.extend(causes::notes(&causes, anomaly.kind));
         }
     }

@@ -8,7 +8,10 @@ use rumormill_protocol::{Event, NodeId, Time};
 
 use crate::{
     story::{Steps, opinion},
-    trace::{NodeStart, RecordedRun, StartKind, departure_time, event_subject, is_bad, is_gone},
+    trace::{
+        LifecycleEvent, LifecycleKind, RecordedRun, departure_time, event_subject, is_gone,
+        is_suspected_or_gone,
+    },
 };
 
 /// Maximum number of messages over which a story follows a death.
@@ -19,17 +22,20 @@ const SILENCE_LOOKBACK: Duration = Duration::from_secs(10);
 const LAST_MESSAGES: usize = 6;
 /// Two nodes that send each other nothing for this time before the end have no contact.
 const NO_CONTACT: Duration = Duration::from_secs(30);
-/// Nodes that heard of a restarted member without an effect, and that the story names.
+/// The story names at most this many nodes that ignored the messages of a restarted member.
 const DEAF_MAX: usize = 3;
 
+/// A node has stopped sending if its silence exceeds its mean gap between messages by this factor.
+const SILENCE_GAP_FACTOR: u32 = 20;
+
 /// A live member is declared dead.
-pub(crate) fn false_death(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
+pub(crate) fn false_death(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly) {
     let member = NodeId(anomaly.node);
     let first = NodeId(anomaly.first);
-    let Some(death) = seen.death(anomaly) else { return };
-    let causes = causes(seen, member, death);
+    let Some(death) = recording.death(anomaly) else { return };
+    let causes = causes(recording, member, death);
     for event in &causes {
-        steps.add_opinion(seen, event);
+        steps.add_opinion(recording, event);
     }
     // If a node repeats a suspicion in its own name, others count this as evidence.
     let is_echo = |event: &&TimedEvent| {
@@ -39,76 +45,81 @@ pub(crate) fn false_death(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anoma
             && event.event == Event::Suspected(member)
             && causes.iter().any(|cause| Some(cause.node) == from)
     };
-    if let Some(echo) = seen.opinions(member).find(is_echo) {
-        steps.add_opinion(seen, echo);
+    if let Some(echo) = recording.opinions(member).find(is_echo) {
+        steps.add_opinion(recording, echo);
     }
-    narrate_gap(steps, seen, member, causes[0].at);
+    narrate_gap(steps, recording, member, causes[0].at);
     // The node of the anomaly can have learned of the death from another one.
     let earliest = causes.iter().copied().find(|cause| cause.event == death.event);
-    narrate_followers(steps, seen, member, earliest.unwrap_or(death));
+    narrate_followers(steps, recording, member, earliest.unwrap_or(death));
     if matches!(anomaly.kind, AnomalyKind::DeathByPartition | AnomalyKind::Split) {
-        narrate_other_side(steps, seen, member, first);
+        narrate_other_side(steps, recording, member, first);
     }
-    narrate_return(steps, seen, member, death.at);
-    narrate_lasting(steps, seen, member, first);
+    narrate_return(steps, recording, member, death.at);
+    narrate_lasting(steps, recording, member, first);
 }
 
 /// Live nodes miss a restarted or a new member, until the end or for long.
-pub(crate) fn restart(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
+pub(crate) fn restart(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly) {
     let member = NodeId(anomaly.node);
-    let is_joined = |start: &&NodeStart| start.node == member && matches!(start.kind, StartKind::Joins(_));
-    let Some(started) = seen.starts.iter().rfind(is_joined) else { return };
-    let stopped = seen.starts.iter().rfind(|start| start.node == member && start.at < started.at);
+    let is_joined =
+        |start: &&LifecycleEvent| start.node == member && matches!(start.kind, LifecycleKind::Joins(_));
+    let Some(started) = recording.starts.iter().rfind(is_joined) else { return };
+    let stopped = recording.starts.iter().rfind(|start| start.node == member && start.at < started.at);
     if let Some(stopped) = stopped {
-        narrate_start(steps, seen, stopped);
-        if let Some(missed) =
-            seen.opinions(member).filter(|event| event.at >= stopped.at).find(|event| is_gone(event.event))
+        narrate_start(steps, recording, stopped);
+        if let Some(missed) = recording
+            .opinions(member)
+            .filter(|event| event.at >= stopped.at)
+            .find(|event| is_gone(event.event))
         {
-            steps.add_opinion(seen, missed);
-            narrate_followers(steps, seen, member, missed);
+            steps.add_opinion(recording, missed);
+            narrate_followers(steps, recording, member, missed);
         }
     }
-    narrate_start(steps, seen, started);
-    narrate_deaf(steps, seen, anomaly, started.at);
-    narrate_return(steps, seen, member, started.at);
+    narrate_start(steps, recording, started);
+    narrate_deaf(steps, recording, anomaly, started.at);
+    narrate_return(steps, recording, member, started.at);
 }
 
 /// Live nodes do not notice that a member has crashed.
-pub(crate) fn crash(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
+pub(crate) fn crash(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly) {
     let member = NodeId(anomaly.node);
     let unaware = NodeId(anomaly.first);
-    let Some(crashed) = seen.starts.iter().rfind(|start| start.node == member) else { return };
-    narrate_start(steps, seen, crashed);
+    let Some(crashed) = recording.starts.iter().rfind(|start| start.node == member) else { return };
+    narrate_start(steps, recording, crashed);
     let is_death =
         |event: &&TimedEvent| event.at >= crashed.at && matches!(event.event, Event::DeclaredDead(_));
-    if let Some(noticed) = seen.opinions(member).find(is_death) {
-        steps.add_opinion(seen, noticed);
-        narrate_followers(steps, seen, member, noticed);
+    if let Some(noticed) = recording.opinions(member).find(is_death) {
+        steps.add_opinion(recording, noticed);
+        narrate_followers(steps, recording, member, noticed);
     } else {
-        steps.add(seen.end, unaware, format!("no node has declared {member} dead until the end"));
+        steps.add(recording.end, unaware, format!("no node has declared {member} dead until the end"));
     }
-    let text = match seen.packets_between(unaware, member, crashed.at).count() {
+    let text = match recording.packets_between(unaware, member, crashed.at).count() {
         0 => format!("{unaware} sends nothing to {member} after the crash"),
         count => format!("{unaware} sends {member} {count} messages after the crash, which nobody answers"),
     };
     steps.add(crashed.at, unaware, text);
-    narrate_slowdown(steps, seen, unaware);
+    narrate_slowdown(steps, recording, unaware);
 }
 
 /// No node sends anything any more. Tells what the nodes believed before, and their last messages.
-pub(crate) fn silence(steps: &mut Steps, seen: &RecordedRun) {
-    let Some(last) = seen.transfers.last() else { return };
+pub(crate) fn silence(steps: &mut Steps, recording: &RecordedRun) {
+    let Some(last) = recording.transfers.last() else { return };
     let from = Time(last.sent.0.saturating_sub(SILENCE_LOOKBACK.as_nanos() as u64));
-    for event in seen.events.iter().filter(|event| event.at >= from && event_subject(event.event).is_some()) {
-        steps.add_opinion(seen, event);
+    for event in
+        recording.events.iter().filter(|event| event.at >= from && event_subject(event.event).is_some())
+    {
+        steps.add_opinion(recording, event);
     }
     let mut pairs = BTreeSet::new();
-    for message in seen.transfers.iter().rev().take_while(|message| message.sent >= from) {
+    for message in recording.transfers.iter().rev().take_while(|message| message.sent >= from) {
         let Transfer { from, to, sent, arrives } = *message;
         if pairs.len() >= LAST_MESSAGES || !pairs.insert((from, to)) {
             continue;
         }
-        let had_effect = |at: Time| seen.events.iter().any(|event| (event.at, event.node) == (at, to));
+        let had_effect = |at: Time| recording.events.iter().any(|event| (event.at, event.node) == (at, to));
         match arrives {
             Some(at) if had_effect(at) => {}
             Some(at) => {
@@ -120,7 +131,7 @@ pub(crate) fn silence(steps: &mut Steps, seen: &RecordedRun) {
             }
             None => {
                 let reason =
-                    if seen.is_up(to, sent) { String::new() } else { format!(", because {to} is down") };
+                    if recording.is_up(to, sent) { String::new() } else { format!(", because {to} is down") };
                 steps.add_message(sent, message, format!("{from}'s message to {to} is lost{reason}"));
             }
         }
@@ -133,38 +144,43 @@ pub(crate) fn silence(steps: &mut Steps, seen: &RecordedRun) {
 }
 
 /// The starts and stops of a node, and what others believed about it.
-pub(crate) fn add_lifecycle(steps: &mut Steps, seen: &RecordedRun, node: NodeId) {
-    for start in seen.starts.iter().filter(|start| start.node == node) {
-        narrate_start(steps, seen, start);
+pub(crate) fn add_lifecycle(steps: &mut Steps, recording: &RecordedRun, node: NodeId) {
+    for start in recording.starts.iter().filter(|start| start.node == node) {
+        narrate_start(steps, recording, start);
     }
-    for event in seen.opinions(node).filter(|event| event.at >= seen.measured) {
-        steps.add(event.at, event.node, format!("{} {}", event.node, opinion(seen, event)));
+    for event in recording.opinions(node).filter(|event| event.at >= recording.measured) {
+        steps.add(event.at, event.node, format!("{} {}", event.node, opinion(recording, event)));
     }
 }
 
-/// The nodes over which a false death or a missing write came about.
-pub(crate) fn involved(seen: &RecordedRun, anomaly: &Anomaly) -> BTreeSet<NodeId> {
+/// The nodes that took part in a false death or a missing write.
+pub(crate) fn involved(recording: &RecordedRun, anomaly: &Anomaly) -> BTreeSet<NodeId> {
     let member = NodeId(anomaly.node);
     let first = NodeId(anomaly.first);
-    let death = seen.death(anomaly).filter(|_| anomaly.kind.is_death());
-    let causes = death.map_or(Vec::new(), |death| causes(seen, member, death));
+    let death = recording.false_death(anomaly);
+    let causes = death.map_or(Vec::new(), |death| causes(recording, member, death));
     causes.iter().map(|event| event.node).chain([member, first]).collect()
 }
 
-/// The events that led to a bad opinion, the first cause first. A message has its sender's opinion as cause, and a death has the suspicion
-/// before it.
-pub(crate) fn causes<'a>(seen: &'a RecordedRun, member: NodeId, last: &'a TimedEvent) -> Vec<&'a TimedEvent> {
+/// The chain of events that led to a suspicion or a death, earliest first. The cause of a message is the opinion of
+/// its sender. The cause of a local declaration is the suspicion before it.
+pub(crate) fn causes<'a>(
+    recording: &'a RecordedRun,
+    member: NodeId,
+    last: &'a TimedEvent,
+) -> Vec<&'a TimedEvent> {
     let mut causes = vec![last];
     let mut current = last;
     while causes.len() < 2 * HOPS_MAX {
         let before = match &current.delivery {
             Some(delivery) if delivery.from != member => {
-                seen.opinion(delivery.from, member, departure_time(current))
+                recording.opinion(delivery.from, member, departure_time(current))
             }
             Some(_) => None,
-            None => seen.opinion(current.node, member, Time(current.at.0.saturating_sub(1))),
+            None => recording.opinion(current.node, member, Time(current.at.0.saturating_sub(1))),
         };
-        let Some(before) = before.filter(|event| is_bad(event.event) && event.at <= current.at) else {
+        let Some(before) = before.filter(|event| is_suspected_or_gone(event.event) && event.at <= current.at)
+        else {
             break;
         };
         if causes.contains(&before) {
@@ -178,13 +194,13 @@ pub(crate) fn causes<'a>(seen: &'a RecordedRun, member: NodeId, last: &'a TimedE
 }
 
 /// Tells that a node starts or stops.
-pub(crate) fn narrate_start(steps: &mut Steps, seen: &RecordedRun, start: &NodeStart) {
+pub(crate) fn narrate_start(steps: &mut Steps, recording: &RecordedRun, start: &LifecycleEvent) {
     let node = start.node;
     let text = match &start.kind {
-        StartKind::Crashes => format!("{node} crashes"),
-        StartKind::Leaves => format!("{node} leaves"),
-        StartKind::Joins(seeds) => {
-            let is_first = seen.starts.iter().all(|before| before.node != node || before.at >= start.at);
+        LifecycleKind::Crashes => format!("{node} crashes"),
+        LifecycleKind::Leaves => format!("{node} leaves"),
+        LifecycleKind::Joins(seeds) => {
+            let is_first = recording.starts.iter().all(|before| before.node != node || before.at >= start.at);
             let again = if is_first { "" } else { " again" };
             let through = seeds.first().map_or(String::new(), |seed| format!(" and joins through {seed}"));
             format!("{node} starts{again}{through}")
@@ -194,8 +210,8 @@ pub(crate) fn narrate_start(steps: &mut Steps, seen: &RecordedRun, start: &NodeS
 }
 
 /// Tells if a node had stopped sending before a time.
-fn narrate_gap(steps: &mut Steps, seen: &RecordedRun, node: NodeId, until: Time) {
-    let all: Vec<Time> = seen
+fn narrate_gap(steps: &mut Steps, recording: &RecordedRun, node: NodeId, until: Time) {
+    let all: Vec<Time> = recording
         .transfers
         .iter()
         .filter(|transfer| transfer.from == node)
@@ -205,7 +221,7 @@ fn narrate_gap(steps: &mut Steps, seen: &RecordedRun, node: NodeId, until: Time)
     let &[first, .., last] = sent else { return };
     let mean_gap = (last - first) / sent.len() as u32;
     let silent = until - last;
-    if silent > 20 * mean_gap && silent > Duration::from_secs(1) {
+    if silent > SILENCE_GAP_FACTOR * mean_gap && silent > Duration::from_secs(1) {
         let lasts = match all.len() > sent.len() {
             true => format!("for at least {:.1} s", silent.as_secs_f64()),
             false => "until the end".to_owned(),
@@ -215,26 +231,26 @@ fn narrate_gap(steps: &mut Steps, seen: &RecordedRun, node: NodeId, until: Time)
 }
 
 /// Tells if a node sends less than half as much after a fault as before it.
-fn narrate_slowdown(steps: &mut Steps, seen: &RecordedRun, node: NodeId) {
-    let mut faults = seen.faults.iter().filter(|fault| fault.nodes.contains(&node));
+fn narrate_slowdown(steps: &mut Steps, recording: &RecordedRun, node: NodeId) {
+    let mut faults = recording.faults.iter().filter(|fault| fault.nodes.contains(&node));
     let Some((begins, ends)) =
         faults.rfind(|fault| fault.lasts.is_some()).and_then(|fault| Some((fault.at, fault.end()?)))
     else {
         return;
     };
-    let begins = seen.time_of(begins);
-    let ends = seen.time_of(ends);
+    let begins = recording.time_of(begins);
+    let ends = recording.time_of(ends);
     let rate = |span: Range<Time>| {
-        let sent = seen
+        let sent = recording
             .transfers
             .iter()
             .filter(|transfer| transfer.from == node && span.contains(&transfer.sent))
             .count();
         sent as f64 / (span.end - span.start).as_secs_f64()
     };
-    let first = seen.transfers.first().map_or(begins, |transfer| transfer.sent);
+    let first = recording.transfers.first().map_or(begins, |transfer| transfer.sent);
     let before = rate(first..begins);
-    let after = rate(ends..seen.end);
+    let after = rate(ends..recording.end);
     if 2.0 * after < before {
         let text = format!(
             "{node} sends {after:.1} messages per second from now on. Before the fault it sent {before:.1}"
@@ -244,53 +260,59 @@ fn narrate_slowdown(steps: &mut Steps, seen: &RecordedRun, node: NodeId) {
 }
 
 /// Tells which of the other nodes then had the same opinion last.
-fn narrate_followers(steps: &mut Steps, seen: &RecordedRun, member: NodeId, first: &TimedEvent) {
+fn narrate_followers(steps: &mut Steps, recording: &RecordedRun, member: NodeId, first: &TimedEvent) {
     let mut nodes = BTreeSet::from([first.node]);
-    let later = seen.opinions(member).filter(|event| event.at >= first.at && event.event == first.event);
+    let later = recording.opinions(member).filter(|event| event.at >= first.at && event.event == first.event);
     let Some(last) = later.filter(|event| nodes.insert(event.node)).last() else { return };
     let others = nodes.len() - 1;
     let rest = if others > 1 { format!(", as the last of {others} others") } else { String::new() };
-    steps.add(last.at, last.node, format!("{} {}{rest}", last.node, opinion(seen, last)));
+    steps.add(last.at, last.node, format!("{} {}{rest}", last.node, opinion(recording, last)));
 }
 
 /// Tells if the member has declared a node of the other side dead as well.
-fn narrate_other_side(steps: &mut Steps, seen: &RecordedRun, member: NodeId, first: NodeId) {
-    let Some(death) = seen.false_deaths(first).find(|event| event.node == member) else { return };
-    let is_mutual =
-        seen.separates(first, member, death.at) && seen.holders(member, death.at).contains(&first);
+fn narrate_other_side(steps: &mut Steps, recording: &RecordedRun, member: NodeId, first: NodeId) {
+    let Some(death) = recording.false_deaths(first).find(|event| event.node == member) else { return };
+    let is_mutual = recording.separates(first, member, death.at)
+        && recording.nodes_considering_dead(member, death.at).contains(&first);
     let both = if is_mutual { ". Both sides of the partition consider each other dead" } else { "" };
     steps.add(death.at, member, format!("{member} declares {first} dead{both}"));
 }
 
 /// Tells why a node considers a live member dead until the end: both have no contact, or it ignores the messages of the member.
-fn narrate_lasting(steps: &mut Steps, seen: &RecordedRun, member: NodeId, first: NodeId) {
-    let holders = seen.holders(member, seen.end);
-    let is_lasting = holders.contains(&first) && seen.is_up(member, seen.end);
-    let Some(death) = seen.opinion(first, member, seen.end).filter(|_| is_lasting) else { return };
-    steps.add_opinion(seen, death);
+fn narrate_lasting(steps: &mut Steps, recording: &RecordedRun, member: NodeId, first: NodeId) {
+    let holders = recording.nodes_considering_dead(member, recording.end);
+    let is_lasting = holders.contains(&first) && recording.is_up(member, recording.end);
+    if !is_lasting {
+        return;
+    }
+    let Some(death) = recording.opinion(first, member, recording.end) else { return };
+    steps.add_opinion(recording, death);
     let hit =
-        seen.faults.iter().filter(|fault| [first, member].iter().any(|node| fault.nodes.contains(node)));
-    let ends = hit.filter_map(|fault| Some(seen.time_of(fault.end()?))).filter(|ends| *ends < seen.end).max();
+        recording.faults.iter().filter(|fault| [first, member].iter().any(|node| fault.nodes.contains(node)));
+    let ends = hit
+        .filter_map(|fault| Some(recording.time_of(fault.end()?)))
+        .filter(|ends| *ends < recording.end)
+        .max();
     let since = ends.map_or(death.at, |ends| ends.max(death.at));
-    let arrivals = seen.packets_between(member, first, Time::ZERO).filter_map(|message| message.arrives);
+    let arrivals = recording.packets_between(member, first, Time::ZERO).filter_map(|message| message.arrives);
     let arrived = arrivals.filter(|at| *at > since).count();
     if arrived == 0 {
         let text =
             format!("{first} gets no message of {member} from now on, and considers it dead until the end");
         steps.add(since, first, text);
     } else {
-        let since = seen.offset_us(since) as f64 / 1e6;
+        let since = recording.offset_us(since) as f64 / 1e6;
         let text = format!(
             "{first} has got {arrived} messages of {member} since {since:.1} s, and still considers it dead"
         );
-        steps.add(seen.end, first, text);
+        steps.add(recording.end, first, text);
     }
     let crosses = |message: &&Transfer| {
         message.from == member && holders.contains(&message.to)
             || message.to == member && holders.contains(&message.from)
     };
-    let quiet = seen.transfers.iter().rfind(crosses).map_or(since, |last| last.sent.max(since));
-    if quiet + NO_CONTACT <= seen.end {
+    let quiet = recording.transfers.iter().rfind(crosses).map_or(since, |last| last.sent.max(since));
+    if quiet + NO_CONTACT <= recording.end {
         let others = match holders.len() {
             1 => first.to_string(),
             nodes => format!("the {nodes} nodes that end up considering it dead"),
@@ -303,23 +325,24 @@ fn narrate_lasting(steps: &mut Steps, seen: &RecordedRun, member: NodeId, first:
 }
 
 /// Tells which nodes received messages of a restarted or new member, and did not consider it alive.
-fn narrate_deaf(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly, since: Time) {
+fn narrate_deaf(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly, since: Time) {
     let member = NodeId(anomaly.node);
     let first = NodeId(anomaly.first);
     let mut reached = BTreeSet::new();
     let mut deaf = BTreeSet::new();
     let mut messages = 0;
-    for message in seen.transfers.iter().filter(|transfer| transfer.from == member && transfer.sent >= since)
+    for message in
+        recording.transfers.iter().filter(|transfer| transfer.from == member && transfer.sent >= since)
     {
         let Some(arrives) = message.arrives else { continue };
         let to = message.to;
         messages += 1;
         reached.insert(to);
-        let belief = match seen.opinion(to, member, seen.end) {
+        let belief = match recording.opinion(to, member, recording.end) {
             // The opinion changes later, so this message says nothing about the last one.
             Some(last) if last.at >= arrives => continue,
             Some(last) if is_gone(last.event) => "still considers it dead",
-            Some(last) if is_bad(last.event) => "still suspects it",
+            Some(last) if is_suspected_or_gone(last.event) => "still suspects it",
             // A node reports that a member is alive again, also if it has not missed it.
             Some(last) if last.at >= since => continue,
             _ if anomaly.kind == AnomalyKind::JoinUnknown => "does not know it",
@@ -338,26 +361,31 @@ fn narrate_deaf(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly, since:
         let nodes = deaf.len();
         let text =
             format!("{member} has sent {messages} messages. {nodes} nodes received some without any effect");
-        steps.add(seen.end, member, text);
+        steps.add(recording.end, member, text);
     }
 }
 
 /// Tells when nodes consider the member alive again.
-fn narrate_return(steps: &mut Steps, seen: &RecordedRun, member: NodeId, since: Time) {
+fn narrate_return(steps: &mut Steps, recording: &RecordedRun, member: NodeId, since: Time) {
     // A node that restarts itself learns of all others.
     let is_back = |event: &&TimedEvent| {
-        let before = seen.opinion(event.node, member, Time(event.at.0.saturating_sub(1)));
+        let before = recording.opinion(event.node, member, Time(event.at.0.saturating_sub(1)));
         let was_bad = before.is_some_and(|before| {
-            let mut starts = seen.starts.iter().filter(|start| start.node == event.node);
-            is_bad(before.event) && !starts.any(|start| (before.at..=event.at).contains(&start.at))
+            let mut starts = recording.starts.iter().filter(|start| start.node == event.node);
+            is_suspected_or_gone(before.event)
+                && !starts.any(|start| (before.at..=event.at).contains(&start.at))
         });
         event.at > since && matches!(event.event, Event::Alive(_)) && was_bad
     };
-    let mut back = seen.opinions(member).filter(is_back);
+    let mut back = recording.opinions(member).filter(is_back);
     if let Some(first) = back.next() {
-        steps.add_opinion(seen, first);
+        steps.add_opinion(recording, first);
     }
     if let Some(last) = back.last() {
-        steps.add(last.at, last.node, format!("{} {}, as the last node", last.node, opinion(seen, last)));
+        steps.add(
+            last.at,
+            last.node,
+            format!("{} {}, as the last node", last.node, opinion(recording, last)),
+        );
     }
 }

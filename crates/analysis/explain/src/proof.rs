@@ -16,12 +16,14 @@ use crate::{
 
 /// The number of similar runs. In each, one other message is lost.
 const SIMILAR_RUNS: usize = 6;
-/// The number of harmless changes of the same kind with which an important one must still prevent the anomaly.
+/// A change proves a cause only if it still prevents the anomaly when combined with up to this many harmless changes,
+/// one at a time.
 const HARMLESS_CHANGES: usize = 8;
 /// The largest number of faults, nodes of a fault, pairs of nodes and writes that are tested one by one.
 const SINGLES_MAX: usize = 20;
-/// The same for lost messages, and for messages with news.
+/// The largest number of lost messages that are tested.
 const LOST_MAX: usize = 400;
+/// The largest number of messages that are tested because they changed an opinion.
 const NEWS_MAX: usize = 40;
 /// If more pairs of nodes prevent the anomaly, no single one is the cause.
 const PAIRS_MAX: usize = 3;
@@ -30,7 +32,7 @@ const CHANCE_DIVISOR: usize = 3;
 /// A faster write needs no cause.
 const SLOW_WRITE: Duration = Duration::from_secs(1);
 /// The time after which TCP has given up a message.
-const TCP: Duration = Duration::from_secs(10);
+const TCP_TIMEOUT: Duration = Duration::from_secs(10);
 /// How much later a write could be made.
 const WRITE_DELAYS: [Duration; 3] =
     [Duration::from_secs(1), Duration::from_secs(10), Duration::from_secs(60)];
@@ -38,7 +40,8 @@ const WRITE_DELAYS: [Duration; 3] =
 /// Something without which the anomaly does not happen.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum ProvenCause {
-    /// The fault with this number in the plan. It is enough if it spares one of these nodes. Without nodes, it must spare several.
+    /// The fault with this index in the plan. Sparing any one of the listed nodes prevents the anomaly. The list is
+    /// empty if no single node is proven to be enough.
     Fault(usize, Vec<NodeId>),
     /// Lost messages. It is enough if one of them arrives.
     Lost(Vec<Transfer>),
@@ -68,41 +71,42 @@ pub(crate) struct Causes {
     /// The same for runs with other seeds.
     pub(crate) seeds: Frequency,
     /// Whether the time was too short for all tests.
-    pub(crate) is_short: bool,
+    pub(crate) is_out_of_time: bool,
     /// Whether the same run differs each time, so that no test is possible.
-    pub(crate) differs: bool,
+    pub(crate) is_nondeterministic: bool,
 }
 
-/// Looks for the causes of an anomaly until a time. `seen` and `metrics` belong to the run with the anomaly.
+/// Looks for the causes of an anomaly until a time. `recording` and `metrics` belong to the run with the anomaly.
 ///
 /// # Errors
 /// If a changed run fails.
 pub(crate) fn causes(
-    seen: &RecordedRun,
+    recording: &RecordedRun,
     metrics: &VariantResult,
     variant: &Variant,
     anomaly: &Anomaly,
     until: Instant,
     interrupted: Interrupted,
 ) -> Result<Causes, Error> {
-    let trouble = Trouble::new(anomaly, seen, &variant.scenario);
+    let trouble = Trouble::new(anomaly, recording, &variant.scenario);
     let is_fast = anomaly.kind == AnomalyKind::SlowestWrite && trouble.duration() < SLOW_WRITE;
-    if is_fast || trouble.is_prevented(seen, metrics) {
+    if is_fast || trouble.is_prevented(recording, metrics) {
         return Ok(Causes::default());
     }
-    let death = seen.death(anomaly).filter(|_| anomaly.kind.is_death());
-    let first = seen.faults.first().map(|fault| seen.time_of(fault.at));
-    let began = seen.measured + Duration::from_micros(anomaly.at_us.max(0) as u64);
-    let begin = first.filter(|first| *first < began).unwrap_or(seen.measured);
-    let span = begin..death.map_or(seen.end, |death| death.at);
-    let trials = Trials::new(with_writers(variant, seen), anomaly, trouble, until, interrupted);
-    let holders = anomaly.write.map(|number| seen.write_holders(number));
-    let mut search = CauseSearch { seen, anomaly, span, holders, trials };
+    let death = recording.false_death(anomaly);
+    let first = recording.faults.first().map(|fault| recording.time_of(fault.at));
+    let began = recording.measured + Duration::from_micros(anomaly.at_us.max(0) as u64);
+    let begin = first.filter(|first| *first < began).unwrap_or(recording.measured);
+    let span = begin..death.map_or(recording.end, |death| death.at);
+    let trials = Trials::new(with_writers(variant, recording), anomaly, trouble, until, interrupted);
+    let holders = anomaly.write.map(|number| recording.write_holders(number));
+    let mut search = CauseSearch { recording, anomaly, span, holders, trials };
     let others = search.unrelated_losses();
     let all = others.len();
     let hits = search.trials.find_similar_runs(others)?;
     // Runs that did not finish give no rate.
-    let similar = if search.trials.is_short { Frequency::default() } else { Frequency { hits, runs: all } };
+    let similar =
+        if search.trials.is_out_of_time { Frequency::default() } else { Frequency { hits, runs: all } };
     let faults = search.prove_faults()?;
     let mut causes = search.prove_statistically(faults.clone())?;
     // If few similar runs have the anomaly, a single run without it proves nothing.
@@ -111,13 +115,19 @@ pub(crate) fn causes(
     let writes = search.prove_writes(variant)?;
     causes.extend(search.prove_statistically(writes)?);
     let CauseSearch { trials, .. } = search;
-    Ok(Causes { all: causes, similar, seeds: trials.seeds(), is_short: trials.is_short, differs: false })
+    Ok(Causes {
+        all: causes,
+        similar,
+        seeds: trials.seeds(),
+        is_out_of_time: trials.is_out_of_time,
+        is_nondeterministic: false,
+    })
 }
 
 /// The variant with the nodes that made its writes. In a run without a fault, a random writer could be another node.
-fn with_writers(variant: &Variant, seen: &RecordedRun) -> Variant {
+fn with_writers(variant: &Variant, recording: &RecordedRun) -> Variant {
     let mut variant = variant.clone();
-    let puts = puts(&variant, seen);
+    let puts = puts(&variant, recording);
     for (write, puts) in variant.scenario.writes.iter_mut().zip(puts) {
         write.node = puts.first().map_or(write.node, |put| Some(put.node));
     }
@@ -125,12 +135,12 @@ fn with_writers(variant: &Variant, seen: &RecordedRun) -> Variant {
 }
 
 /// The writes that a run made for each `[[write]]` of the scenario. Those of the same time are in the order of the scenario.
-fn puts(variant: &Variant, seen: &RecordedRun) -> Vec<Vec<Put>> {
+fn puts(variant: &Variant, recording: &RecordedRun) -> Vec<Vec<Put>> {
     let mut all = Vec::new();
     let mut made = BTreeMap::<Duration, usize>::new();
     for write in &variant.scenario.writes {
         let earlier = made.entry(write.at).or_default();
-        let puts = seen.puts.iter().filter(|put| put.at == seen.measured + write.at);
+        let puts = recording.puts.iter().filter(|put| put.at == recording.measured + write.at);
         all.push(puts.skip(*earlier).take(write.count).copied().collect());
         *earlier += write.count;
     }
@@ -139,7 +149,7 @@ fn puts(variant: &Variant, seen: &RecordedRun) -> Vec<Vec<Put>> {
 
 /// Changes one thing after the other.
 struct CauseSearch<'a> {
-    seen: &'a RecordedRun,
+    recording: &'a RecordedRun,
     anomaly: &'a Anomaly,
     /// From the first fault to the anomaly.
     span: Range<Time>,
@@ -151,15 +161,17 @@ struct CauseSearch<'a> {
 impl CauseSearch<'_> {
     /// Faults that prevent the anomaly when they are left out.
     fn prove_faults(&mut self) -> Result<Vec<ProvenCause>, Error> {
-        let earlier = |number: &usize| self.seen.time_of(self.seen.faults[*number].at) < self.span.end;
-        let numbers: Vec<usize> = (0..self.seen.faults.len()).filter(earlier).take(SINGLES_MAX).collect();
+        let earlier =
+            |number: &usize| self.recording.time_of(self.recording.faults[*number].at) < self.span.end;
+        let numbers: Vec<usize> =
+            (0..self.recording.faults.len()).filter(earlier).take(SINGLES_MAX).collect();
         let mut found = Vec::new();
         for number in self.trials.find_preventing(numbers, |number| vec![omit_fault(*number, None)])? {
-            let nodes = &self.seen.faults[number].nodes;
+            let nodes = &self.recording.faults[number].nodes;
             let singles = if (2..=SINGLES_MAX).contains(&nodes.len()) { nodes.clone() } else { Vec::new() };
-            let enough =
+            let preventing =
                 self.trials.find_preventing(singles, |node| vec![omit_fault(number, Some(*node))])?;
-            found.push(ProvenCause::Fault(number, enough));
+            found.push(ProvenCause::Fault(number, preventing));
         }
         Ok(found)
     }
@@ -167,7 +179,7 @@ impl CauseSearch<'_> {
     /// Messages that matter. If faults matter, these are only messages that they disturb.
     fn prove_messages(&mut self, faults: &[ProvenCause]) -> Result<Vec<ProvenCause>, Error> {
         let all = self
-            .seen
+            .recording
             .transfers
             .iter()
             .filter(|transfer| transfer.arrives.is_none() && self.span.contains(&transfer.sent))
@@ -175,10 +187,10 @@ impl CauseSearch<'_> {
         let (by_fault, by_chance): (Vec<Transfer>, Vec<Transfer>) =
             all.partition(|transfer| faults.iter().any(|fault| self.disturbs(fault, transfer)));
         let lost = if by_fault.is_empty() { by_chance } else { by_fault };
-        let enough = self.prove_single_losses(&lost)?;
-        let mut found = match enough.is_empty() {
+        let preventing = self.prove_single_losses(&lost)?;
+        let mut found = match preventing.is_empty() {
             true => self.prove_pairs(&lost)?,
-            false => vec![ProvenCause::Lost(enough)],
+            false => vec![ProvenCause::Lost(preventing)],
         };
         found.extend(self.prove_news()?);
         Ok(found)
@@ -206,12 +218,13 @@ impl CauseSearch<'_> {
         if lost.len() > SINGLES_MAX && 2 * found > lost.len() {
             return Ok(Vec::new());
         }
-        let sure = self.confirm_important(lost, single, |transfer| vec![packet(transfer, true)])?;
+        let confirmed = self.confirm_important(lost, single, |transfer| vec![packet(transfer, true)])?;
         // If most of them helped only by chance, the others may have done so too.
-        Ok(if 2 * sure.len() > found { sure } else { Vec::new() })
+        Ok(if 2 * confirmed.len() > found { confirmed } else { Vec::new() })
     }
 
-    /// The important ones of these things: their changes also prevent the anomaly beside harmless changes, and in similar runs.
+    /// Keeps the `important` candidates whose changes also prevent the anomaly together with harmless changes, and in
+    /// similar runs.
     fn confirm_important<T: Clone + PartialEq>(
         &mut self,
         all: &[T],
@@ -243,22 +256,23 @@ impl CauseSearch<'_> {
             let open = [(node, peer), (peer, node)];
             open.map(|(from, to)| Change::Packets { from, to, sent: since..end, arrive: true }).into()
         };
-        let enough = self.trials.find_preventing(pairs.clone(), open)?;
-        if enough.len() > PAIRS_MAX {
+        let preventing = self.trials.find_preventing(pairs.clone(), open)?;
+        if preventing.len() > PAIRS_MAX {
             return Ok(Vec::new());
         }
-        let sure = self.confirm_important(&pairs, enough, open)?;
-        Ok(sure.into_iter().map(|(pair, since)| ProvenCause::Apart(since..end, pair)).collect())
+        let confirmed = self.confirm_important(&pairs, preventing, open)?;
+        Ok(confirmed.into_iter().map(|(pair, since)| ProvenCause::Apart(since..end, pair)).collect())
     }
 
     /// Messages that changed an opinion, and that prevent the anomaly if they are lost.
     fn prove_news(&mut self) -> Result<Vec<ProvenCause>, Error> {
-        let nodes = members::involved(self.seen, self.anomaly);
+        let nodes = members::involved(self.recording, self.anomaly);
         let mut news: Vec<TimedEvent> = Vec::new();
-        for event in self.seen.events.iter().filter(|event| self.span.contains(&event.at)) {
-            let Some(delivery) = event.delivery.filter(|_| event_subject(event.event).is_some()) else {
+        for event in self.recording.events.iter().filter(|event| self.span.contains(&event.at)) {
+            let Some(delivery) = event.delivery else { continue };
+            if event_subject(event.event).is_none() {
                 continue;
-            };
+            }
             let is_known = news.iter().any(|known| (known.at, known.node) == (event.at, event.node));
             let is_near = nodes.contains(&delivery.from) || nodes.contains(&event.node);
             if !is_known && is_near && self.can_matter(delivery.from, event.node, departure_time(event)) {
@@ -268,7 +282,7 @@ impl CauseSearch<'_> {
         news.truncate(NEWS_MAX);
         let mut found = Vec::new();
         // TCP sends a lost message again.
-        for lasts in [Duration::ZERO, TCP] {
+        for lasts in [Duration::ZERO, TCP_TIMEOUT] {
             let lose = |event: &TimedEvent| {
                 let from = event.delivery.map_or(event.node, |delivery| delivery.from);
                 // Delivery times are rounded, so match a window of 5 µs on each side of the departure.
@@ -276,14 +290,14 @@ impl CauseSearch<'_> {
                 let sent = left..left + Duration::from_micros(10) + lasts;
                 vec![Change::Packets { from, to: event.node, sent, arrive: false }]
             };
-            let enough = self.trials.find_preventing(news.clone(), lose)?;
+            let preventing = self.trials.find_preventing(news.clone(), lose)?;
             // If many such changes prevent the anomaly, it is only chance.
-            if CHANCE_DIVISOR * enough.len() > news.len() {
+            if CHANCE_DIVISOR * preventing.len() > news.len() {
                 continue;
             }
-            let sure = self.confirm_important(&news, enough.clone(), lose)?;
-            news.retain(|event| !enough.contains(event));
-            found.extend(sure.into_iter().map(|event| ProvenCause::News(event, lasts)));
+            let confirmed = self.confirm_important(&news, preventing.clone(), lose)?;
+            news.retain(|event| !preventing.contains(event));
+            found.extend(confirmed.into_iter().map(|event| ProvenCause::News(event, lasts)));
         }
         Ok(found)
     }
@@ -292,7 +306,7 @@ impl CauseSearch<'_> {
     fn prove_writes(&mut self, variant: &Variant) -> Result<Vec<ProvenCause>, Error> {
         let mut own = Vec::new();
         let mut others = Vec::new();
-        for (number, made) in puts(variant, self.seen).into_iter().enumerate().take(SINGLES_MAX) {
+        for (number, made) in puts(variant, self.recording).into_iter().enumerate().take(SINGLES_MAX) {
             match made.iter().find(|put| self.anomaly.write == Some(put.number)) {
                 Some(put) => own.push((number, *put)),
                 None => others.extend(made.first().map(|put| (number, *put))),
@@ -308,14 +322,14 @@ impl CauseSearch<'_> {
             let later = |later: &Duration| vec![Change::Write { number, later: Some(*later) }];
             let left = variant.scenario.phases.measure.saturating_sub(variant.scenario.writes[number].at);
             let possible = WRITE_DELAYS.into_iter().filter(|later| *later < left).collect();
-            let enough = self.trials.find_preventing(possible, later)?;
-            found.extend(enough.first().map(|later| ProvenCause::Moment(number, put, *later)));
+            let preventing = self.trials.find_preventing(possible, later)?;
+            found.extend(preventing.first().map(|later| ProvenCause::Moment(number, put, *later)));
         }
         Ok(found)
     }
 
-    /// The faults and writes without which similar trouble is less likely with other seeds. Each change also shifts the random numbers of the
-    /// run, which can be enough to prevent a single case.
+    /// Keeps the faults and writes whose removal makes similar anomalies rarer with other seeds. One run is no proof,
+    /// because each change also shifts the random numbers.
     fn prove_statistically(&mut self, causes: Vec<ProvenCause>) -> Result<Vec<ProvenCause>, Error> {
         let mut kept = Vec::new();
         for cause in causes {
@@ -333,10 +347,11 @@ impl CauseSearch<'_> {
         Ok(kept)
     }
 
-    /// Losses of single messages between the first fault and the anomaly. If possible, nodes sent them that the anomaly does not name.
+    /// Changes that each drop one message between the first fault and the anomaly. Prefers messages between nodes
+    /// that the anomaly does not name.
     fn unrelated_losses(&self) -> Vec<Change> {
         let all = self
-            .seen
+            .recording
             .transfers
             .iter()
             .filter(|transfer| transfer.arrives.is_some() && self.span.contains(&transfer.sent));
@@ -350,10 +365,10 @@ impl CauseSearch<'_> {
         others.into_iter().step_by(step).map(|transfer| packet(transfer, false)).collect()
     }
 
-    /// Whether a message can be a cause. Its receiver must be up. If the anomaly is about a write, the message must be able to carry or
-    /// request it, so one of both nodes must have it. A change of another message can still help, because it shifts later random choices.
+    /// Whether a message can be a cause. Its receiver must be up. If the anomaly is about a write, the sender or the
+    /// receiver must have the write. Other messages only shift later random choices.
     fn can_matter(&self, from: NodeId, to: NodeId, sent: Time) -> bool {
-        if !self.seen.is_up(to, sent) {
+        if !self.recording.is_up(to, sent) {
             return false;
         }
         let Some(holders) = &self.holders else { return true };
@@ -367,8 +382,8 @@ impl CauseSearch<'_> {
     /// Whether a fault disturbs the network of a message.
     fn disturbs(&self, cause: &ProvenCause, transfer: &Transfer) -> bool {
         let ProvenCause::Fault(number, _) = cause else { return false };
-        let fault = &self.seen.faults[*number];
-        let begins = self.seen.time_of(fault.at);
+        let fault = &self.recording.faults[*number];
+        let begins = self.recording.time_of(fault.at);
         let is_hit = |node: &NodeId| fault.disturbs(*node, transfer.sent - begins, Duration::ZERO);
         fault.kind.divides() && transfer.sent >= begins && [transfer.from, transfer.to].iter().any(is_hit)
     }

@@ -7,8 +7,8 @@ use serde::Serialize;
 
 use crate::trace::RecordedRun;
 
-/// The false deaths of a member that a proof is about. Another fault can cause further deaths of this member, which do not refute the proof.
-/// Times are in microseconds since the start of the measured phase.
+/// The false deaths of a member that a proof is about. Another fault can cause further deaths of this member, which
+/// do not refute the proof. Times are in microseconds since the start of the measured phase.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct DeathScope {
     /// Earlier deaths do not count.
@@ -22,25 +22,28 @@ pub struct DeathScope {
 }
 
 impl DeathScope {
-    /// The scope of an anomaly. It leaves out only deaths that the recorded run has. A fault that begins while no node considers the member
-    /// dead separates earlier deaths from later ones.
-    pub(crate) fn new(anomaly: &Anomaly, seen: &RecordedRun) -> Self {
+    /// The scope of an anomaly. It leaves out only deaths that the recorded run has. A fault that begins while no
+    /// node considers the member dead separates earlier deaths from later ones.
+    pub(crate) fn new(anomaly: &Anomaly, recording: &RecordedRun) -> Self {
         let member = NodeId(anomaly.node);
-        let Some(death) = seen.death(anomaly).filter(|_| anomaly.kind.is_death()) else {
+        let Some(death) = recording.false_death(anomaly) else {
             return Self::default();
         };
-        let is_across = |event: &TimedEvent| seen.separates(event.node, member, event.at);
+        let is_across = |event: &TimedEvent| recording.separates(event.node, member, event.at);
         let in_reach =
-            anomaly.kind != AnomalyKind::DeathByPartition && seen.false_deaths(member).any(is_across);
+            anomaly.kind != AnomalyKind::DeathByPartition && recording.false_deaths(member).any(is_across);
         let whole = Self { in_reach, ..Self::default() };
-        let times: Vec<Time> = whole.deaths(seen, member).map(|event| event.at).collect();
-        let mut borders: Vec<Time> = seen.faults.iter().map(|fault| seen.time_of(fault.at)).collect();
+        let times: Vec<Time> = whole.deaths(recording, member).map(|event| event.at).collect();
+        let mut borders: Vec<Time> =
+            recording.faults.iter().map(|fault| recording.time_of(fault.at)).collect();
         borders.retain(|at| {
-            times.first() < Some(at) && Some(at) <= times.last() && seen.holders(member, *at).is_empty()
+            times.first() < Some(at)
+                && Some(at) <= times.last()
+                && recording.nodes_considering_dead(member, *at).is_empty()
         });
         Self {
-            from_us: borders.iter().rfind(|at| **at <= death.at).map(|at| seen.offset_us(*at)),
-            until_us: borders.iter().find(|at| **at > death.at).map(|at| seen.offset_us(*at)),
+            from_us: borders.iter().rfind(|at| **at <= death.at).map(|at| recording.offset_us(*at)),
+            until_us: borders.iter().find(|at| **at > death.at).map(|at| recording.offset_us(*at)),
             in_reach,
         }
     }
@@ -56,11 +59,11 @@ impl DeathScope {
     }
 
     /// The false deaths of a member that count in a run.
-    pub(crate) fn deaths(self, seen: &RecordedRun, member: NodeId) -> impl Iterator<Item = &TimedEvent> {
+    pub(crate) fn deaths(self, recording: &RecordedRun, member: NodeId) -> impl Iterator<Item = &TimedEvent> {
         let span = self.from_us.unwrap_or(i64::MIN)..self.until_us.unwrap_or(i64::MAX);
-        seen.false_deaths(member).filter(move |event| {
-            span.contains(&seen.offset_us(event.at))
-                && !(self.in_reach && seen.separates(event.node, member, event.at))
+        recording.false_deaths(member).filter(move |event| {
+            span.contains(&recording.offset_us(event.at))
+                && !(self.in_reach && recording.separates(event.node, member, event.at))
         })
     }
 

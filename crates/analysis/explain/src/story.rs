@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::{
     DeathScope,
-    trace::{RecordedRun, departure_time, event_subject, is_bad},
+    trace::{RecordedRun, departure_time, event_subject, is_suspected_or_gone},
 };
 
 /// Maximum number of steps. A longer story loses steps of its middle.
@@ -71,7 +71,8 @@ pub struct Proof {
     /// How much later it was made, in microseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub later_us: Option<u64>,
-    /// The false deaths that the change prevents. Missing if it prevents all of this member, or if the story is about something else.
+    /// The false deaths that the change prevents. Missing if it prevents all false deaths of the member, or if the
+    /// story is about something else.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deaths: Option<DeathScope>,
 }
@@ -183,8 +184,8 @@ impl Steps {
     }
 
     /// Adds a new opinion of a member.
-    pub(crate) fn add_opinion(&mut self, seen: &RecordedRun, event: &TimedEvent) -> &mut Step {
-        self.add_event(event, &opinion(seen, event))
+    pub(crate) fn add_opinion(&mut self, recording: &RecordedRun, event: &TimedEvent) -> &mut Step {
+        self.add_event(event, &opinion(recording, event))
     }
 
     pub(crate) fn arrow(&self, message: &Transfer) -> Arrow {
@@ -213,11 +214,13 @@ impl Steps {
 }
 
 /// A node's new opinion of a member, as the end of a sentence.
-pub(crate) fn opinion(seen: &RecordedRun, event: &TimedEvent) -> String {
+pub(crate) fn opinion(recording: &RecordedRun, event: &TimedEvent) -> String {
     let member = event_subject(event.event).unwrap_or(event.node);
-    let too = if seen.has_precedent(event) { " too" } else { "" };
+    let too = if recording.has_precedent(event) { " too" } else { "" };
     let before = Time(event.at.0.saturating_sub(1));
-    let was_bad = seen.opinion(event.node, member, before).is_some_and(|before| is_bad(before.event));
+    let was_bad = recording
+        .opinion(event.node, member, before)
+        .is_some_and(|before| is_suspected_or_gone(before.event));
     match event.event {
         Event::Suspected(_) => format!("suspects {member}{too}"),
         Event::DeclaredDead(_) => format!("declares {member} dead{too}"),

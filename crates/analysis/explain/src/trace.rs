@@ -20,14 +20,15 @@ use crate::{Subject, uptime::Uptime};
 /// The packets of this number of nodes are recorded. In a cluster that is not larger, all opinions are recorded too.
 const SMALL_CLUSTER: usize = 8;
 
-/// Records what a story needs: opinions of and about its subjects, one writer's writes, the packets of some nodes, and lost packets.
+/// Records what a story needs: opinions of and about its subjects, one writer's writes, the packets of some nodes,
+/// and lost packets.
 pub(crate) struct Trace {
     /// The member or writer that the story is about, and the first node that is affected.
     subjects: Vec<NodeId>,
     followed: Arc<NodeSet>,
     is_small: bool,
     has_packets: bool,
-    seen: Mutex<Recorded>,
+    recorded: Mutex<Recorded>,
 }
 
 #[derive(Default)]
@@ -37,7 +38,7 @@ struct Recorded {
     measured: Option<Time>,
     events: Vec<TimedEvent>,
     up: NodeSet,
-    starts: Vec<NodeStart>,
+    starts: Vec<LifecycleEvent>,
     puts: Vec<Put>,
     transfers: Vec<Transfer>,
     has_death: bool,
@@ -45,14 +46,14 @@ struct Recorded {
 
 /// A node starts or stops.
 #[derive(Clone, Debug)]
-pub(crate) struct NodeStart {
+pub(crate) struct LifecycleEvent {
     pub(crate) at: Time,
     pub(crate) node: NodeId,
-    pub(crate) kind: StartKind,
+    pub(crate) kind: LifecycleKind,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum StartKind {
+pub(crate) enum LifecycleKind {
     Crashes,
     Leaves,
     /// It asks these nodes to let it join.
@@ -75,14 +76,15 @@ impl Trace {
             Subject::Write(_) => Vec::new(),
         };
         let nodes = scenario.nodes_ever();
-        let some = (0..nodes.min(SMALL_CLUSTER) as u32).map(NodeId);
-        let followed = some.chain(subjects.iter().copied()).chain(scenario.plan.seeds.first().copied());
+        let first_nodes = (0..nodes.min(SMALL_CLUSTER) as u32).map(NodeId);
+        let followed =
+            first_nodes.chain(subjects.iter().copied()).chain(scenario.plan.seeds.first().copied());
         Self {
             followed: Arc::new(followed.collect()),
             subjects,
             is_small: nodes <= SMALL_CLUSTER,
             has_packets: true,
-            seen: Mutex::default(),
+            recorded: Mutex::default(),
         }
     }
 
@@ -104,7 +106,7 @@ impl Trace {
     }
 
     fn lock(&self) -> MutexGuard<'_, Recorded> {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+        self.recorded.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn is_needed(&self, event: &TimedEvent) -> bool {
@@ -161,15 +163,15 @@ impl Observer for Trace {
         let kind = match action {
             // A node that has left ends a few seconds later.
             Action::Crash if !recorded.up.contains(node) => return,
-            Action::Crash | Action::Kill => StartKind::Crashes,
-            Action::Command(Command::Leave) => StartKind::Leaves,
+            Action::Crash | Action::Kill => LifecycleKind::Crashes,
+            Action::Command(Command::Leave) => LifecycleKind::Leaves,
             Action::Command(Command::Warm(_)) => {
                 recorded.up.insert(node);
                 return;
             }
             // A join command starts only a node that is down. A running node just gets new contacts.
             Action::Command(Command::Join { seeds }) if !recorded.up.contains(node) => {
-                StartKind::Joins(seeds.iter().map(|seed| seed.id).collect())
+                LifecycleKind::Joins(seeds.iter().map(|seed| seed.id).collect())
             }
             Action::Command(Command::Put { number, .. }) => {
                 recorded.puts.push(Put { at, node, number: *number });
@@ -178,10 +180,10 @@ impl Observer for Trace {
             _ => return,
         };
         match kind {
-            StartKind::Joins(_) => recorded.up.insert(node),
+            LifecycleKind::Joins(_) => recorded.up.insert(node),
             _ => recorded.up.remove(node),
         }
-        recorded.starts.push(NodeStart { at, node, kind });
+        recorded.starts.push(LifecycleEvent { at, node, kind });
     }
 
     fn happened(&self, event: &TimedEvent) {
@@ -219,10 +221,11 @@ pub(crate) struct RecordedRun {
     pub(crate) end: Time,
     /// In the order of time.
     pub(crate) events: Vec<TimedEvent>,
-    pub(crate) starts: Vec<NodeStart>,
+    pub(crate) starts: Vec<LifecycleEvent>,
     uptime: Uptime,
     pub(crate) puts: Vec<Put>,
-    /// All packets that the network lost, and the other packets of some nodes, in the order of time. None arrives at a node that is down.
+    /// All packets that the network lost, and the other packets of some nodes, in the order of time. None arrives at
+    /// a node that is down.
     pub(crate) transfers: Vec<Transfer>,
     pub(crate) faults: Vec<PlannedFault>,
     pub(crate) head_start: Duration,
@@ -279,8 +282,13 @@ impl RecordedRun {
         deaths.find(|event| event.node.0 == anomaly.first && self.offset_us(event.at) >= anomaly.at_us)
     }
 
+    /// Like [`Self::death`], but `None` unless the anomaly is a false death.
+    pub(crate) fn false_death(&self, anomaly: &Anomaly) -> Option<&TimedEvent> {
+        if anomaly.kind.is_death() { self.death(anomaly) } else { None }
+    }
+
     /// The live nodes that consider a member dead at this time.
-    pub(crate) fn holders(&self, member: NodeId, at: Time) -> BTreeSet<NodeId> {
+    pub(crate) fn nodes_considering_dead(&self, member: NodeId, at: Time) -> BTreeSet<NodeId> {
         let opinions = self.opinions(member).take_while(|event| event.at <= at);
         let last: BTreeMap<NodeId, &TimedEvent> = opinions.map(|event| (event.node, event)).collect();
         // A node that has stopped since then has forgotten its opinion.
@@ -359,8 +367,8 @@ pub(crate) fn departure_time(event: &TimedEvent) -> Time {
     Time(event.at.0.saturating_sub(1_000 * took_us))
 }
 
-/// Removes the message from the arrival of a write if the message is older than the write. A node that applies writes in order can
-/// report a write when a delayed earlier one arrives.
+/// Removes the message from the arrival of a write if the message is older than the write. A node that applies writes
+/// in order can report a write when a delayed earlier one arrives.
 fn remove_early_deliveries(events: &mut [TimedEvent]) {
     let mut made = BTreeMap::new();
     for event in events {
@@ -390,7 +398,7 @@ pub(crate) const fn event_subject(event: Event) -> Option<NodeId> {
 }
 
 /// Whether the node suspects the member, or considers it dead or gone.
-pub(crate) const fn is_bad(event: Event) -> bool {
+pub(crate) const fn is_suspected_or_gone(event: Event) -> bool {
     matches!(event, Event::Suspected(_) | Event::DeclaredDead(_) | Event::Left(_))
 }
 
@@ -400,12 +408,12 @@ pub(crate) const fn is_gone(event: Event) -> bool {
 }
 
 /// Tells the trace when the measured phase begins.
-pub(crate) struct Noted<'a> {
+pub(crate) struct TracedProgress<'a> {
     pub(crate) progress: &'a mut dyn Progress,
     pub(crate) trace: &'a Trace,
 }
 
-impl Progress for Noted<'_> {
+impl Progress for TracedProgress<'_> {
     fn phase(&mut self, phase: Phase, lasts: Option<Duration>) {
         if phase == Phase::Measure {
             let mut recorded = self.trace.lock();

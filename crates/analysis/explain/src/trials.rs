@@ -9,15 +9,17 @@ use web_time::Instant;
 use crate::{
     Subject,
     proof::Frequency,
-    trace::{Noted, RecordedRun, Trace},
+    trace::{RecordedRun, Trace, TracedProgress},
     trouble::{Likeness, Trouble},
 };
 
 /// If all similar runs have the anomaly, this number of them confirms that a message matters.
 const CONFIRMING_RUNS: usize = 4;
-/// A run without a fault has other random choices. So it is compared with this number of other seeds, until chance is excluded.
+/// The growing numbers of seeds for a significance test. One seed is not enough, because removing a fault changes the
+/// random choices of a run.
 const SEEDS: [u64; 5] = [5, 10, 20, 40, 80];
-/// The probability of chance above which a difference proves nothing. It is low, because each number of seeds gives chance another try.
+/// A difference needs a p-value below this level. The level is low, because the test is repeated for each entry of
+/// [`SEEDS`].
 const SIGNIFICANCE_LEVEL: f64 = 0.02;
 /// From this number of seeds on, a test ends if the change has not made the trouble rarer.
 const SEEDS_TO_GIVE_UP: u64 = 20;
@@ -33,7 +35,7 @@ pub(crate) struct Trials<'a> {
     /// The trouble of runs with other seeds.
     baseline_outcomes: Vec<Likeness>,
     /// Whether the time was too short for a run.
-    pub(crate) is_short: bool,
+    pub(crate) is_out_of_time: bool,
 }
 
 impl<'a> Trials<'a> {
@@ -56,11 +58,11 @@ impl<'a> Trials<'a> {
             threads,
             similar,
             baseline_outcomes: baseline,
-            is_short: false,
+            is_out_of_time: false,
         }
     }
 
-    /// Finds similar runs: each has one of these changes, which have nothing to do with the anomaly. Returns how many have it too.
+    /// Finds similar runs, each with one of these unrelated changes. Returns how many of them still have the anomaly.
     pub(crate) fn find_similar_runs(&mut self, others: Vec<Change>) -> Result<usize, Error> {
         let prevented = self.find_preventing(others.clone(), |other| vec![other.clone()])?;
         self.similar = others.into_iter().filter(|other| !prevented.contains(other)).collect();
@@ -71,16 +73,16 @@ impl<'a> Trials<'a> {
         Ok(same)
     }
 
-    /// Those of these things whose changes prevent the anomaly.
+    /// The candidates whose changes prevent the anomaly.
     pub(crate) fn find_preventing<T>(
         &mut self,
-        all: Vec<T>,
+        candidates: Vec<T>,
         change: impl Fn(&T) -> Vec<Change>,
     ) -> Result<Vec<T>, Error> {
-        let changes: Vec<_> = all.iter().map(change).collect();
-        let runs = parallel_map(self.threads, all.len(), |number| self.prevents(&changes[number]));
+        let changes: Vec<_> = candidates.iter().map(change).collect();
+        let runs = parallel_map(self.threads, candidates.len(), |number| self.prevents(&changes[number]));
         let prevented = self.collect_outcomes(runs)?;
-        Ok(all
+        Ok(candidates
             .into_iter()
             .zip(prevented)
             .filter(|(_, prevented)| *prevented == Some(true))
@@ -88,18 +90,18 @@ impl<'a> Trials<'a> {
             .collect())
     }
 
-    /// Those of these things whose small changes also prevent the anomaly in similar runs.
+    /// The candidates whose changes also prevent the anomaly in similar runs.
     pub(crate) fn confirm<T>(
         &mut self,
-        all: Vec<T>,
+        candidates: Vec<T>,
         change: impl Fn(&T) -> Vec<Change>,
     ) -> Result<Vec<T>, Error> {
-        let mut sure = all;
+        let mut confirmed = candidates;
         for other in self.similar.clone() {
-            sure =
-                self.find_preventing(sure, |candidate| [change(candidate), vec![other.clone()]].concat())?;
+            confirmed = self
+                .find_preventing(confirmed, |candidate| [change(candidate), vec![other.clone()]].concat())?;
         }
-        Ok(sure)
+        Ok(confirmed)
     }
 
     /// Runs other seeds with and without this large change. Returns whether the change makes similar trouble rarer.
@@ -137,7 +139,7 @@ impl<'a> Trials<'a> {
             let mut variant = self.variant.changed(changes);
             variant.scenario.run.seed = variant.scenario.run.seed.wrapping_add(seeds[number] + 1);
             let run = self.repeat(&variant, &self.trace(&variant), self.limit.clone())?;
-            Ok(run.map(|(seen, metrics)| trouble.likeness(&seen, &metrics)))
+            Ok(run.map(|(recording, metrics)| trouble.likeness(&recording, &metrics)))
         });
         Ok(self.collect_outcomes(runs)?.into_iter().flatten().collect())
     }
@@ -145,7 +147,7 @@ impl<'a> Trials<'a> {
     /// The answers of these runs. `None` if a run did not finish.
     fn collect_outcomes<T>(&mut self, runs: Vec<Result<Option<T>, Error>>) -> Result<Vec<Option<T>>, Error> {
         let runs = runs.into_iter().collect::<Result<Vec<_>, Error>>()?;
-        self.is_short |= runs.iter().any(Option::is_none);
+        self.is_out_of_time |= runs.iter().any(Option::is_none);
         Ok(runs)
     }
 
@@ -157,7 +159,9 @@ impl<'a> Trials<'a> {
         let stops_early = self.anomaly.kind.is_death() && self.trouble.scope.is_whole();
         let limit = TrialLimit { death: stops_early.then(|| Arc::clone(&trace)), ..self.limit.clone() };
         Ok(match self.repeat(&variant, &trace, limit)? {
-            Some((seen, metrics)) => Some(self.trouble.with_changes(changes).is_prevented(&seen, &metrics)),
+            Some((recording, metrics)) => {
+                Some(self.trouble.with_changes(changes).is_prevented(&recording, &metrics))
+            }
             None => (stops_early && trace.has_death()).then_some(false),
         })
     }
@@ -176,13 +180,16 @@ impl<'a> Trials<'a> {
         if limit.interrupted() {
             return Ok(None);
         }
-        let mut noted = Noted { progress: &mut limit, trace };
-        let metrics = trace.watch(&variant.on_one_thread()).measure(&mut noted)?.variant;
-        Ok((!metrics.verdict.unfinished).then(|| (trace.to_recorded_run(&variant.scenario), metrics)))
+        let mut traced_progress = TracedProgress { progress: &mut limit, trace };
+        let metrics = trace.watch(&variant.on_one_thread()).measure(&mut traced_progress)?.variant;
+        if metrics.verdict.unfinished {
+            return Ok(None);
+        }
+        Ok(Some((trace.to_recorded_run(&variant.scenario), metrics)))
     }
 }
 
-/// The number of runs with similar trouble, and of all.
+/// The number of runs with a similar anomaly, and the number of all runs.
 fn hits(runs: &[Likeness]) -> (u64, u64) {
     (runs.iter().filter(|run| run.is_similar).count() as u64, runs.len() as u64)
 }

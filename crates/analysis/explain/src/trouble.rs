@@ -9,18 +9,18 @@ use rumormill_scenario::Scenario;
 
 use crate::{
     DeathScope,
-    trace::{RecordedRun, StartKind, is_bad},
+    trace::{LifecycleKind, RecordedRun, is_suspected_or_gone},
 };
 
 /// An anomaly, and the recorded run that has it.
 #[derive(Clone, Copy)]
 pub(crate) struct Trouble<'a> {
     anomaly: &'a Anomaly,
-    seen: &'a RecordedRun,
+    recording: &'a RecordedRun,
     /// When the anomaly begins, in microseconds since the start of the measured phase.
     at_us: i64,
     /// How many earlier writes the writer makes at the same time.
-    place: usize,
+    put_index: usize,
     reached: Reach,
     /// Whether the scenario fixes the time of the write. Only then do other seeds have the same write.
     is_fixed_write: bool,
@@ -53,23 +53,23 @@ struct Reach {
 }
 
 impl<'a> Trouble<'a> {
-    pub(crate) fn new(anomaly: &'a Anomaly, seen: &'a RecordedRun, scenario: &Scenario) -> Self {
+    pub(crate) fn new(anomaly: &'a Anomaly, recording: &'a RecordedRun, scenario: &Scenario) -> Self {
         let number = anomaly.write.unwrap_or_default();
-        let earlier = seen.puts_at(anomaly.node, anomaly.at_us).filter(|put| put.number < number);
-        let place = earlier.count();
+        let earlier = recording.puts_at(anomaly.node, anomaly.at_us).filter(|put| put.number < number);
+        let put_index = earlier.count();
         let is_fixed_write = anomaly.write.is_some()
             && scenario.writes.iter().any(|write| write.at.as_micros() as i64 == anomaly.at_us);
-        let scope = DeathScope::new(anomaly, seen);
+        let scope = DeathScope::new(anomaly, recording);
         let mut trouble = Self {
             anomaly,
-            seen,
+            recording,
             at_us: anomaly.at_us,
-            place,
+            put_index,
             reached: Reach::default(),
             is_fixed_write,
             scope,
         };
-        trouble.reached = trouble.reach(seen);
+        trouble.reached = trouble.reach(recording);
         trouble
     }
 
@@ -88,7 +88,7 @@ impl<'a> Trouble<'a> {
     }
 
     /// Whether a run shows the opposite of the anomaly. That its result does not name the anomaly is not enough.
-    pub(crate) fn is_prevented(&self, seen: &RecordedRun, metrics: &VariantResult) -> bool {
+    pub(crate) fn is_prevented(&self, recording: &RecordedRun, metrics: &VariantResult) -> bool {
         let Anomaly { kind, node, first, nodes, .. } = *self.anomaly;
         let node = NodeId(node);
         let first = NodeId(first);
@@ -102,62 +102,67 @@ impl<'a> Trouble<'a> {
         let is_prevented = match kind {
             AnomalyKind::Silence => true,
             AnomalyKind::RestartUnknown | AnomalyKind::JoinUnknown => {
-                let mut starts =
-                    seen.starts.iter().filter(|start| start.node == node && start.at > seen.measured);
-                starts.any(|start| matches!(start.kind, StartKind::Joins(_))) && !has(kind, Some(node))
+                let mut starts = recording
+                    .starts
+                    .iter()
+                    .filter(|start| start.node == node && start.at > recording.measured);
+                starts.any(|start| matches!(start.kind, LifecycleKind::Joins(_))) && !has(kind, Some(node))
             }
             AnomalyKind::RestartMissing => {
                 let is_known = !has(AnomalyKind::RestartUnknown, Some(node));
-                is_known && halves(absence(seen, node), absence(self.seen, node))
+                is_known && is_less_than_half(absence(recording, node), absence(self.recording, node))
             }
             AnomalyKind::CrashUnnoticed => {
-                let last = seen.opinion(first, node, seen.end);
-                let is_noticed = last.is_some_and(|last| is_bad(last.event));
-                !seen.is_up(node, seen.end) && is_noticed && !has(kind, Some(node))
+                let last = recording.opinion(first, node, recording.end);
+                let is_noticed = last.is_some_and(|last| is_suspected_or_gone(last.event));
+                !recording.is_up(node, recording.end) && is_noticed && !has(kind, Some(node))
             }
             AnomalyKind::FalseDeath | AnomalyKind::DeathByFault | AnomalyKind::DeathByPartition => {
-                seen.is_up(node, seen.end) && self.scope.deaths(seen, node).next().is_none()
+                recording.is_up(node, recording.end) && self.scope.deaths(recording, node).next().is_none()
             }
-            AnomalyKind::Split => seen.is_up(node, seen.end) && seen.holders(node, seen.end).is_empty(),
+            AnomalyKind::Split => {
+                recording.is_up(node, recording.end)
+                    && recording.nodes_considering_dead(node, recording.end).is_empty()
+            }
             AnomalyKind::ShardUnserved => {
                 2 * outage_us(metrics, node) < self.anomaly.lasts_us.unwrap_or_default()
             }
             AnomalyKind::MissingWrite => {
-                let arrivals = self.write(seen).map_or(Vec::new(), |write| write.arrivals);
+                let arrivals = self.write(recording).map_or(Vec::new(), |write| write.arrivals);
                 let has_arrived = arrivals.iter().any(|event| event.node == first);
                 has_arrived && arrivals.len() >= self.reached.nodes + nodes as usize
             }
             AnomalyKind::LostWrite => {
-                let write = self.write(seen).filter(|write| write.arrivals.len() >= self.reached.nodes);
-                write.is_some_and(|write| seen.losses(write.dot).next().is_none())
+                let write = self.write(recording).filter(|write| write.arrivals.len() >= self.reached.nodes);
+                write.is_some_and(|write| recording.losses(write.dot).next().is_none())
             }
             AnomalyKind::SlowestWrite => {
-                let Reach { nodes, took } = self.reach(seen);
-                nodes >= self.reached.nodes && halves(took, self.reached.took)
+                let Reach { nodes, took } = self.reach(recording);
+                nodes >= self.reached.nodes && is_less_than_half(took, self.reached.took)
             }
         };
         is_prevented && !has(AnomalyKind::Silence, None)
     }
 
     /// Compares the trouble of a run with another seed.
-    pub(crate) fn likeness(&self, seen: &RecordedRun, metrics: &VariantResult) -> Likeness {
+    pub(crate) fn likeness(&self, recording: &RecordedRun, metrics: &VariantResult) -> Likeness {
         let kind = self.anomaly.kind;
         // Another seed has other random writes, so its slowest one counts.
         if kind == AnomalyKind::SlowestWrite && !self.is_fixed_write {
             let slowest = Duration::from_micros(metrics.convergence.pairs_us.max);
-            let is_as_long = !halves(Some(slowest), self.reached.took);
+            let is_as_long = !is_less_than_half(Some(slowest), self.reached.took);
             return Likeness { has_kind: is_as_long, is_similar: is_as_long };
         }
         if matches!(
             kind,
             AnomalyKind::SlowestWrite | AnomalyKind::RestartMissing | AnomalyKind::ShardUnserved
         ) {
-            let is_as_long = !self.is_prevented(seen, metrics);
+            let is_as_long = !self.is_prevented(recording, metrics);
             return Likeness { has_kind: is_as_long, is_similar: is_as_long };
         }
         let has_kind = metrics.anomalies.iter().any(|other| is_same_kind(kind, other.kind));
         let is_similar = match self.scope.has_borders() {
-            true => self.scope.deaths(seen, NodeId(self.anomaly.node)).next().is_some(),
+            true => self.scope.deaths(recording, NodeId(self.anomaly.node)).next().is_some(),
             false => self.has_similar(metrics),
         };
         Likeness { has_kind, is_similar }
@@ -167,7 +172,7 @@ impl<'a> Trouble<'a> {
     fn has_similar(&self, metrics: &VariantResult) -> bool {
         let &Anomaly { kind, node, first, .. } = self.anomaly;
         // With several faults, each can have its own consequences.
-        let faults = if self.seen.faults.len() > 1 { &self.seen.faults[..] } else { &[] };
+        let faults = if self.recording.faults.len() > 1 { &self.recording.faults[..] } else { &[] };
         let is_like = |left: u32, right: u32| {
             faults
                 .iter()
@@ -182,24 +187,26 @@ impl<'a> Trouble<'a> {
     }
 
     /// The number of nodes that get the write, and how long the last one waits for it.
-    fn reach(&self, seen: &RecordedRun) -> Reach {
-        let Some(RepeatedWrite { made, arrivals, .. }) = self.write(seen) else { return Reach::default() };
+    fn reach(&self, recording: &RecordedRun) -> Reach {
+        let Some(RepeatedWrite { made, arrivals, .. }) = self.write(recording) else {
+            return Reach::default();
+        };
         Reach { nodes: arrivals.len(), took: arrivals.last().map(|last| last.at.since(made)) }
     }
 
     /// The write of the anomaly in a run. Its number can differ.
-    fn write<'b>(&self, seen: &'b RecordedRun) -> Option<RepeatedWrite<'b>> {
-        let put = seen.puts_at(self.anomaly.node, self.at_us).nth(self.place)?;
-        seen.find_write(put.number).map(|(made, dot)| RepeatedWrite {
+    fn write<'b>(&self, recording: &'b RecordedRun) -> Option<RepeatedWrite<'b>> {
+        let put = recording.puts_at(self.anomaly.node, self.at_us).nth(self.put_index)?;
+        recording.find_write(put.number).map(|(made, dot)| RepeatedWrite {
             made,
             dot,
-            arrivals: seen.arrivals(dot),
+            arrivals: recording.arrivals(dot),
         })
     }
 }
 
-/// Whether an anomaly of the kind `other` is the same kind of trouble. The kind of a death depends on the faults around it, so a run without
-/// a fault gives the same death another kind.
+/// Whether two kinds of anomaly count as the same. The kind of a death depends on the faults around it, so removing a
+/// fault can change the kind.
 fn is_same_kind(kind: AnomalyKind, other: AnomalyKind) -> bool {
     match kind {
         AnomalyKind::DeathByPartition => other.is_death(),
@@ -210,22 +217,25 @@ fn is_same_kind(kind: AnomalyKind, other: AnomalyKind) -> bool {
     }
 }
 
-/// The longest time without a primary after a shard has lost this one, in microseconds. If the list of anomalies is full, an upper bound.
+/// The longest outage of a shard after it lost this primary, in microseconds. If the list of anomalies is full, the
+/// value can be an upper bound.
 fn outage_us(metrics: &VariantResult, primary: NodeId) -> u64 {
     let mut outages = metrics.anomalies.iter().filter(|anomaly| anomaly.kind == AnomalyKind::ShardUnserved);
-    let shortest = outages.clone().next_back().filter(|_| metrics.anomalies.len() >= Anomaly::LISTED);
+    let is_list_full = metrics.anomalies.len() >= Anomaly::LISTED;
+    let shortest = if is_list_full { outages.clone().next_back() } else { None };
     let outage = outages.find(|anomaly| anomaly.node == primary.0).or(shortest);
     outage.and_then(|anomaly| anomaly.lasts_us).unwrap_or_default()
 }
 
 /// Whether a time is less than half of the usual one.
-fn halves(now: Option<Duration>, usual: Option<Duration>) -> bool {
+fn is_less_than_half(now: Option<Duration>, usual: Option<Duration>) -> bool {
     now.zip(usual).is_some_and(|(now, usual)| 2 * now < usual)
 }
 
 /// The time from the last start of a node until the last other node considers it alive.
-fn absence(seen: &RecordedRun, node: NodeId) -> Option<Duration> {
-    let started = seen.starts.iter().rfind(|start| start.node == node && seen.is_up(node, start.at))?;
-    let back = seen.opinions(node).filter(|event| matches!(event.event, Event::Alive(_))).last()?;
+fn absence(recording: &RecordedRun, node: NodeId) -> Option<Duration> {
+    let started =
+        recording.starts.iter().rfind(|start| start.node == node && recording.is_up(node, start.at))?;
+    let back = recording.opinions(node).filter(|event| matches!(event.event, Event::Alive(_))).last()?;
     Some(back.at.since(started.at))
 }

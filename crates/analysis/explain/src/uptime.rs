@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rumormill_protocol::{NodeId, Time};
 
-use crate::trace::{NodeStart, StartKind};
+use crate::trace::{LifecycleEvent, LifecycleKind};
 
 /// The starts and stops of each node, in the order of time. A node without any is up during the whole run.
 pub(crate) struct Uptime(BTreeMap<NodeId, Vec<Transition>>);
@@ -17,10 +17,10 @@ struct Transition {
 
 impl Uptime {
     /// Sorts starts and stops by node. They must be in the order of time.
-    pub(crate) fn new(starts: &[NodeStart]) -> Self {
+    pub(crate) fn new(starts: &[LifecycleEvent]) -> Self {
         let mut nodes = BTreeMap::<NodeId, Vec<Transition>>::new();
         for start in starts {
-            let is_start = matches!(start.kind, StartKind::Joins(_));
+            let is_start = matches!(start.kind, LifecycleKind::Joins(_));
             nodes.entry(start.node).or_default().push(Transition { at: start.at, is_start });
         }
         Self(nodes)
@@ -42,12 +42,12 @@ mod tests {
 
     #[test]
     fn a_node_is_down_before_its_join_and_between_a_crash_and_its_restart() {
-        let start = |at, node, kind| NodeStart { at: Time(at), node: NodeId(node), kind };
+        let start = |at, node, kind| LifecycleEvent { at: Time(at), node: NodeId(node), kind };
         let uptime = Uptime::new(&[
-            start(10, 1, StartKind::Crashes),
-            start(20, 2, StartKind::Joins(Vec::new())),
-            start(30, 1, StartKind::Joins(Vec::new())),
-            start(30, 2, StartKind::Leaves),
+            start(10, 1, LifecycleKind::Crashes),
+            start(20, 2, LifecycleKind::Joins(Vec::new())),
+            start(30, 1, LifecycleKind::Joins(Vec::new())),
+            start(30, 2, LifecycleKind::Leaves),
         ]);
         let life = |node| [5, 15, 25, 35].map(|at| uptime.is_up(NodeId(node), Time(at)));
         assert_eq!(life(0), [true, true, true, true]);

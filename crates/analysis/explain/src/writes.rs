@@ -9,23 +9,29 @@ use rumormill_protocol::{Dot, Event, NodeId, Time, units};
 use crate::{
     members,
     story::Steps,
-    trace::{RecordedRun, departure_time, is_bad, is_gone},
+    trace::{RecordedRun, departure_time, is_gone, is_suspected_or_gone},
 };
 
-/// Nodes that dropped the write, and that the story names.
+/// The story names at most this many nodes that dropped the write.
 const DROPPED_MAX: usize = 3;
 
+/// Paths are fixed if at least this many tenths of the writer's other deliveries take the same hops.
+const FIXED_PATH_TENTHS: usize = 9;
+
+/// A story mentions the waiting time of a message only from this length on.
+const WAIT_US_MIN: u32 = 1_000;
+
 /// A write does not reach a node.
-pub(crate) fn narrate_missing_write(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
+pub(crate) fn narrate_missing_write(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly) {
     let number = anomaly.write.unwrap_or_default();
-    let Some((made, write)) = seen.find_write(number) else { return };
+    let Some((made, write)) = recording.find_write(number) else { return };
     let writer = write.writer;
     let lacking = NodeId(anomaly.first);
     steps.add(made, writer, format!("{writer} makes write {number}"));
-    let arrivals = seen.arrivals(write);
+    let arrivals = recording.arrivals(write);
     match &arrivals[..] {
         [] => {
-            steps.add(seen.end, writer, format!("no other node receives write {number}"));
+            steps.add(recording.end, writer, format!("no other node receives write {number}"));
         }
         [first, .., last] => {
             narrate_arrival(steps, first, number);
@@ -35,31 +41,33 @@ pub(crate) fn narrate_missing_write(steps: &mut Steps, seen: &RecordedRun, anoma
         }
         [only] => narrate_arrival(steps, only, number),
     }
-    if let Some(stop) = seen.starts.iter().find(|start| start.node == writer && start.at >= made) {
-        members::narrate_start(steps, seen, stop);
+    if let Some(stop) = recording.starts.iter().find(|start| start.node == writer && start.at >= made) {
+        members::narrate_start(steps, recording, stop);
     }
-    narrate_ignorance(steps, seen, made, writer, lacking);
-    narrate_contact(steps, seen, made, write, lacking);
-    if has_fixed_paths(seen, write, &arrivals) {
+    narrate_ignorance(steps, recording, made, writer, lacking);
+    narrate_contact(steps, recording, made, write, lacking);
+    if has_fixed_paths(recording, write, &arrivals) {
         narrate_branches(steps, writer, &arrivals, number);
     }
 }
 
 /// A node loses a write again.
-pub(crate) fn narrate_lost_write(steps: &mut Steps, seen: &RecordedRun, anomaly: &Anomaly) {
+pub(crate) fn narrate_lost_write(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly) {
     let number = anomaly.write.unwrap_or_default();
-    let Some((made, write)) = seen.find_write(number) else { return };
+    let Some((made, write)) = recording.find_write(number) else { return };
     let writer = write.writer;
     let first = NodeId(anomaly.first);
     steps.add(made, writer, format!("{writer} makes write {number}"));
-    if let Some(arrival) = seen.arrivals(write).into_iter().find(|event| event.node == first) {
+    if let Some(arrival) = recording.arrivals(write).into_iter().find(|event| event.node == first) {
         narrate_arrival(steps, arrival, number);
     }
-    let losses: Vec<_> = seen.losses(write).collect();
+    let losses: Vec<_> = recording.losses(write).collect();
     let Some(loss) = losses.iter().find(|event| event.node == first) else { return };
-    if let Some(last) = seen.opinion(first, writer, loss.at).filter(|last| is_bad(last.event)) {
-        for event in members::causes(seen, writer, last) {
-            steps.add_opinion(seen, event);
+    if let Some(last) =
+        recording.opinion(first, writer, loss.at).filter(|last| is_suspected_or_gone(last.event))
+    {
+        for event in members::causes(recording, writer, last) {
+            steps.add_opinion(recording, event);
         }
     }
     steps.add_event(loss, &format!("loses write {number}"));
@@ -72,26 +80,32 @@ pub(crate) fn narrate_lost_write(steps: &mut Steps, seen: &RecordedRun, anomaly:
             && event.at > loss.at
             && matches!(event.event, Event::Applied(dot) | Event::Received(dot) if dot == write)
     };
-    match seen.events.iter().find(has) {
+    match recording.events.iter().find(has) {
         Some(event) => steps.add_event(event, &format!("has write {number} again")),
-        None => steps.add(seen.end, first, format!("{first} still lacks write {number}")),
+        None => steps.add(recording.end, first, format!("{first} still lacks write {number}")),
     };
 }
 
 /// Tells if the writer considered the other node dead, or did not know it yet.
-fn narrate_ignorance(steps: &mut Steps, seen: &RecordedRun, made: Time, writer: NodeId, lacking: NodeId) {
-    let has_joined = seen.starts.iter().any(|start| start.node == lacking && start.at <= made);
-    let text = match seen.opinion(writer, lacking, made) {
-        Some(last) if is_bad(last.event) => {
-            for event in members::causes(seen, lacking, last) {
-                steps.add_opinion(seen, event);
+fn narrate_ignorance(
+    steps: &mut Steps,
+    recording: &RecordedRun,
+    made: Time,
+    writer: NodeId,
+    lacking: NodeId,
+) {
+    let has_joined = recording.starts.iter().any(|start| start.node == lacking && start.at <= made);
+    let text = match recording.opinion(writer, lacking, made) {
+        Some(last) if is_suspected_or_gone(last.event) => {
+            for event in members::causes(recording, lacking, last) {
+                steps.add_opinion(recording, event);
             }
             match is_gone(last.event) {
                 true => format!("{writer} still considers {lacking} dead or gone"),
                 false => format!("{writer} still suspects {lacking}"),
             }
         }
-        None if has_joined && seen.opinions(lacking).any(|event| event.node == writer) => {
+        None if has_joined && recording.opinions(lacking).any(|event| event.node == writer) => {
             format!("{writer} does not know {lacking} yet")
         }
         _ => return,
@@ -100,8 +114,8 @@ fn narrate_ignorance(steps: &mut Steps, seen: &RecordedRun, made: Time, writer: 
 }
 
 /// Tells what came to the node that lacks the write, from nodes that have it.
-fn narrate_contact(steps: &mut Steps, seen: &RecordedRun, made: Time, write: Dot, lacking: NodeId) {
-    let dropped = seen.events.iter().filter(|event| event.event == Event::Dropped(write));
+fn narrate_contact(steps: &mut Steps, recording: &RecordedRun, made: Time, write: Dot, lacking: NodeId) {
+    let dropped = recording.events.iter().filter(|event| event.event == Event::Dropped(write));
     for event in dropped.take(DROPPED_MAX) {
         steps.add(
             event.at,
@@ -109,16 +123,16 @@ fn narrate_contact(steps: &mut Steps, seen: &RecordedRun, made: Time, write: Dot
             format!("{} drops the write, because its queue is too long", event.node),
         );
     }
-    let mut ignored = seen.events.iter().filter(|event| event.event == Event::Ignored(write));
+    let mut ignored = recording.events.iter().filter(|event| event.event == Event::Ignored(write));
     if let Some(event) = ignored.find(|event| event.node == lacking) {
         steps.add_event(event, "ignores the write, because it is older than its own join");
         return;
     }
-    let holders = seen.arrivals(write).into_iter().map(|event| (event.node, event.at));
+    let holders = recording.arrivals(write).into_iter().map(|event| (event.node, event.at));
     let mut messages = 0;
     let mut arrived = 0;
     for (node, since) in holders.chain([(write.writer, made)]) {
-        for message in seen.packets_between(node, lacking, since) {
+        for message in recording.packets_between(node, lacking, since) {
             messages += 1;
             if message.arrives.is_some() {
                 arrived += 1;
@@ -130,28 +144,28 @@ fn narrate_contact(steps: &mut Steps, seen: &RecordedRun, made: Time, write: Dot
         (_, 0) => format!("all {messages} messages of nodes that have the write to {lacking} are lost"),
         _ => format!("{lacking} gets {arrived} messages of nodes that have the write, but not the write"),
     };
-    steps.add(seen.end, lacking, text);
+    steps.add(recording.end, lacking, text);
 }
 
 /// Whether other writes of the same writer took the same way, as in a tree.
-fn has_fixed_paths(seen: &RecordedRun, write: Dot, arrivals: &[&TimedEvent]) -> bool {
-    let way = |event: &TimedEvent| Some((event.node, event.delivery?.from));
-    let ways: BTreeSet<_> = arrivals.iter().filter_map(|event| way(event)).collect();
-    let others = seen.events.iter().filter(|event| {
+fn has_fixed_paths(recording: &RecordedRun, write: Dot, arrivals: &[&TimedEvent]) -> bool {
+    let hop = |event: &TimedEvent| Some((event.node, event.delivery?.from));
+    let hops: BTreeSet<_> = arrivals.iter().filter_map(|event| hop(event)).collect();
+    let others = recording.events.iter().filter(|event| {
         matches!(event.event, Event::Applied(dot) | Event::Received(dot) if dot.writer == write.writer && dot != write)
     });
     let mut same = 0;
     let mut all = 0;
-    for way in others.filter_map(way) {
+    for hop in others.filter_map(hop) {
         all += 1;
-        if ways.contains(&way) {
+        if hops.contains(&hop) {
             same += 1;
         }
     }
-    all > 0 && 10 * same >= 9 * all
+    all > 0 && 10 * same >= FIXED_PATH_TENTHS * all
 }
 
-/// Names a node that passed the write on to fewer nodes than others that had it over as many hops. The first such node is the best suspect.
+/// Names the first node that forwarded the write to fewer nodes than other nodes at the same depth of the tree.
 fn narrate_branches(steps: &mut Steps, writer: NodeId, arrivals: &[&TimedEvent], number: u64) {
     let mut level = vec![writer];
     while !level.is_empty() {
@@ -168,7 +182,8 @@ fn narrate_branches(steps: &mut Steps, writer: NodeId, arrivals: &[&TimedEvent],
         if let Some((node, children)) = fewer {
             let Some(arrival) = arrivals.iter().find(|event| event.node == *node) else { return };
             let text = format!(
-                "{node} passes write {number} on to {} of the nodes that lack it. Others with as many hops pass it on to {children_max}",
+                "{node} passes write {number} on to {} of the nodes that lack it. \
+                 Others with as many hops pass it on to {children_max}",
                 children.len()
             );
             steps.add(arrival.at, *node, text);
@@ -179,9 +194,9 @@ fn narrate_branches(steps: &mut Steps, writer: NodeId, arrivals: &[&TimedEvent],
 }
 
 /// The way of a write to the last node.
-pub(crate) fn slowest(steps: &mut Steps, seen: &RecordedRun, number: u64) {
-    let Some((made, write)) = seen.find_write(number) else { return };
-    let arrivals = seen.arrivals(write);
+pub(crate) fn slowest(steps: &mut Steps, recording: &RecordedRun, number: u64) {
+    let Some((made, write)) = recording.find_write(number) else { return };
+    let arrivals = recording.arrivals(write);
     steps.add(made, write.writer, format!("{} makes write {number}", write.writer));
     let mut next = arrivals.last();
     let mut nodes = BTreeSet::from([write.writer]);
@@ -202,7 +217,7 @@ fn narrate_arrival(steps: &mut Steps, arrival: &TimedEvent, number: u64) {
     let from = delivery.from;
     let TransitTimes { links_us, windows_us, losses_us, .. } = delivery.times;
     let waits = [(losses_us, "lost packets"), (links_us, "a full link"), (windows_us, "a full TCP window")];
-    let longest = waits.into_iter().max().filter(|(us, _)| *us >= 1_000);
+    let longest = waits.into_iter().max().filter(|(us, _)| *us >= WAIT_US_MIN);
     let wait = longest.map_or(String::new(), |(us, what)| {
         format!(". It has waited {} for {what}", units::duration_us(us.into()))
     });

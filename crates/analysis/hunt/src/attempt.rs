@@ -6,16 +6,17 @@ use rumormill_scenario::{Direction, Fault, Scenario, ScenarioBuilder, ScenarioEr
 use crate::ladder::{SECONDS, all_durations};
 
 /// When the first fault begins.
-pub(crate) const BEGIN: Duration = Duration::from_secs(5);
+pub(crate) const FIRST_FAULT_AT: Duration = Duration::from_secs(5);
 
-/// After the last fault, a write, a crash and the end of the measured phase follow at these multiples of the protocol's period. The false
-/// deaths of memberlist come about 40 periods after a fault.
-const WRITE: u32 = 30;
-const CRASH: u32 = 60;
-const END: u32 = 100;
+/// The time from the end of the last fault to the write that tests the cluster, in protocol periods.
+const WRITE_PERIODS: u32 = 30;
+/// The same for the crash. The false deaths of memberlist come about 40 periods after a fault.
+const CRASH_PERIODS: u32 = 60;
+/// The same for the end of the measured phase.
+const END_PERIODS: u32 = 100;
 
 /// How long the cluster may take to heal, as a multiple of the protocol's period.
-const HEAL: u32 = 300;
+const HEAL_PERIODS: u32 = 300;
 
 /// The shortest period for these times.
 const PERIOD_MIN: Duration = Duration::from_secs(1);
@@ -26,8 +27,8 @@ pub(crate) struct Attempt {
     pub(crate) nodes: usize,
     pub(crate) faults: Vec<Fault>,
     pub(crate) checks: Checks,
-    /// The age of the cluster when the faults begin. If it is set, the search compares an old cluster with a new one, and both must heal
-    /// before the measured phase ends.
+    /// The age of the cluster when the faults begin. If it is set, the search compares an old cluster with a new one,
+    /// and both must heal before the measured phase ends.
     pub(crate) age: Option<Duration>,
 }
 
@@ -58,8 +59,8 @@ pub(crate) struct AttemptSize {
     hit: usize,
     /// Whether the cluster must be old.
     is_old: bool,
-    /// The position of the total duration in [`all_durations`]. A fault that does not end has the lowest one. A fault of one direction adds a step,
-    /// because it is rare.
+    /// The position of the total duration in [`all_durations`]. A fault that does not end has the lowest one. A fault
+    /// of one direction adds a step, because it is rare.
     step: usize,
     /// The number of faults of one direction.
     one_way: usize,
@@ -129,11 +130,12 @@ impl Attempt {
     /// A single fault with all durations that a search tries. Otherwise only the attempt itself.
     pub(crate) fn durations(&self) -> Vec<Self> {
         let [fault] = &self.faults[..] else { return vec![self.clone()] };
-        let Some(own) = fault.lasts.filter(|_| !fault.recurs() && self.age.is_none()) else {
+        let Some(own_duration) = fault.lasts else { return vec![self.clone()] };
+        if fault.recurs() || self.age.is_some() {
             return vec![self.clone()];
-        };
+        }
         let mut all: Vec<_> = SECONDS.map(Duration::from_secs).into();
-        all.push(own);
+        all.push(own_duration);
         all.sort();
         all.dedup();
         let with =
@@ -143,7 +145,7 @@ impl Attempt {
 
     /// The effort of a run, in virtual seconds of a node.
     pub(crate) fn cost(&self, traits: &ProtocolTraits) -> f64 {
-        self.nodes as f64 * (self.faults_end() + END * period(traits)).as_secs_f64()
+        self.nodes as f64 * (self.faults_end() + END_PERIODS * period(traits)).as_secs_f64()
     }
 
     /// The checks that happen until this time of the measured phase.
@@ -151,8 +153,9 @@ impl Attempt {
         let first_write = Self { checks: Checks::WRITE_DURING, ..self.clone() }.write_times(traits);
         Checks {
             write_during: self.checks.write_during && first_write.iter().any(|at| *at <= until),
-            write_after: self.checks.write_after && self.faults_end() + WRITE * period(traits) <= until,
-            crash: self.checks.crash && self.faults_end() + CRASH * period(traits) <= until,
+            write_after: self.checks.write_after
+                && self.faults_end() + WRITE_PERIODS * period(traits) <= until,
+            crash: self.checks.crash && self.faults_end() + CRASH_PERIODS * period(traits) <= until,
         }
     }
 
@@ -160,7 +163,7 @@ impl Attempt {
     fn faults_end(&self) -> Duration {
         let ends =
             self.faults.iter().map(|fault| fault.at + fault.over + fault.ends_after().unwrap_or_default());
-        self.age.unwrap_or_default() + ends.max().unwrap_or(BEGIN)
+        self.age.unwrap_or_default() + ends.max().unwrap_or(FIRST_FAULT_AT)
     }
 
     /// The times of the writes that all nodes must get. Only some protocols repair a write that was lost during a fault.
@@ -174,7 +177,7 @@ impl Attempt {
             writes.push(self.age.unwrap_or_default() + at + lasts / 2);
         }
         if self.checks.write_after {
-            writes.push(self.faults_end() + WRITE * period(traits));
+            writes.push(self.faults_end() + WRITE_PERIODS * period(traits));
         }
         writes
     }
@@ -194,9 +197,9 @@ impl Attempt {
         let mut builder = base.clone();
         let over = self.faults_end();
         let period = period(traits);
-        let heal = if self.age.is_some() { Duration::ZERO } else { HEAL * period };
+        let heal = if self.age.is_some() { Duration::ZERO } else { HEAL_PERIODS * period };
         builder.set(&format!("cluster.nodes={}", self.nodes))?;
-        builder.set(&format!("phases.measure={}s", (over + END * period).as_secs_f64()))?;
+        builder.set(&format!("phases.measure={}s", (over + END_PERIODS * period).as_secs_f64()))?;
         builder.set(&format!("phases.cool_down={}s", heal.as_secs_f64()))?;
         for at in self.write_times(traits) {
             builder.add_write(at);
@@ -206,7 +209,7 @@ impl Attempt {
             fault.at += self.age.unwrap_or_default();
         }
         if self.checks.crash {
-            faults.push(Fault::crash(over + CRASH * period, 1));
+            faults.push(Fault::crash(over + CRASH_PERIODS * period, 1));
         }
         builder.set_faults(&faults)?;
         Ok(builder)

@@ -16,11 +16,11 @@ pub(crate) const FEW_SEEDS: u64 = 5;
 /// The number of seeds for an attempt that rarely breaks an invariant.
 pub(crate) const MANY_SEEDS: u64 = 100;
 
-/// If so few runs would break an invariant as often by chance, the attempt is the cause.
+/// An attempt is the cause of a broken invariant if the p-value is below this level.
 pub(crate) const SIGNIFICANCE_LEVEL: f64 = 0.05;
 
-/// With a larger probability, more runs are unlikely to show that the attempt is the cause. Two hits in 20 runs stay below it, because a
-/// fault that breaks a quarter of all runs often has no more.
+/// Above this p-value, more runs are unlikely to prove that the attempt is the cause. Two hits in 20 runs stay below
+/// it, because a fault that breaks a quarter of all runs often has no more hits.
 const HOPELESS_P_VALUE: f64 = 0.5;
 
 /// An attempt that breaks a smaller share of its runs is hard to repeat and to explain.
@@ -111,18 +111,19 @@ impl Laboratory<'_> {
                 None => BreakRate { hits: 0, runs: rate.runs },
             };
             let is_more = rate.hits * baseline.runs > baseline.hits * rate.runs;
-            let chance = if is_more { rate.fisher(baseline) } else { 1.0 };
-            if chance < SIGNIFICANCE_LEVEL {
+            let p_value = if is_more { rate.fisher(baseline) } else { 1.0 };
+            if p_value < SIGNIFICANCE_LEVEL {
                 return Ok(true);
             }
-            if count >= SEEDS && chance > HOPELESS_P_VALUE {
+            if count >= SEEDS && p_value > HOPELESS_P_VALUE {
                 break;
             }
         }
         Ok(false)
     }
 
-    /// Whether a smaller attempt breaks an invariant often enough to replace a find. A rare one must keep half of the rate of the find.
+    /// Whether a smaller attempt breaks an invariant often enough to replace a find. Below [`RARE_SHARE`], it needs
+    /// at least half the rate of the find.
     pub(crate) fn can_replace(&self, smaller: &Attempt, find: &Attempt, invariant: usize) -> bool {
         let share = |attempt| {
             let mut rate = self.hits(attempt, invariant, Seeds::Search);

@@ -145,8 +145,8 @@ impl Counterexample {
         for attempt in self.attempt.durations() {
             let first = laboratory.runs(&attempt, Seeds::Rate).take(SEEDS as usize);
             let BreakRate { hits, runs } = first.map(|(_, run)| run.broken[self.invariant]).collect();
-            if let Some(lasts) =
-                attempt.faults.first().and_then(|fault| fault.lasts).filter(|_| runs == SEEDS)
+            if runs == SEEDS
+                && let Some(lasts) = attempt.faults.first().and_then(|fault| fault.lasts)
             {
                 find.durations.push(DurationRate { lasts, hits, runs });
             }
@@ -187,8 +187,8 @@ impl Counterexample {
     }
 }
 
-/// How long the false deaths of several runs last. Each time ends when the last node in reach corrects its mistake. This can be the node with
-/// the fault, long after the healthy ones.
+/// How long the false deaths of several runs last. Each time ends when the last node in reach corrects its mistake.
+/// This can be the node with the fault, long after the healthy ones.
 fn describe_durations(mut times_us: Vec<u64>) -> String {
     times_us.sort_unstable();
     let Some(&longest_us) = times_us.last() else { return String::new() };

@@ -112,7 +112,8 @@ impl Invariant {
             }
     }
 
-    /// The anomaly that shows how a run with these writes has broken the invariant. `None` for the content and for a limit, which no single event breaks.
+    /// The anomaly that shows how a run with these writes has broken the invariant. `None` for the content and for a
+    /// limit, which no single event breaks.
     pub(crate) fn anomaly<'a>(&self, run: &'a VariantResult, written: Written) -> Option<&'a Anomaly> {
         let kinds: &[AnomalyKind] = match self {
             Self::Messages => &[AnomalyKind::Silence],
@@ -141,7 +142,7 @@ impl Invariant {
     }
 
     /// Whether one of these checks is not about the invariant.
-    pub(crate) fn needs_more(&self, checks: Checks) -> bool {
+    pub(crate) fn has_unrelated_check(&self, checks: Checks) -> bool {
         match self {
             Self::Writes | Self::Content => checks.crash,
             Self::Crashes => checks != Checks::CRASH,

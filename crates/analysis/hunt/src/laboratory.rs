@@ -31,7 +31,7 @@ pub(crate) struct Laboratory<'a> {
     pub(crate) invariants: Vec<Invariant>,
     /// Whether the budget has ended, or the user wants to end the search.
     pub(crate) is_over: Interrupted,
-    pub(crate) tested: Vec<TestedFault>,
+    pub(crate) tested: Vec<TestedAttempt>,
     /// Runs that have hung once, with the virtual time. A busy machine can be the reason, so they run again.
     pub(crate) hangs: BTreeMap<RunId, Time>,
 }
@@ -52,14 +52,15 @@ impl From<Error> for Halt {
     }
 }
 
-/// The purpose of runs. Each has its own seeds, because the runs that choose an attempt break invariants too often.
+/// The purpose of runs. Each purpose has separate seeds, because the runs that selected an attempt overestimate its
+/// rate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Seeds {
-    /// They choose attempts.
+    /// Runs that select attempts.
     Search,
-    /// They must show the same again.
+    /// Runs that confirm a selected attempt.
     Check,
-    /// They decide nothing, and give the rate of a find.
+    /// Runs that only measure the rate of a find.
     Rate,
 }
 
@@ -72,25 +73,26 @@ impl Seeds {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct RunId {
     /// The position of the attempt in [`Laboratory::tested`].
-    pub(crate) place: usize,
+    pub(crate) attempt_index: usize,
     pub(crate) seeds: Seeds,
     number: u64,
 }
 
 impl RunId {
-    /// The repetition of the scenario. Rates of different attempts have the same seeds. All other runs have their own, and so meet more cases.
+    /// The repetition of the scenario, which selects the seed. All attempts share the seeds for rates. Other runs
+    /// have separate seeds, to cover more cases.
     pub(crate) const fn repetition(self) -> u64 {
         let block = match self.seeds {
             Seeds::Rate => 0,
-            Seeds::Search => 2 * self.place as u64 + 1,
-            Seeds::Check => 2 * self.place as u64 + 2,
+            Seeds::Search => 2 * self.attempt_index as u64 + 1,
+            Seeds::Check => 2 * self.attempt_index as u64 + 2,
         };
         block * REPETITIONS_PER_PURPOSE + self.number
     }
 }
 
 /// An attempt with its finished runs.
-pub(crate) struct TestedFault {
+pub(crate) struct TestedAttempt {
     pub(crate) attempt: Attempt,
     /// `None` if the protocol or the cluster does not allow these faults.
     experiment: Option<Experiment>,
@@ -112,16 +114,16 @@ impl Laboratory<'_> {
     pub(crate) fn test(&mut self, attempts: &[Attempt], seeds: Seeds, count: u64) -> Result<(), Halt> {
         let mut wanted = Vec::new();
         for attempt in attempts {
-            let place = self.get_or_insert_index(attempt);
-            if self.tested[place].experiment.is_some() {
-                wanted.extend((0..count).map(|number| RunId { place, seeds, number }));
+            let attempt_index = self.get_or_insert_index(attempt);
+            if self.tested[attempt_index].experiment.is_some() {
+                wanted.extend((0..count).map(|number| RunId { attempt_index, seeds, number }));
             }
         }
         wanted.sort_unstable();
         wanted.dedup();
         wanted.retain(|id| !self.has_run(*id));
-        let mut places: Vec<_> = wanted.iter().map(|id| id.place).collect();
-        places.dedup();
+        let mut attempt_indexes: Vec<_> = wanted.iter().map(|id| id.attempt_index).collect();
+        attempt_indexes.dedup();
         while !wanted.is_empty() {
             if (self.is_over)() {
                 return Err(Halt::Early);
@@ -132,8 +134,8 @@ impl Laboratory<'_> {
             }
             wanted.retain(|id| !self.has_run(*id));
         }
-        for place in places {
-            self.log(&self.tested[place].attempt, seeds);
+        for attempt_index in attempt_indexes {
+            self.log(&self.tested[attempt_index].attempt, seeds);
         }
         Ok(())
     }
@@ -143,7 +145,7 @@ impl Laboratory<'_> {
         let mut variants = Vec::new();
         for id in ids {
             let experiment =
-                self.tested[id.place].experiment.as_ref().expect("only possible attempts have runs");
+                self.tested[id.attempt_index].experiment.as_ref().expect("only possible attempts have runs");
             variants.extend(experiment.repetition(id.repetition())?.variants);
         }
         let has_hung = Arc::new(AtomicBool::new(false));
@@ -167,11 +169,11 @@ impl Laboratory<'_> {
     fn record(&mut self, id: RunId, run: Result<MeasuredVariant, Error>) -> Result<(), Halt> {
         let failure = match run {
             Ok(MeasuredVariant { variant, .. }) => {
-                let written = self.tested[id.place].attempt.written(&self.traits);
+                let written = self.tested[id.attempt_index].attempt.written(&self.traits);
                 let broken = self.invariants.iter().map(|invariant| invariant.is_broken(&variant, written));
                 let false_death_us = variant.detection.deaths_in_reach.map_or(0, |deaths| deaths.longest_us);
                 let run = TestedRun { broken: broken.collect(), false_death_us, failure: None };
-                self.tested[id.place].runs.insert(id, run);
+                self.tested[id.attempt_index].runs.insert(id, run);
                 return Ok(());
             }
             Err(Error::Interrupted) => return Ok(()),
@@ -185,14 +187,14 @@ impl Laboratory<'_> {
         }
         let broken =
             self.invariants.iter().map(|invariant| matches!(invariant, Invariant::Library)).collect();
-        self.tested[id.place]
+        self.tested[id.attempt_index]
             .runs
             .insert(id, TestedRun { broken, false_death_us: 0, failure: Some(failure) });
         if repeats { Err(Halt::Hang(id)) } else { Ok(()) }
     }
 
     fn has_run(&self, id: RunId) -> bool {
-        self.tested[id.place].runs.contains_key(&id)
+        self.tested[id.attempt_index].runs.contains_key(&id)
     }
 
     /// Logs the runs of an attempt so far.
@@ -218,12 +220,16 @@ impl Laboratory<'_> {
 
     /// The index of an attempt in `tested`. Adds the attempt if it is new.
     fn get_or_insert_index(&mut self, attempt: &Attempt) -> usize {
-        if let Some(place) = self.tested.iter().position(|tested| tested.attempt == *attempt) {
-            return place;
+        if let Some(attempt_index) = self.tested.iter().position(|tested| tested.attempt == *attempt) {
+            return attempt_index;
         }
-        let scenario = attempt.scenario(self.base, &self.traits).ok().filter(|_| attempt.leaves_a_cluster());
-        let experiment = scenario.and_then(|scenario| rumormill_sim::simulated(scenario, self.registry).ok());
-        self.tested.push(TestedFault { attempt: attempt.clone(), experiment, runs: BTreeMap::new() });
+        let experiment = match attempt.scenario(self.base, &self.traits) {
+            Ok(scenario) if attempt.leaves_a_cluster() => {
+                rumormill_sim::simulated(scenario, self.registry).ok()
+            }
+            _ => None,
+        };
+        self.tested.push(TestedAttempt { attempt: attempt.clone(), experiment, runs: BTreeMap::new() });
         self.tested.len() - 1
     }
 
@@ -251,7 +257,8 @@ impl Laboratory<'_> {
     }
 }
 
-/// Whether the failure of a library is a result of the search. A library that does not start, or that breaks the protocol of the lines, is not.
+/// Whether the failure of a library counts as a find. It does not if the library fails to start, or violates the line
+/// protocol.
 pub(crate) fn is_find(failure: &DriverFailure) -> bool {
     failure.kind != DriverFailureKind::Unusable && failure.at > Time::ZERO
 }

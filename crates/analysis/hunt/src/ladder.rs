@@ -7,7 +7,7 @@ use rumormill_harness::SpecialNodes;
 use rumormill_protocol::{NodeId, Random};
 use rumormill_scenario::{Direction, Fault, FaultKind, FaultSettings, Timing, Victims};
 
-use crate::attempt::{Attempt, BEGIN};
+use crate::attempt::{Attempt, FIRST_FAULT_AT};
 
 /// The durations of faults. Longer faults do not always break more, so a search tries short ones first.
 pub(crate) const SECONDS: [u64; 7] = [1, 2, 4, 8, 15, 30, 60];
@@ -18,12 +18,14 @@ const LONG_SECONDS: [u64; 2] = [120, 300];
 /// The durations of faults that hit several nodes.
 const SECONDS_OF_SEVERAL: [u64; 3] = [4, 15, 60];
 
-/// A node that restarts again and again does so this often. It is down for one of these times, and then up for [`UP_BETWEEN_RESTARTS`].
+/// The number of restarts of a node that restarts repeatedly.
 const RESTARTS: u32 = 3;
+/// The downtimes of such a node. Each attempt uses one of them.
 const RESTART_SECONDS: [u64; 3] = [1, 8, 30];
 const UP_BETWEEN_RESTARTS: Duration = Duration::from_secs(10);
 
-/// The durations of [`SECONDS`] for slow runs, whose search may end early. Most breaks need long faults, and the search then makes them shorter.
+/// The order of [`SECONDS`] for slow runs, whose search may end early. Most finds need long faults, and the search
+/// shortens them later.
 const SECONDS_IF_SLOW: [u64; 7] = [30, 8, 60, 15, 4, 2, 1];
 
 /// The share of packets that a fault of the kind `loss` drops.
@@ -37,6 +39,9 @@ const OFFLINE: Duration = Duration::from_secs(30);
 
 /// The share of faults in random combinations that hit special nodes.
 const SPECIAL_NODE_SHARE: f64 = 0.3;
+
+/// The share of random combinations that have two faults. The others have three.
+const TWO_FAULTS_SHARE: f64 = 0.75;
 
 /// In random combinations, a later fault can begin this long after the end of the first one.
 const PAUSE_SECONDS: u64 = 10;
@@ -82,8 +87,8 @@ pub(crate) struct Ladder {
 }
 
 impl Ladder {
-    /// Faults of one node: all kinds for each duration. Those of special nodes come first, except for seed nodes, because a fault of these
-    /// matters only if another node joins.
+    /// Faults of one node: all kinds for each duration. Special nodes come first. Seed nodes get no extra faults,
+    /// because those matter only if another node joins.
     pub(crate) fn singles(&self, nodes: usize) -> Vec<Vec<Attempt>> {
         let special = self.special.iter().filter(|special| !special.are_seeds);
         let mut victims: Vec<_> = special.map(|special| Victims::Nodes(special.nodes.clone())).collect();
@@ -154,7 +159,10 @@ impl Ladder {
 
     /// Most primaries crash together.
     pub(crate) fn crash_of_primaries(&self, nodes: usize) -> Option<Attempt> {
-        let primaries = self.most_primaries(nodes).filter(|_| self.kinds.contains(&FaultKind::Crash))?;
+        if !self.kinds.contains(&FaultKind::Crash) {
+            return None;
+        }
+        let primaries = self.most_primaries(nodes)?;
         Some(Attempt::new(
             nodes,
             faults(&[FaultKind::Crash], &Victims::Nodes(primaries.nodes), Duration::ZERO),
@@ -172,7 +180,7 @@ impl Ladder {
         for victims in seeds.chain([Victims::Count(1)]) {
             let offline = faults(&[FaultKind::Partition], &victims, OFFLINE).swap_remove(0);
             for second in faults(&self.kinds, &Victims::Count(1), OFFLINE / 4) {
-                let second = Fault { at: BEGIN + OFFLINE / 2, ..second };
+                let second = Fault { at: FIRST_FAULT_AT + OFFLINE / 2, ..second };
                 pairs.push(Attempt::new(nodes, vec![offline.clone(), second]));
             }
         }
@@ -192,20 +200,23 @@ impl Ladder {
 
     /// Two or three random faults. Most of them overlap.
     pub(crate) fn combination(&self, nodes: usize, random: &mut Random) -> Attempt {
-        let count = if random.random_bool(0.75) { 2 } else { 3 };
+        let count = if random.random_bool(TWO_FAULTS_SHARE) { 2 } else { 3 };
         let mut combined: Vec<Fault> = Vec::new();
         while combined.len() < count {
-            let special = self.special.choose(random).filter(|_| random.random_bool(SPECIAL_NODE_SHARE));
-            let victims = match special {
-                Some(special) => Victims::Nodes(special.nodes.clone()),
-                None => Victims::Count(random.random_range(1..=(nodes / 4).max(1))),
+            let victims = match self.special.choose(random) {
+                Some(special) if random.random_bool(SPECIAL_NODE_SHARE) => {
+                    Victims::Nodes(special.nodes.clone())
+                }
+                _ => Victims::Count(random.random_range(1..=(nodes / 4).max(1))),
             };
             let lasts = Duration::from_secs(*SECONDS.choose(random).unwrap_or(&1));
             let Some(fault) = faults(&self.kinds, &victims, lasts).choose(random).cloned() else { break };
             let first = combined.first().and_then(|fault| fault.lasts).unwrap_or_default();
             let latest = if combined.is_empty() { 0 } else { first.as_secs() + PAUSE_SECONDS };
-            combined
-                .push(Fault { at: BEGIN + Duration::from_secs(random.random_range(0..=latest)), ..fault });
+            combined.push(Fault {
+                at: FIRST_FAULT_AT + Duration::from_secs(random.random_range(0..=latest)),
+                ..fault
+            });
         }
         combined.sort_by_key(|fault| fault.at);
         Attempt::new(nodes, combined)
@@ -216,7 +227,8 @@ impl Ladder {
 pub(crate) fn faults(kinds: &[FaultKind], nodes: &Victims, lasts: Duration) -> Vec<Fault> {
     let mut faults = Vec::new();
     for &kind in kinds {
-        let fault = Fault { kind, nodes: nodes.clone(), lasts: Some(lasts), ..Fault::crash(BEGIN, 1) };
+        let fault =
+            Fault { kind, nodes: nodes.clone(), lasts: Some(lasts), ..Fault::crash(FIRST_FAULT_AT, 1) };
         let with = |settings| Fault { settings, ..fault.clone() };
         match kind {
             FaultKind::Partition => faults.extend(

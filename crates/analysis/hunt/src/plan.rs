@@ -36,7 +36,8 @@ pub(crate) struct Step {
     pub(crate) attempts: Vec<Attempt>,
     /// The number of runs of each attempt.
     pub(crate) runs: u64,
-    /// If the attempts have a cheaper cluster than the wanted one: the wanted size. Only attempts that break something get this size.
+    /// The requested cluster size, if the attempts use a smaller cluster to save time. Only attempts that break an
+    /// invariant run again with this size.
     pub(crate) scouts_for: Option<usize>,
 }
 
@@ -61,8 +62,8 @@ impl Step {
     }
 }
 
-/// The stages for clusters of these sizes, in ascending order. The faults of the scenario come first. `is_fixed` tells whether the user chose
-/// the size.
+/// The stages for clusters of these sizes, in ascending order. The faults of the scenario come first. `is_fixed`
+/// tells whether the user chose the size.
 pub(crate) fn stages(ladder: &Ladder, scenario: &Scenario, sizes: &[usize], is_fixed: bool) -> Vec<Stage> {
     let mut stages = Vec::new();
     if !scenario.faults.is_empty() {

@@ -8,7 +8,7 @@ use crate::{
     attempt::Attempt,
     evidence::SEEDS,
     find::Counterexample,
-    laboratory::{Laboratory, TestedFault},
+    laboratory::{Laboratory, TestedAttempt},
     words,
 };
 
@@ -69,8 +69,8 @@ impl HuntReport {
         }
     }
 
-    /// Describes the finds, the worst first. `others` break the same invariant as the first one. `nodes` is the size of the cluster, if the
-    /// user chose it.
+    /// Describes the finds, the worst first. `others` break the same invariant as the first one. `nodes` is the size
+    /// of the cluster, if the user chose it.
     pub(crate) fn new(
         laboratory: &Laboratory<'_>,
         found: &[Counterexample],
@@ -90,7 +90,7 @@ impl HuntReport {
             let others = if report.finds.is_empty() { others } else { &[] };
             report.finds.push(counterexample.to_find(laboratory, others)?);
         }
-        let has_size = |tested: &&TestedFault| nodes.is_none_or(|nodes| tested.attempt.nodes == nodes);
+        let has_size = |tested: &&TestedAttempt| nodes.is_none_or(|nodes| tested.attempt.nodes == nodes);
         let relevant: Vec<_> = laboratory.tested.iter().filter(has_size).collect();
         let mut different = Vec::new();
         for tested in relevant.iter().filter(|tested| !tested.runs.is_empty()) {
@@ -111,9 +111,11 @@ impl HuntReport {
         report.tested.runs = relevant.iter().map(|tested| tested.runs.len()).sum();
         for (number, invariant) in laboratory.invariants.iter().enumerate() {
             let hits =
-                |tested: &TestedFault| tested.runs.values().filter(|run| run.broken[number]).count() as u64;
+                |tested: &TestedAttempt| tested.runs.values().filter(|run| run.broken[number]).count() as u64;
             let Some(first) = relevant.iter().find(|tested| hits(tested) > 0) else {
-                report.kept.extend((report.tested.runs > 0).then(|| invariant.clone()));
+                if report.tested.runs > 0 {
+                    report.kept.push(invariant.clone());
+                }
                 continue;
             };
             if found.iter().all(|found| found.invariant != number) {
@@ -199,7 +201,8 @@ impl fmt::Display for Tested {
         let kinds: Vec<_> = self.kinds.iter().map(|&kind| kind.to_owned()).collect();
         write!(
             out,
-            "Tested: {} runs with {} different faults of the kinds {}. They last up to {}, and a run has at most {} of them, which hit {}.",
+            "Tested: {} runs with {} different faults of the kinds {}. \
+             They last up to {}, and a run has at most {} of them, which hit {}.",
             units::count(self.runs as u64),
             units::count(self.faults as u64),
             list(&kinds),

@@ -18,7 +18,7 @@ use crate::{
     attempt::{Attempt, AttemptSize},
     evidence::{BreakRate, Effort, FEW_SEEDS, SEEDS},
     find::Counterexample,
-    laboratory::{Halt, Laboratory, Seeds, TestedFault, is_find},
+    laboratory::{Halt, Laboratory, Seeds, TestedAttempt, is_find},
     ladder::Ladder,
     plan::{self, Stage, Step},
     shrink::{simplifications, smaller_clusters},
@@ -40,7 +40,7 @@ const SUSPECTS: usize = 2;
 const RUNS_OF_A_FIND: f64 = 300.0;
 
 /// The position of [`Invariant::Library`], if the nodes are a library.
-const LIBRARY: usize = 0;
+const LIBRARY_INDEX: usize = 0;
 
 /// A search for faults that break a cluster.
 pub struct Hunt<'a> {
@@ -158,12 +158,12 @@ impl Hunt<'_> {
             begun,
             on_news,
         };
-        let quiet = Attempt::new(sizes[0], Vec::new());
+        let fault_free = Attempt::new(sizes[0], Vec::new());
         let ended = match failure {
-            Some(failure) => search.repeat_first_run(&quiet, Error::Library(failure)),
+            Some(failure) => search.repeat_first_run(&fault_free, Error::Library(failure)),
             None => search.follow(&stages),
         };
-        search.report(ended, &stages, &quiet)
+        search.report(ended, &stages, &fault_free)
     }
 
     /// Runs the cluster once without a fault. Later attempts that cannot run are left out, so a wrong scenario must fail here.
@@ -171,8 +171,8 @@ impl Hunt<'_> {
         let mut sizes = self.nodes.map_or_else(|| NODES.to_vec(), |nodes| vec![nodes]);
         let traits = base.clone().finish()?.node.traits;
         let experiment = loop {
-            let quiet = Attempt::new(sizes[0], Vec::new());
-            match rumormill_sim::simulated(quiet.scenario(base, &traits)?, self.registry) {
+            let fault_free = Attempt::new(sizes[0], Vec::new());
+            match rumormill_sim::simulated(fault_free.scenario(base, &traits)?, self.registry) {
                 // Some protocols need more nodes than others.
                 Err(_) if sizes.len() > 1 => sizes.remove(0),
                 checked => break checked?,
@@ -220,14 +220,15 @@ impl FaultSearch<'_> {
     }
 
     /// The library has failed in the first run, so no other invariant can be tested. It is a find if it fails again.
-    fn repeat_first_run(&mut self, quiet: &Attempt, failure: Error) -> Result<(), Halt> {
+    fn repeat_first_run(&mut self, fault_free: &Attempt, failure: Error) -> Result<(), Halt> {
         // The first run had the first of these seeds.
-        self.laboratory.test(std::slice::from_ref(quiet), Seeds::Rate, 1)?;
-        self.keep_crash(quiet, Seeds::Rate)?;
+        self.laboratory.test(std::slice::from_ref(fault_free), Seeds::Rate, 1)?;
+        self.keep_crash(fault_free, Seeds::Rate)?;
         if self.found.is_empty() { Err(failure.into()) } else { Ok(()) }
     }
 
-    /// Tests a cheap cluster. For each invariant, examines the first attempt that clearly breaks it in a cluster of the wanted size.
+    /// Tests a small cluster. For each invariant, repeats the first attempt that clearly breaks it with `nodes`
+    /// nodes.
     fn scout(&mut self, step: &Step, nodes: usize) -> Result<(), Halt> {
         self.laboratory.test(&step.attempts, Seeds::Search, step.runs)?;
         for invariant in 0..self.laboratory.invariants.len() {
@@ -266,7 +267,7 @@ impl FaultSearch<'_> {
         let BreakRate { hits, runs } = self.laboratory.hits(attempt, invariant, Seeds::Search);
         let is_clear = hits == runs && !self.found.contains_key(&invariant);
         for checks in self.laboratory.invariants[invariant].checks() {
-            if !is_clear && self.laboratory.invariants[invariant].needs_more(checks) {
+            if !is_clear && self.laboratory.invariants[invariant].has_unrelated_check(checks) {
                 break;
             }
             let needed = Attempt { checks, ..attempt.clone() };
@@ -281,13 +282,13 @@ impl FaultSearch<'_> {
 
     /// Keeps the first attempt in which the library has crashed. One such run is enough, however rare it is.
     fn keep_crash(&mut self, attempt: &Attempt, seeds: Seeds) -> Result<(), Halt> {
-        if !self.has_crashed(attempt, seeds) || self.found.contains_key(&LIBRARY) {
+        if !self.has_crashed(attempt, seeds) || self.found.contains_key(&LIBRARY_INDEX) {
             return Ok(());
         }
-        self.found.insert(LIBRARY, attempt.clone());
+        self.found.insert(LIBRARY_INDEX, attempt.clone());
         let plain = Attempt { checks: Invariant::Library.checks()[0], ..attempt.clone() };
-        let is_plain = self.laboratory.proves(&plain, LIBRARY, Effort::Usual)?;
-        self.keep(if is_plain { plain } else { attempt.clone() }, LIBRARY)
+        let is_plain = self.laboratory.proves(&plain, LIBRARY_INDEX, Effort::Usual)?;
+        self.keep(if is_plain { plain } else { attempt.clone() }, LIBRARY_INDEX)
     }
 
     fn has_crashed(&self, attempt: &Attempt, seeds: Seeds) -> bool {
@@ -295,15 +296,18 @@ impl FaultSearch<'_> {
         failures.any(|failure| failure.kind != DriverFailureKind::Hang)
     }
 
-    /// Keeps a crash of the library that the search has not examined, because its step is not complete or was about another invariant.
+    /// Keeps a crash of the library that the search has not examined, because its step is not complete or was about
+    /// another invariant.
     fn keep_unexamined_crash(&mut self) {
         let mut attempts = self.laboratory.tested.iter().map(|tested| &tested.attempt);
         let crashed = attempts.find(|attempt| {
             let has_size = self.hunt.nodes.is_none_or(|nodes| attempt.nodes == nodes);
             has_size && Seeds::ALL.into_iter().any(|seeds| self.has_crashed(attempt, seeds))
         });
-        if let Some(attempt) = crashed.filter(|_| !self.found.contains_key(&LIBRARY)) {
-            self.found.insert(LIBRARY, attempt.clone());
+        if let Some(attempt) = crashed
+            && !self.found.contains_key(&LIBRARY_INDEX)
+        {
+            self.found.insert(LIBRARY_INDEX, attempt.clone());
             self.others.clear();
         }
     }
@@ -332,7 +336,7 @@ impl FaultSearch<'_> {
     /// The attempts of the wanted size whose runs broke an invariant most often.
     fn suspects(&self, invariant: usize) -> Vec<Attempt> {
         let mut suspects = Vec::new();
-        for TestedFault { attempt, .. } in &self.laboratory.tested {
+        for TestedAttempt { attempt, .. } in &self.laboratory.tested {
             let BreakRate { hits, runs } = self.laboratory.hits(attempt, invariant, Seeds::Search);
             if hits > 0 && self.hunt.nodes.is_none_or(|nodes| attempt.nodes == nodes) {
                 // One hit in a few runs says little, so each attempt counts as if it had further runs without one.
@@ -343,8 +347,8 @@ impl FaultSearch<'_> {
         suspects.into_iter().take(SUSPECTS).map(|(_, attempt)| attempt.clone()).collect()
     }
 
-    /// Keeps a proven attempt, makes it smaller as long as it still breaks the invariant, and measures its rate. The search can end at
-    /// any step, so each smaller attempt replaces the find immediately.
+    /// Keeps a proven attempt, makes it smaller as long as it still breaks the invariant, and measures its rate. The
+    /// search can end at any step, so each smaller attempt replaces the find immediately.
     fn keep(&mut self, mut attempt: Attempt, invariant: usize) -> Result<(), Halt> {
         self.found.insert(invariant, attempt.clone());
         let sentence = Counterexample { invariant, attempt: attempt.clone() }.sentence(&self.laboratory)?;
@@ -386,7 +390,7 @@ impl FaultSearch<'_> {
         let worst = worst.clone();
         self.laboratory.test(&worst.durations(), Seeds::Rate, SEEDS)?;
         let mut candidates: Vec<Attempt> = Vec::new();
-        for TestedFault { attempt, .. } in &self.laboratory.tested {
+        for TestedAttempt { attempt, .. } in &self.laboratory.tested {
             let BreakRate { hits, runs } = self.laboratory.hits(attempt, invariant, Seeds::Search);
             let is_single = matches!(&attempt.faults[..], [only] if !only.recurs())
                 && (attempt.nodes, attempt.age) == (worst.nodes, None);
@@ -413,7 +417,7 @@ impl FaultSearch<'_> {
 
     /// How large an attempt is. A check that is not about the invariant counts like a fault.
     fn size(&self, attempt: &Attempt, invariant: usize) -> (usize, AttemptSize) {
-        let more = self.laboratory.invariants[invariant].needs_more(attempt.checks);
+        let more = self.laboratory.invariants[invariant].has_unrelated_check(attempt.checks);
         (attempt.faults.len() + usize::from(more), attempt.size())
     }
 
@@ -421,16 +425,16 @@ impl FaultSearch<'_> {
         mut self,
         ended: Result<(), Halt>,
         stages: &[Stage],
-        quiet: &Attempt,
+        fault_free: &Attempt,
     ) -> Result<HuntReport, Error> {
         let mut unfinished = None;
         match ended {
             Ok(()) => {}
-            Err(Halt::Early) => unfinished = Some(self.unfinished(stages, quiet)),
+            Err(Halt::Early) => unfinished = Some(self.unfinished(stages, fault_free)),
             Err(Halt::Hang(run)) => {
                 self.found
-                    .entry(LIBRARY)
-                    .or_insert_with(|| self.laboratory.tested[run.place].attempt.clone());
+                    .entry(LIBRARY_INDEX)
+                    .or_insert_with(|| self.laboratory.tested[run.attempt_index].attempt.clone());
                 self.others.clear();
             }
             Err(Halt::Failed(error)) => return Err(error),
@@ -441,13 +445,14 @@ impl FaultSearch<'_> {
         HuntReport::new(&self.laboratory, &found, &self.others, self.hunt.nodes, unfinished)
     }
 
-    /// The rest of the plan, and the time that all of it needs at the speed of the runs so far. `quiet` is the attempt of the first run.
-    fn unfinished(&self, stages: &[Stage], quiet: &Attempt) -> Unfinished {
+    /// The rest of the plan, and the time that all of it needs at the speed of the runs so far. `fault_free` is the
+    /// attempt of the first run.
+    fn unfinished(&self, stages: &[Stage], fault_free: &Attempt) -> Unfinished {
         let traits = &self.laboratory.traits;
-        let mut done = quiet.cost(traits);
+        let mut finished_cost = fault_free.cost(traits);
         let mut broken_cost = 0.0f64;
-        for TestedFault { attempt, runs, .. } in &self.laboratory.tested {
-            done += runs.len() as f64 * attempt.cost(traits);
+        for TestedAttempt { attempt, runs, .. } in &self.laboratory.tested {
+            finished_cost += runs.len() as f64 * attempt.cost(traits);
             if runs.values().any(|run| run.broken.contains(&true)) {
                 broken_cost = broken_cost.max(attempt.cost(traits));
             }
@@ -463,7 +468,7 @@ impl FaultSearch<'_> {
                 }
             }
         }
-        Unfinished { untried, needs: self.begun.elapsed().mul_f64(1.0 + left / done) }
+        Unfinished { untried, needs: self.begun.elapsed().mul_f64(1.0 + left / finished_cost) }
     }
 }
 

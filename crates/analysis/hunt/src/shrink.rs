@@ -6,7 +6,7 @@ use rumormill_harness::SpecialNodes;
 use rumormill_scenario::{Direction, Fault, FaultSettings, Victims};
 
 use crate::{
-    attempt::{Attempt, BEGIN},
+    attempt::{Attempt, FIRST_FAULT_AT},
     ladder::all_durations,
 };
 
@@ -22,10 +22,10 @@ pub(crate) fn smaller_clusters(attempt: &Attempt) -> Vec<Attempt> {
     sizes.map(|nodes| Attempt { nodes, ..attempt.clone() }).collect()
 }
 
-/// Attempts that are a little simpler: one fault less, fewer nodes, a shorter time, no recurrence, both directions, faults that begin together,
-/// or a younger cluster.
+/// Attempts that are a little simpler: one fault less, fewer nodes, a shorter time, no recurrence, both directions,
+/// faults that begin together, or a younger cluster.
 pub(crate) fn simplifications(attempt: &Attempt, special: &[SpecialNodes]) -> Vec<Attempt> {
-    let mut all = Vec::new();
+    let mut candidates = Vec::new();
     for (index, fault) in attempt.faults.iter().enumerate() {
         let with = |fault: Option<Fault>| {
             let mut faults = attempt.faults.clone();
@@ -34,55 +34,62 @@ pub(crate) fn simplifications(attempt: &Attempt, special: &[SpecialNodes]) -> Ve
         };
         // Without its only fault, an attempt is its own baseline, or it needs the crash alone.
         if attempt.faults.len() > 1 || attempt.age.is_none() {
-            all.push(with(None));
+            candidates.push(with(None));
         }
         let hit = fault.nodes.count(attempt.nodes);
         if hit > 1 {
             for special in special.iter().filter(|special| special.nodes.len() == 1 && !special.are_seeds) {
-                all.push(with(Some(Fault { nodes: Victims::Nodes(special.nodes.clone()), ..fault.clone() })));
+                candidates.push(with(Some(Fault {
+                    nodes: Victims::Nodes(special.nodes.clone()),
+                    ..fault.clone()
+                })));
             }
             for nodes in fewer_victims(&fault.nodes, hit) {
-                all.push(with(Some(Fault { nodes, ..fault.clone() })));
+                candidates.push(with(Some(Fault { nodes, ..fault.clone() })));
             }
         }
         if fault.recurs() {
             let FaultSettings { every, during, timing, .. } = FaultSettings::default();
             let settings = FaultSettings { every, during, timing, ..fault.settings.clone() };
-            all.push(with(Some(Fault { settings, ..fault.clone() })));
+            candidates.push(with(Some(Fault { settings, ..fault.clone() })));
         }
         let shorter = all_durations().rfind(|shorter| Some(*shorter) < fault.lasts);
-        if let Some(shorter) = shorter.filter(|_| !fault.recurs()) {
-            all.push(with(Some(Fault { lasts: Some(shorter), ..fault.clone() })));
+        if let Some(shorter) = shorter
+            && !fault.recurs()
+        {
+            candidates.push(with(Some(Fault { lasts: Some(shorter), ..fault.clone() })));
         }
         if fault.settings.direction != Direction::Both {
             let settings = FaultSettings { direction: Direction::Both, ..fault.settings.clone() };
-            all.push(with(Some(Fault { settings, ..fault.clone() })));
+            candidates.push(with(Some(Fault { settings, ..fault.clone() })));
         }
-        if fault.at > BEGIN {
-            all.push(with(Some(Fault { at: BEGIN, ..fault.clone() })));
+        if fault.at > FIRST_FAULT_AT {
+            candidates.push(with(Some(Fault { at: FIRST_FAULT_AT, ..fault.clone() })));
         }
     }
     if let Some(age) = attempt.age.filter(|age| *age >= Duration::from_secs(1)) {
-        all.push(Attempt { age: Some(age / 2), ..attempt.clone() });
+        candidates.push(Attempt { age: Some(age / 2), ..attempt.clone() });
     }
-    all
+    candidates
 }
 
 /// Fewer than these `hit` nodes: half as many random nodes, each half of the named nodes, and all but one.
 fn fewer_victims(victims: &Victims, hit: usize) -> Vec<Victims> {
-    let mut all = vec![Victims::Count(hit / 2)];
+    let mut candidates = vec![Victims::Count(hit / 2)];
     let Some(named) = victims.named() else {
-        all.extend((3..=SPARED_MAX).contains(&hit).then_some(Victims::Count(hit - 1)));
-        return all;
+        if (3..=SPARED_MAX).contains(&hit) {
+            candidates.push(Victims::Count(hit - 1));
+        }
+        return candidates;
     };
     let (first, second) = named.split_at(hit / 2);
-    all.extend([first, second].map(|half| Victims::Nodes(half.to_vec())));
+    candidates.extend([first, second].map(|half| Victims::Nodes(half.to_vec())));
     if (3..=SPARED_MAX).contains(&hit) {
         for spared in (0..hit).rev() {
             let mut rest = named.to_vec();
             rest.remove(spared);
-            all.push(Victims::Nodes(rest));
+            candidates.push(Victims::Nodes(rest));
         }
     }
-    all
+    candidates
 }

@@ -12,6 +12,9 @@ use crate::{
     attempt::{Attempt, Checks},
 };
 
+/// Shorter durations are shown in seconds.
+const MINUTES_FROM_SECONDS: u64 = 300;
+
 /// An attempt and its consequence for an invariant, as a sentence without a full stop.
 pub(crate) fn sentence(
     attempt: &Attempt,
@@ -25,10 +28,11 @@ pub(crate) fn sentence(
     }
 }
 
-/// Everything that breaks an invariant, such as `one node is offline for 30 s, and 15 s later one node joins`. Empty if there is no cause.
+/// Everything that breaks an invariant, such as `one node is offline for 30 s, and 15 s later one node joins`. Empty
+/// if there is no cause.
 pub(crate) fn condition(attempt: &Attempt, invariant: &Invariant, special: &[SpecialNodes]) -> String {
     let mut parts = clauses(attempt, special);
-    if invariant.needs_more(attempt.checks) {
+    if invariant.has_unrelated_check(attempt.checks) {
         let Checks { write_during, write_after, crash } = attempt.checks;
         let more = [
             (write_during, "a node writes"),
@@ -132,7 +136,7 @@ fn subject(fault: &Fault, attempt: &Attempt, special: &[SpecialNodes]) -> String
 pub(crate) fn time(duration: Duration) -> String {
     let seconds = duration.as_secs();
     match duration.subsec_nanos() {
-        0 if seconds < 300 => format!("{seconds} s"),
+        0 if seconds < MINUTES_FROM_SECONDS => format!("{seconds} s"),
         0 if seconds.is_multiple_of(60) => format!("{} min", seconds / 60),
         _ => format_duration(duration).to_string(),
     }

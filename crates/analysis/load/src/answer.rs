@@ -30,15 +30,15 @@ pub(crate) fn answer(variant: &Variant, stepper: &Stepper, command: &str) -> Var
     notes.extend(stepper.value_warnings.iter().map(|warning| warning.text.clone()));
     notes.extend(variant.warnings.iter().map(ToString::to_string));
     notes.extend(variant.scenario.node.product.map(Product::omissions));
+    let has_edge =
+        !matches!(cause, None | Some(Cause::Skipped | Cause::Coordinator { .. } | Cause::Spoiled { .. }));
     let mut result = VariantLoad {
         name: variant.name.to_owned(),
         cell: String::new(),
         limits: Vec::new(),
         backend: variant.backend.name(),
         sustained_writes_per_second: best.unwrap_or(0.0),
-        breaks_between: stepper.search.edge().filter(|_| {
-            !matches!(cause, None | Some(Cause::Skipped | Cause::Coordinator { .. } | Cause::Spoiled { .. }))
-        }),
+        breaks_between: if has_edge { stepper.search.edge() } else { None },
         confirmed: confirmed.is_some(),
         limited_by: cause.as_ref().map_or(Bottleneck::None, Cause::bottleneck),
         cause,
@@ -101,21 +101,23 @@ fn sentences(variant: &Variant, stepper: &Stepper, result: &VariantLoad, command
                 sentences
                     .push("This was the lowest rate of the test, and --rate chooses a lower one.".to_owned());
             }
-            sentences.extend(
-                cliff(result, broken.step.rate)
-                    .filter(|_| result.confirmed && result.breaks_between.is_some()),
-            );
+            if result.confirmed && result.breaks_between.is_some() {
+                sentences.extend(cliff(result, broken.step.rate));
+            }
         }
         None => sentences
             .push("This is the last rate of the test: raise --max-rate to find the limit.".to_owned()),
     }
     sentences.extend(lost_writes(&result.steps, result.sustained_writes_per_second));
     sentences.extend(state_size(variant));
-    sentences.extend(longer_limit(stepper, command).filter(|_| !result.confirmed));
+    if !result.confirmed {
+        sentences.extend(longer_limit(stepper, command));
+    }
     sentences.join(" ")
 }
 
-/// The warning about a cluster that does not recover from a small overload. A long queue that still delivers its capacity is no cliff.
+/// The warning about a cluster that does not recover from a small overload. A long queue that still delivers its
+/// capacity is no cliff.
 fn cliff(result: &VariantLoad, lowest_broken: f64) -> Option<String> {
     let small =
         result.steps.iter().filter(|step| step.offered_per_second <= SMALL_OVERLOAD_FACTOR * lowest_broken);
@@ -168,7 +170,8 @@ fn longer_limit(stepper: &Stepper, command: &str) -> Option<String> {
         .map(|p99| p99.us)
         .max()?;
     Some(format!(
-        "Even at this rate, all nodes have a write only after {} (p99). This command allows for that:\n{command} --require 'convergence-p99 <= {}s'",
+        "Even at this rate, all nodes have a write only after {} (p99). \
+         This command allows for that:\n{command} --require 'convergence-p99 <= {}s'",
         units::duration_us(p99_us),
         (p99_us as f64 * LATENCY_MARGIN / 1e6).ceil()
     ))

@@ -1,4 +1,5 @@
-//! Finds the cause of a broken step. In virtual time, it repeats the step with more of a resource. In real time, it needs a full one.
+//! Finds the cause of a broken step. In virtual time, probes repeat the step with more of a resource. In real time, a
+//! resource must be saturated to count as the cause.
 
 use rumormill_metrics::{
     AgentResult, BUSY_WARNING_SHARE, Busiest, LAG_SATURATED_US, LAG_WARNING_US, VariantResult, VerdictStatus,
@@ -18,7 +19,7 @@ const FULL_SHARE: f64 = 0.9;
 /// From this use on, one kept probe proves a resource. Writes come at random times, so queues grow before the mean use is 100 %.
 const BUSY_SHARE: f64 = 0.7;
 
-/// Below this use, a resource whose probes disagree has had luck.
+/// Below this utilization, probes of a resource that disagree count as chance.
 const IDLE_SHARE: f64 = 0.25;
 
 /// A probe that is still broken has helped if its median write needs less than this share of the time.
@@ -53,12 +54,13 @@ impl BrokenStep {
             Cause::Skipped
         } else if !self.breaches.iter().any(Breach::is_overload) {
             Cause::Limit
+        } else if is_real(result) && self.share(Relief::Link) >= FULL_SHARE {
+            self.cause(Relief::Link)
         } else if is_real(result) {
-            let link = (self.share(Relief::Link) >= FULL_SHARE).then(|| self.cause(Relief::Link));
             let spoiled = || Some(Cause::Spoiled { reason: spoiled_by(result)? });
-            link.or_else(|| coordinator(result))
-                .or_else(|| machine(result))
-                .or_else(|| generator(result))
+            coordinator_cause(result)
+                .or_else(|| machine_cause(result))
+                .or_else(|| generator_cause(result))
                 .or_else(spoiled)
                 .unwrap_or(Cause::Unknown)
         } else if self.breaches.iter().all(|breach| matches!(breach, Breach::NotOffered { .. })) {
@@ -134,35 +136,37 @@ pub(crate) fn relieved(scenario: &Scenario, relief: Relief) -> Scenario {
     relieved
 }
 
-/// The sentence about a fault of the harness in a step of real nodes. `None` if the load of the nodes explains the verdict.
+/// The sentence about a fault of the harness in a step of real nodes. `None` if the CPU usage of the nodes explains
+/// the verdict.
 pub(crate) fn spoiled_by(result: &VariantResult) -> Option<String> {
-    if !is_real(result) || coordinator(result).is_some() {
+    if !is_real(result) || coordinator_cause(result).is_some() {
         return None;
     }
     if let Some(share) = result.load.foreign_share.filter(|share| *share > FOREIGN_SHARE_MAX) {
         return Some(format!("Other programs used {:.0} % of the cores.", share * 100.0));
     }
-    let mut loads = hosts(result).iter().map(|agent| &agent.load).chain([&result.load]);
-    let is_busy = loads.any(|load| load.machine_busy_share.is_some_and(|share| share > BUSY_WARNING_SHARE));
-    let verdict = &result.verdict;
-    let reason = verdict
-        .reasons
-        .first()
-        .filter(|_| verdict.machine_delay_us.is_none())
-        .map(|reason| reason.text.clone());
-    reason.or_else(|| Some(generator(result)?.to_string())).filter(|_| !is_busy)
+    let mut usages = hosts(result).iter().map(|agent| &agent.load).chain([&result.load]);
+    if usages.any(|usage| usage.machine_busy_share.is_some_and(|share| share > BUSY_WARNING_SHARE)) {
+        return None;
+    }
+    if result.verdict.machine_delay_us.is_none()
+        && let Some(reason) = result.verdict.reasons.first()
+    {
+        return Some(reason.text.clone());
+    }
+    Some(generator_cause(result)?.to_string())
 }
 
 fn is_real(result: &VariantResult) -> bool {
     result.backend.is_some_and(|backend| !backend.has_virtual_time())
 }
 
-fn machine(result: &VariantResult) -> Option<Cause> {
+fn machine_cause(result: &VariantResult) -> Option<Cause> {
     let host = hosts(result).iter().max_by(|left, right| strain(left).total_cmp(&strain(right)));
-    let (load, lag_us) = host.map_or((&result.load, result.scheduler_lag_us.p99), |agent| {
+    let (usage, lag_us) = host.map_or((&result.load, result.scheduler_lag_us.p99), |agent| {
         (&agent.load, agent.scheduler_lag_us.p99)
     });
-    let busy_share = load.machine_busy_share.unwrap_or(0.0);
+    let busy_share = usage.machine_busy_share.unwrap_or(0.0);
     let is_strained = busy_share > BUSY_WARNING_SHARE || lag_us > LAG_WARNING_US;
     // Late writes also make a fleet saturated. On idle hosts, the coordinator or its connection is the reason.
     let is_fed_late = hosts(result).iter().any(|agent| agent.actions_late_us.p99 > LAG_SATURATED_US);
@@ -178,8 +182,10 @@ fn machine(result: &VariantResult) -> Option<Cause> {
 
 /// The agents, if they have their own hosts.
 fn hosts(result: &VariantResult) -> &[AgentResult] {
-    let fleet = result.fleet.as_ref().filter(|_| result.backend.is_some_and(BackendKind::has_hosts));
-    fleet.map_or(&[], |fleet| &fleet.agents)
+    match &result.fleet {
+        Some(fleet) if result.backend.is_some_and(BackendKind::has_hosts) => &fleet.agents,
+        _ => &[],
+    }
 }
 
 /// The CPU use and the lag of a host, each relative to its limit for a warning.
@@ -188,15 +194,15 @@ fn strain(agent: &AgentResult) -> f64 {
     busy + agent.scheduler_lag_us.p99 as f64 / LAG_WARNING_US as f64
 }
 
-fn coordinator(result: &VariantResult) -> Option<Cause> {
+fn coordinator_cause(result: &VariantResult) -> Option<Cause> {
     let fleet = result.fleet.as_ref()?;
     // A coordinator that gives up writes has less to record, so it is only nearly full.
     let is_slow = fleet.has_slow_coordinator()
-        || fleet.coordinator_busy_share >= FULL_SHARE && generator(result).is_some();
+        || fleet.coordinator_busy_share >= FULL_SHARE && generator_cause(result).is_some();
     is_slow.then_some(Cause::Coordinator { busy_share: fleet.coordinator_busy_share })
 }
 
-fn generator(result: &VariantResult) -> Option<Cause> {
+fn generator_cause(result: &VariantResult) -> Option<Cause> {
     let throughput = result.throughput.unwrap_or_default();
     (throughput.dropped_writes > 0 || throughput.has_many_late_writes(result.measured_seconds))
         .then_some(Cause::Generator { late_writes: throughput.late_writes + throughput.dropped_writes })

@@ -77,8 +77,8 @@ impl LoadDirectory {
         self.home.path()
     }
 
-    /// Writes the files of an outcome, and returns their directory. An unfinished test does not replace an earlier result, and gets a
-    /// directory below it.
+    /// Writes the files of an outcome, and returns their directory. An unfinished test does not replace an earlier
+    /// result, and gets a directory below it.
     ///
     /// # Errors
     /// If a file cannot be written.

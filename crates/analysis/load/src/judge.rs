@@ -60,20 +60,20 @@ impl fmt::Display for Breach {
 }
 
 /// The row of a finished step, in the boot with this number.
-pub(crate) fn row(trial: NextStep, boot: u32, result: &VariantResult, breaches: &[Breach]) -> LoadStep {
+pub(crate) fn row(step: NextStep, boot: u32, result: &VariantResult, breaches: &[Breach]) -> LoadStep {
     let throughput = result.throughput.unwrap_or_default();
     let utilization = &result.utilization;
     let convergence = &result.convergence.t100_us;
     let links = [utilization.uplink, utilization.downlink];
     let is_real = result.backend.is_some_and(|backend| !backend.has_virtual_time());
     LoadStep {
-        offered_per_second: trial.rate,
+        offered_per_second: step.rate,
         delivered_per_second: throughput.delivered_per_second,
         kept: breaches.is_empty(),
         problems: breaches.iter().map(Breach::to_string).collect(),
         writes: result.convergence.writes,
         lost_writes: result.convergence.unconverged_writes,
-        long: trial.is_long(),
+        long: step.is_long(),
         seconds: result.measured_seconds,
         boot,
         convergence_p50: percentile(convergence, |summary| summary.p50),
@@ -94,12 +94,12 @@ pub(crate) fn row(trial: NextStep, boot: u32, result: &VariantResult, breaches: 
 }
 
 /// The reasons why a step is broken. Empty if it is kept.
-pub(crate) fn breaches(trial: NextStep, result: &VariantResult, limits: &[Limit]) -> Vec<Breach> {
+pub(crate) fn breaches(step: NextStep, result: &VariantResult, limits: &[Limit]) -> Vec<Breach> {
     let throughput = result.throughput.unwrap_or_default();
     let Throughput { delivered_per_second, arrived_share, skipped_share, .. } = throughput;
     let mut breaches = Vec::new();
     // Only the long step has faults, and so only it has metrics such as detection.
-    for limit in limits.iter().filter(|limit| trial.is_long() || limit.metric().get(result).is_some()) {
+    for limit in limits.iter().filter(|limit| step.is_long() || limit.metric().get(result).is_some()) {
         let is_latency = limit.metric().unit == Unit::Micros && limit.metric().get(result).is_some();
         breaches.extend(limit.problem_with(result).map(|sentence| Breach::Limit {
             sentence,
@@ -107,17 +107,22 @@ pub(crate) fn breaches(trial: NextStep, result: &VariantResult, limits: &[Limit]
             is_latency,
         }));
     }
-    breaches.extend(throughput.backlog_grows.then_some(Breach::Backlog { delivered_per_second }));
-    breaches.extend((arrived_share < ARRIVED_MIN).then_some(Breach::Missing { arrived_share }));
+    if throughput.backlog_grows {
+        breaches.push(Breach::Backlog { delivered_per_second });
+    }
+    if arrived_share < ARRIVED_MIN {
+        breaches.push(Breach::Missing { arrived_share });
+    }
     let writes = throughput.dropped_writes + result.convergence.unmade_writes;
-    breaches.extend(
-        (writes as f64 > trial.rate * result.measured_seconds * DROPPED_MAX)
-            .then_some(Breach::NotOffered { writes }),
-    );
-    breaches.extend((skipped_share > SKIPPED_MAX).then_some(Breach::Skipped { share: skipped_share }));
-    breaches.extend(
-        result.fleet.as_ref().is_some_and(FleetResult::has_slow_coordinator).then_some(Breach::Unrecorded),
-    );
+    if writes as f64 > step.rate * result.measured_seconds * DROPPED_MAX {
+        breaches.push(Breach::NotOffered { writes });
+    }
+    if skipped_share > SKIPPED_MAX {
+        breaches.push(Breach::Skipped { share: skipped_share });
+    }
+    if result.fleet.as_ref().is_some_and(FleetResult::has_slow_coordinator) {
+        breaches.push(Breach::Unrecorded);
+    }
     breaches
 }
 

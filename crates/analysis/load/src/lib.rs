@@ -1,8 +1,9 @@
 //! The load test: finds the highest rate of writes that a cluster sustains, and names its bottleneck. The crate prints nothing.
 //!
-//! Read [`LoadTest`] first. It boots a cluster, and measures one *step* after the other. Each step is a whole run at one rate.
-//! `search` chooses the rates, `plan` makes the scenario of each step, and `judge` decides whether a step is kept. `bottleneck` proves
-//! the [`Cause`], and `answer` puts the steps into words. [`LoadResult`] is the content of `load.json`, and makes the table, the charts and the page.
+//! Read [`LoadTest`] first. It boots a cluster, and measures one *step* after the other. Each step is a whole run at
+//! one rate. `search` chooses the rates, `plan` makes the scenario of each step, and `judge` decides whether a step
+//! is kept. `bottleneck` proves the [`Cause`], and `answer` puts the steps into words. [`LoadResult`] is the content
+//! of `load.json`, and makes the table, the charts and the page.
 
 mod answer;
 mod bottleneck;

@@ -96,11 +96,12 @@ impl LoadTest {
                 rate(first_rate),
                 rate(WRITES_PER_SECOND_MAX)
             )
-        } else if let Some(limit) =
-            self.limits.iter().find(needs_fault).filter(|_| !changes_cluster(scenario))
+        } else if !changes_cluster(scenario)
+            && let Some(limit) = self.limits.iter().find(needs_fault)
         {
             format!(
-                "--require \"{limit}\" limits the time after a fault, but the scenario has no fault: add --preset crash, or leave it out"
+                "--require \"{limit}\" limits the time after a fault, but the scenario has no fault: add --preset \
+                 crash, or leave it out"
             )
         } else if scenario.workload.hot_keys > 0 {
             "workload.hot_keys limits the number of writes, so load cannot raise the rate: leave it out, or use run".to_owned()
@@ -200,7 +201,9 @@ fn step_through(
     progress: &mut dyn Progress,
 ) -> Result<(), Error> {
     let next_cluster = || stepper.lock().expect("no thread panics with this lock").next_cluster();
-    while let Some(scenario) = next_cluster().filter(|_| !progress.interrupted()) {
+    while let Some(scenario) = next_cluster()
+        && !progress.interrupted()
+    {
         let stepped = Variant { scenario, steps: Some(Arc::clone(stepper) as _), ..variant.clone() };
         progress.begin(variant.name, 1, 1);
         let last = stepped.measure(progress)?;

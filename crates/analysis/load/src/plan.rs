@@ -1,4 +1,4 @@
-//! The scenario of each step, and the scenario that repeats all steps of a boot.
+//! Builds the scenario of each step, and a scenario that replays all steps since the cluster was started.
 
 use std::time::Duration;
 
@@ -10,23 +10,39 @@ use crate::{
     search::{NextStep, StepLength},
 };
 
-/// The bounds for the warm-up of a step. Between them, it lasts as long as a write needs to reach all nodes.
+/// The shortest warm-up of a step. A warm-up usually lasts as long as a write needs to reach all nodes.
 const WARM_UP_MIN: Duration = Duration::from_secs(1);
+/// The longest warm-up that slow writes can cause.
 const WARM_UP_MAX: Duration = Duration::from_secs(30);
 
 /// The shortest measured phase of a step, unless the long step is shorter.
 const MEASURE_MIN: Duration = Duration::from_secs(3);
 
-/// A step is long enough for this many writes, and for this many times the latency of a write.
+/// The measured phase of a step is long enough for this number of writes.
 const WRITES_MIN: f64 = 10.0;
+/// The shortest measured phase, as a multiple of the latency of a write.
 const LATENCIES_MIN: u32 = 3;
 
-/// A long step lasts until it has this many writes, but at most for this time, unless the scenario asks for more.
+/// A long step is extended until it has this number of writes.
 const LONG_WRITES: f64 = 1_000.0;
+/// No step is extended beyond this duration. The scenario can still request a longer one.
 const LONG_MAX: Duration = Duration::from_secs(120);
 
-/// A small simulated cluster takes little time. So its long steps go on for this many deliveries, and its medium steps for a third.
+/// A simulated long step is extended to this number of deliveries (writes × nodes). Small clusters get more writes,
+/// because they are fast to simulate.
 const LONG_DELIVERIES: f64 = 90_000.0;
+
+/// For [`LONG_DELIVERIES`], a smaller cluster counts as having this number of nodes.
+const COUNTED_NODES_MIN: usize = 10;
+
+/// A medium step has the requested duration and [`LONG_DELIVERIES`], each divided by this number.
+const MEDIUM_DIVISOR: u64 = 3;
+
+/// A short step aims at [`LONG_DELIVERIES`] divided by this number.
+const SHORT_DIVISOR: f64 = 30.0;
+
+/// The number of bits that a [`StepLength`] takes in the seed of a step.
+const LENGTH_BITS: u32 = 2;
 
 /// The time that a real cluster gets to recover from a step, unless its writes are slow or the scenario has faults.
 const RECOVERY: Duration = Duration::from_secs(6);
@@ -38,7 +54,8 @@ pub(crate) struct StepPlan {
     pub(crate) is_simulated: bool,
 }
 
-/// A few slow writes before a step with this rate. The first writes of a protocol with a tree flood all links, which would break a fast step.
+/// A scenario with a low rate of writes, which runs before a step with `rate`. The first writes of a tree protocol
+/// flood all links, which would break a fast step.
 pub(crate) fn priming(cluster: &Scenario, rate: f64) -> Scenario {
     let mut step = without_events(cluster);
     step.workload.writes_per_second = rate.min(FIRST_RATE);
@@ -48,28 +65,30 @@ pub(crate) fn priming(cluster: &Scenario, rate: f64) -> Scenario {
 }
 
 impl StepPlan {
-    /// The cluster of a step. In virtual time, each repetition of a step has its own seed.
-    pub(crate) fn cluster(&self, trial: NextStep) -> Scenario {
-        let repetition = if self.is_simulated { trial.repetition } else { 0 };
-        // With some seeds, more nodes would leave than there are. The writes still differ then.
+    /// The scenario that boots the cluster of a step. In virtual time, each repetition of a step has its own seed.
+    pub(crate) fn cluster_scenario(&self, next_step: NextStep) -> Scenario {
+        let repetition = if self.is_simulated { next_step.repetition } else { 0 };
+        // With some seeds, more nodes would leave than exist. Keep the original seed in that case: `step_scenario`
+        // still gives each repetition different writes.
         let mut cluster = self.scenario.repetition(repetition).unwrap_or_else(|_| self.scenario.clone());
         if self.is_simulated {
-            cluster.workload.writes_per_second = trial.rate;
+            cluster.workload.writes_per_second = next_step.rate;
         }
         cluster
     }
 
     /// The scenario of a step. `latency` is the time that a write needs to reach all nodes if the cluster keeps up.
-    pub(crate) fn step(&self, trial: NextStep, latency: Duration) -> Scenario {
-        let latency = Duration::from_secs_f64(latency.as_secs_f64().ceil()).clamp(WARM_UP_MIN, WARM_UP_MAX);
-        let cluster = self.cluster(trial);
-        let mut step = if trial.is_long() { cluster } else { without_events(&cluster) };
-        // Each step has other writes.
-        step.run.seed =
-            mix(step.run.seed ^ trial.rate.to_bits() ^ (trial.repetition << 2 | trial.length as u64));
-        step.workload.writes_per_second = trial.rate;
+    pub(crate) fn step_scenario(&self, next_step: NextStep, latency: Duration) -> Scenario {
+        let whole_seconds = latency.as_secs_f64().ceil();
+        let latency = Duration::from_secs_f64(whole_seconds).clamp(WARM_UP_MIN, WARM_UP_MAX);
+        let cluster = self.cluster_scenario(next_step);
+        let mut step = if next_step.is_long() { cluster } else { without_events(&cluster) };
+        // Give each step its own seed, so that no two steps make the same writes.
+        let step_id = next_step.repetition << LENGTH_BITS | next_step.length as u64;
+        step.run.seed = mix(step.run.seed ^ next_step.rate.to_bits() ^ step_id);
+        step.workload.writes_per_second = next_step.rate;
         step.phases.warm_up = latency.max(step.phases.head_start);
-        step.phases.measure = self.measured_time(trial, latency);
+        step.phases.measure = self.measured_time(next_step, latency);
         if !has_events(&step) && !self.is_simulated {
             step.phases.cool_down = RECOVERY.max(latency * LATENCIES_MIN).min(step.phases.cool_down);
         }
@@ -82,37 +101,46 @@ impl StepPlan {
         WARM_UP_MAX.max(phases.head_start) + phases.measure.max(LONG_MAX) + phases.cool_down
     }
 
-    fn measured_time(&self, trial: NextStep, latency: Duration) -> Duration {
-        let asked = self.scenario.phases.measure;
-        let time_for =
-            |writes: f64| Duration::from_secs_f64((writes / trial.rate).ceil().min(LONG_MAX.as_secs_f64()));
+    fn measured_time(&self, next_step: NextStep, latency: Duration) -> Duration {
+        let requested_duration = self.scenario.phases.measure;
+        let time_for = |writes: f64| {
+            let seconds = (writes / next_step.rate).ceil();
+            Duration::from_secs_f64(seconds.min(LONG_MAX.as_secs_f64()))
+        };
         let is_cheap = self.is_simulated && !self.scenario.node.traits.accumulates_writes;
-        let cheap_writes =
-            if is_cheap { LONG_DELIVERIES / self.scenario.cluster.nodes.max(10) as f64 } else { 0.0 };
-        // A user who shortens the step of real nodes does not want to wait.
-        let is_shortened = !self.is_simulated && asked < REAL_LONG_STEP;
-        // Joins and leaves are planned only for the asked time.
-        let has_churn = !self.scenario.plan.joins.is_empty() || !self.scenario.plan.leaves.is_empty();
-        let long = if is_shortened || has_churn {
-            asked
+        let cheap_writes = if is_cheap {
+            LONG_DELIVERIES / self.scenario.cluster.nodes.max(COUNTED_NODES_MIN) as f64
         } else {
-            asked.max(time_for(LONG_WRITES.max(cheap_writes)))
+            0.0
         };
-        let least = match trial.length {
-            StepLength::Long => return long,
-            StepLength::Medium => Duration::from_secs(asked.as_secs() / 3).max(time_for(cheap_writes / 3.0)),
-            StepLength::Short => time_for(cheap_writes / 30.0),
+
+        // A user who shortens the step of real nodes does not want to wait.
+        let is_shortened = !self.is_simulated && requested_duration < REAL_LONG_STEP;
+        // Joins and leaves are planned only for the requested duration.
+        let has_churn = !self.scenario.plan.joins.is_empty() || !self.scenario.plan.leaves.is_empty();
+        let long_duration = if is_shortened || has_churn {
+            requested_duration
+        } else {
+            requested_duration.max(time_for(LONG_WRITES.max(cheap_writes)))
         };
-        least.max(MEASURE_MIN).max(time_for(WRITES_MIN)).max(latency * LATENCIES_MIN).min(long)
+
+        let target_duration = match next_step.length {
+            StepLength::Long => return long_duration,
+            StepLength::Medium => Duration::from_secs(requested_duration.as_secs() / MEDIUM_DIVISOR)
+                .max(time_for(cheap_writes / MEDIUM_DIVISOR as f64)),
+            StepLength::Short => time_for(cheap_writes / SHORT_DIVISOR),
+        };
+        let duration_min = MEASURE_MIN.max(time_for(WRITES_MIN)).max(latency * LATENCIES_MIN);
+        target_duration.max(duration_min).min(long_duration)
     }
 }
 
-/// Whether a scenario has faults, joins, leaves or writes at fixed times. They happen only in the long step.
+/// Whether a scenario has faults, joins, leaves, proposals or writes at fixed times. Only long steps have them.
 pub(crate) fn has_events(scenario: &Scenario) -> bool {
     changes_cluster(scenario) || !scenario.writes.is_empty()
 }
 
-/// Whether the cluster is another one after this scenario, so that a further step needs a new boot.
+/// Whether this scenario permanently changes the cluster, so that the next step needs a new boot.
 pub(crate) fn changes_cluster(scenario: &Scenario) -> bool {
     let FaultPlan { faults, joins, leaves, .. } = &scenario.plan;
     !faults.is_empty()
@@ -149,30 +177,32 @@ impl BootScenario {
         Self { scenario }
     }
 
-    /// Appends a finished step, and the pause in which the cluster worked off its backlog. The events of the step keep their distance from
-    /// its start.
+    /// Appends a finished step, and the pause in which the cluster worked off its backlog. Each event keeps its time
+    /// relative to the start of the step.
     pub(crate) fn add(&mut self, step: &Scenario, pause: Duration) {
-        let all = &mut self.scenario;
-        let start = all.phases.measure + step.phases.warm_up;
+        let combined = &mut self.scenario;
+        let start = combined.phases.measure + step.phases.warm_up;
         for mut fault in step.faults.iter().cloned() {
+            // Unlike other times, those of faults count from `head_start` before the measured phase.
             fault.at += start - step.phases.head_start;
-            all.faults.push(fault);
+            combined.faults.push(fault);
         }
         for mut write in step.writes.iter().cloned() {
             write.at += start;
-            all.writes.push(write);
+            combined.writes.push(write);
         }
         for mut change in step.trace.iter().cloned() {
             change.at += start;
-            all.trace.push(change);
+            combined.trace.push(change);
         }
+
         let duration = step.phases.warm_up + step.phases.measure;
-        all.stages.push(WriteStage::constant(duration, step.workload.writes_per_second));
+        combined.stages.push(WriteStage::constant(duration, step.workload.writes_per_second));
         let pause = Duration::from_millis(pause.as_millis() as u64);
         if !pause.is_zero() {
-            all.stages.push(WriteStage::constant(pause, 0.0));
+            combined.stages.push(WriteStage::constant(pause, 0.0));
         }
-        all.phases.measure += duration + pause;
+        combined.phases.measure += duration + pause;
     }
 
     /// The scenario file. `None` if no step has finished.

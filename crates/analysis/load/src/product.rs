@@ -10,8 +10,8 @@ use rumormill_protocol::Product;
 pub fn check_product(product: &Product) -> Result<(), Error> {
     let Some(library) = product.nearest_library else { return Ok(()) };
     Err(Error::BadInput(format!(
-        "users of {} cannot gossip values at a rate of their choice, so it has no load test: test the library {library} instead, with \
-         --protocol {library}",
+        "users of {} cannot gossip values at a rate of their choice, so it has no load test: test the library \
+         {library} instead, with --protocol {library}",
         product.title
     )))
 }

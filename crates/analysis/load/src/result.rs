@@ -60,8 +60,8 @@ pub struct VariantLoad {
     pub backend: BackendKind,
     /// A rate that holds, a little below the edge. 0 if no rate does.
     pub sustained_writes_per_second: f64,
-    /// The edge in writes per second. No step broke up to the first rate, and no long step was kept from the second on. Missing if the test
-    /// found no limit.
+    /// The range in which the cluster breaks, in writes per second. No step broke up to the first rate, and no long
+    /// step was kept from the second on. Missing if the test found no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub breaks_between: Option<[f64; 2]>,
     /// Whether long steps kept the limits at the sustained rate: one in real time, and three seeds in virtual time.

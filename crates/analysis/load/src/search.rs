@@ -1,7 +1,7 @@
 //! Chooses the next step from the steps so far.
 //!
-//! Short steps raise the rate until one is broken. Steps of medium length then narrow the gap to the edge. Long steps confirm a rate below
-//! the edge, because a cluster at its edge breaks sooner or later.
+//! Short steps raise the rate until one is broken. Steps of medium length then narrow the gap to the edge. Long steps
+//! confirm a rate below the edge, because a cluster at its edge breaks sooner or later.
 
 use crate::result::LoadStep;
 
@@ -18,7 +18,7 @@ const FULL_MACHINE_MARGIN: f64 = 0.6;
 /// The number of seeds that confirm an answer in virtual time.
 const SEEDS: usize = 3;
 
-/// A broken step is no bad luck if another one lies at most this factor above it.
+/// A second broken step confirms a broken rate if its rate is at most this factor higher.
 const WITNESS_FACTOR: f64 = 1.25;
 
 /// The lowest rate of any test, in writes per second. A step has only six writes then.
@@ -36,6 +36,9 @@ const AIMED_USE: f64 = 1.15;
 
 /// A short step does not show whether a resource with this use or more holds out.
 const DOUBTFUL_USE: f64 = 0.9;
+
+/// Absorbs floating-point errors when rates are rounded or compared.
+const ROUNDING_TOLERANCE: f64 = 1e-9;
 
 /// The next step.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -66,7 +69,7 @@ impl NextStep {
 
 /// A finished step.
 #[derive(Clone, Copy, Debug)]
-struct Tried {
+struct FinishedStep {
     step: NextStep,
     is_kept: bool,
     /// The use of the busiest link or CPU, from 0 to 1. `None` if neither has a limit.
@@ -81,7 +84,7 @@ pub(crate) struct RateSearch {
     is_simulated: bool,
     /// The answer as a share of the highest kept rate.
     margin: f64,
-    tried: Vec<Tried>,
+    tried: Vec<FinishedStep>,
 }
 
 impl RateSearch {
@@ -102,7 +105,7 @@ impl RateSearch {
         {
             self.margin = FULL_MACHINE_MARGIN;
         }
-        self.tried.push(Tried { step, is_kept: outcome.kept, busiest_use });
+        self.tried.push(FinishedStep { step, is_kept: outcome.kept, busiest_use });
     }
 
     /// `None` if the search has ended.
@@ -134,9 +137,10 @@ impl RateSearch {
         })
     }
 
-    /// The highest kept rate below all broken ones, and the lowest broken rate above all kept ones. Short steps keep too much to count.
+    /// The highest kept rate below all broken rates, and the lowest broken rate above all kept rates. Kept short
+    /// steps do not count, because they can miss an overload.
     pub(crate) fn edge(&self) -> Option<[f64; 2]> {
-        let is_thorough = |tried: &Tried| tried.step.length != StepLength::Short;
+        let is_thorough = |tried: &FinishedStep| tried.step.length != StepLength::Short;
         let kept = self
             .tried
             .iter()
@@ -163,7 +167,7 @@ impl RateSearch {
         self.broken().reduce(f64::min)
     }
 
-    fn at(&self, rate: f64) -> impl DoubleEndedIterator<Item = &Tried> {
+    fn at(&self, rate: f64) -> impl DoubleEndedIterator<Item = &FinishedStep> {
         self.tried.iter().filter(move |tried| tried.step.rate == rate)
     }
 
@@ -173,7 +177,7 @@ impl RateSearch {
         rates.filter(|rate| self.at(*rate).next_back().is_some_and(|last| !last.is_kept))
     }
 
-    fn highest_kept(&self, counts: impl Fn(&Tried) -> bool) -> Option<f64> {
+    fn highest_kept(&self, counts: impl Fn(&FinishedStep) -> bool) -> Option<f64> {
         let broken = self.lowest_broken().unwrap_or(f64::INFINITY);
         self.tried
             .iter()
@@ -184,28 +188,30 @@ impl RateSearch {
 
     /// The next step below the lowest broken rate, before any long step. `None` if no rate is kept.
     fn narrow(&self, broken: f64) -> Option<(f64, StepLength)> {
-        let is_short = |tried: &Tried| tried.step.length == StepLength::Short;
+        let is_short = |tried: &FinishedStep| tried.step.length == StepLength::Short;
         let kept = self.highest_kept(|tried| {
             !(is_short(tried) && tried.busiest_use.is_some_and(|share| share >= DOUBTFUL_USE))
         });
         let closer = kept.map_or_else(|| self.below(broken, 1.0 / RISE_MAX), |kept| between(kept, broken));
         let has_witness = self.broken().filter(|rate| *rate <= WITNESS_FACTOR * broken).count() > 1;
         let unproven = kept.filter(|kept| self.at(*kept).all(is_short));
-        match closer.or(unproven).or((!has_witness).then_some(broken)) {
+        match closer.or(unproven) {
             Some(rate) => Some((rate, StepLength::Medium)),
+            None if !has_witness => Some((broken, StepLength::Medium)),
             None => Some((rounded(kept? * self.margin), StepLength::Long)),
         }
     }
 
-    /// At most this share of a broken rate. `None` if the search gives up: at 1 write/s, or at a tenth of a low rate that was first or kept.
+    /// A rate that is at most `share` times the broken rate. `None` if the search gives up: at 1 write/s, or at a
+    /// tenth of the first or lowest kept rate if that is less.
     fn below(&self, broken: f64, share: f64) -> Option<f64> {
         let kept = self.tried.iter().filter(|tried| tried.is_kept).map(|tried| tried.step.rate);
         let lowest = rounded(kept.fold(self.first_rate, f64::min) / 10.0).clamp(RATE_MIN, 1.0);
-        (broken > lowest).then(|| to_two_digits(broken * share + 1e-9, f64::floor).max(lowest))
+        (broken > lowest).then(|| to_two_digits(broken * share + ROUNDING_TOLERANCE, f64::floor).max(lowest))
     }
 
     /// The rate of the next long step.
-    fn confirm(&self, last: &Tried, broken: Option<f64>) -> Option<f64> {
+    fn confirm(&self, last: &FinishedStep, broken: Option<f64>) -> Option<f64> {
         match self.answer() {
             answer if last.is_kept && answer != Some(last.step.rate) => Some(last.step.rate),
             // A fast descent can have gone too far.
@@ -222,7 +228,7 @@ impl RateSearch {
 /// The rate in the middle of a kept and a broken one. `None` if they are close enough.
 fn between(kept: f64, broken: f64) -> Option<f64> {
     let middle = rounded((kept * broken).sqrt());
-    (broken / kept > PRECISION + 1e-9 && kept < middle && middle < broken).then_some(middle)
+    (broken / kept > PRECISION + ROUNDING_TOLERANCE && kept < middle && middle < broken).then_some(middle)
 }
 
 pub(crate) fn rounded(rate: f64) -> f64 {

@@ -46,7 +46,7 @@ pub(crate) struct Stepper {
     /// The shortcuts of real nodes in the step with the most of them.
     pub(crate) shortcuts: Vec<Shortcut>,
     /// The reason of each broken step that the harness has spoiled.
-    spoilers: Vec<String>,
+    spoiled_reasons: Vec<String>,
 }
 
 /// A step of the search, or a probe.
@@ -77,7 +77,7 @@ impl Stepper {
             invalid_reasons: Vec::new(),
             value_warnings: Vec::new(),
             shortcuts: Vec::new(),
-            spoilers: Vec::new(),
+            spoiled_reasons: Vec::new(),
         }
     }
 
@@ -89,7 +89,7 @@ impl Stepper {
     /// The cluster that the next step needs. `None` if the test has ended.
     pub(crate) fn next_cluster(&self) -> Option<Scenario> {
         let Trial { step, relief, .. } = self.next_trial()?;
-        let cluster = self.plan.cluster(step);
+        let cluster = self.plan.cluster_scenario(step);
         Some(relief.map(|relief| relieved(&cluster, relief)).unwrap_or(cluster))
     }
 
@@ -110,8 +110,8 @@ impl Stepper {
 
     /// The sentences about spoiled steps, if there were any.
     pub(crate) fn spoiled_note(&self) -> Option<String> {
-        let reason = self.spoilers.last()?;
-        Some(match self.spoilers.len() {
+        let reason = self.spoiled_reasons.last()?;
+        Some(match self.spoiled_reasons.len() {
             1 => format!("One step was spoiled, and was repeated. {reason}"),
             steps @ ..=REPEATS_MAX => format!("{steps} steps were spoiled, and were repeated. {reason}"),
             steps => format!("{steps} steps were spoiled, so the answer can be too low. {reason}"),
@@ -125,9 +125,10 @@ impl Stepper {
         }
         self.value_warnings =
             result.verdict.warnings.iter().filter(|warning| warning.is_about_values()).cloned().collect();
-        for reason in
-            result.verdict.reasons.iter().filter(|_| result.verdict.status == VerdictStatus::Invalid)
-        {
+        if result.verdict.status != VerdictStatus::Invalid {
+            return;
+        }
+        for reason in &result.verdict.reasons {
             if !self.invalid_reasons.contains(reason) {
                 self.invalid_reasons.push(reason.clone());
             }
@@ -136,7 +137,7 @@ impl Stepper {
 
     fn next_trial(&self) -> Option<Trial> {
         if let Some(step) = self.search.next() {
-            return Some(Trial { step, relief: None, scenario: self.plan.step(step, self.latency) });
+            return Some(Trial { step, relief: None, scenario: self.plan.step_scenario(step, self.latency) });
         }
         let broken = self.lowest_broken()?;
         let Diagnosis::Needs(relief, rate) = broken.diagnose(&self.probes) else { return None };
@@ -157,7 +158,7 @@ impl Stepper {
         tracing::info!(variant = self.name, problems = ?row.problems, "{}", row.summary());
         progress.say(&format!("{} at {}", self.label(relief), row.summary()));
         if let Some(relief) = relief {
-            // No resource helps against a limit that is no latency.
+            // More resources help only against overload, so the probe ignores other breaches.
             self.probes.push(Probe {
                 relief,
                 offered_per_second: step.rate,
@@ -166,15 +167,17 @@ impl Stepper {
             });
             return false;
         }
-        let stays = (row.kept || row.recovery_us.is_some())
+        let is_reusable = (row.kept || row.recovery_us.is_some())
             && !(self.plan.is_simulated
                 || changes_cluster(&scenario)
                 || scenario.node.traits.accumulates_writes);
-        if let Some(reason) = spoiled_by(result).filter(|_| !row.kept) {
+        if !row.kept
+            && let Some(reason) = spoiled_by(result)
+        {
             progress.say(&format!("This step is spoiled. {reason}"));
-            self.spoilers.push(reason);
-            if self.spoilers.len() <= REPEATS_MAX {
-                return stays && result.verdict.status != VerdictStatus::Invalid;
+            self.spoiled_reasons.push(reason);
+            if self.spoiled_reasons.len() <= REPEATS_MAX {
+                return is_reusable && result.verdict.status != VerdictStatus::Invalid;
             }
         }
         if !row.kept {
@@ -188,7 +191,7 @@ impl Stepper {
             self.shortcuts.clone_from(&result.shortcuts);
         }
         self.note_verdict(result);
-        stays
+        is_reusable
     }
 
     fn label(&self, relief: Option<Relief>) -> String {
@@ -228,7 +231,12 @@ impl Steps for Stepper {
             .last_mut()?
             .add(&scenario, recovery_us.map_or(scenario.phases.cool_down, Duration::from_micros));
         match trial {
-            Some(trial) => self.record(trial, finished, progress).then_some(())?,
+            Some(trial) => {
+                let is_reusable = self.record(trial, finished, progress);
+                if !is_reusable {
+                    return None;
+                }
+            }
             None if self.steps.is_empty() || self.plan.is_simulated => self.note_latency(finished),
             None => {}
         }

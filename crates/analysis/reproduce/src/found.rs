@@ -97,11 +97,12 @@ pub struct LibraryFinding {
     answer: KeptAnswer,
 }
 
-/// Searches for the smallest fault of these libraries. Without names, it takes all that can run here. `each` receives each finding as soon as it
-/// exists.
+/// Searches for the smallest fault of these libraries. Without names, it takes all that can run here. `each` receives
+/// each finding as soon as it exists.
 ///
 /// # Errors
-/// If a named library is unknown or cannot run, the store cannot be used, a search or `each` fails, or the user interrupts the search.
+/// If a named library is unknown or cannot run, the store cannot be used, a search or `each` fails, or the user
+/// interrupts the search.
 pub fn search(
     names: &[String],
     store: &Store,
@@ -216,7 +217,8 @@ impl HuntedLibrary {
         serde_json::from_str(&text).map(Some).map_err(problem)
     }
 
-    /// Searches with the library's own code, and with the simulated protocol. Also returns the scenario of the own code's smallest fault.
+    /// Searches with the library's own code, and with the simulated protocol. Also returns the scenario of the own
+    /// code's smallest fault.
     fn search(
         &self,
         registry: &Registry,
@@ -320,12 +322,14 @@ impl Weakness {
 pub fn section(findings: &[LibraryFinding]) -> String {
     let mut text = format!(
         "## {TITLE}\n\n\
-         `rumormill hunt` looked for the worst failure of a cluster of {NODES} nodes, and for the smallest fault that causes it. Each library ran \
-         its own code in virtual time ([library.md](../guide/library.md)). The last column has the simulated protocol of rumormill. \
-         [found.md](found.md) explains the finds.\n\n\
+         `rumormill hunt` looked for the worst failure of a cluster of {NODES} nodes, and for the smallest fault \
+         that causes it. Each library ran its own code in virtual time ([library.md](../guide/library.md)). \
+         The last column has the simulated protocol of rumormill. [found.md](found.md) explains the finds.\n\n\
          The rows have no order. Their failures differ, and rates from 20 seeds are rough: 9 and 14 can differ by chance. \
-         The summary names a library only if its search was clean, with the same cluster, faults and invariants as the others.\n\n\
-         `rumormill reproduce found NAME` repeats a row, and tells how to build the library. `scenarios/league/found.toml` has all versions and settings.\n\n\
+         The summary names a library only if its search was clean, with the same cluster, faults and invariants as \
+         the others.\n\n\
+         `rumormill reproduce found NAME` repeats a row, and tells how to build the library. \
+         `scenarios/league/found.toml` has all versions and settings.\n\n\
          | library | smallest fault with its own code | simulated |\n|---|---|---|\n"
     );
     for LibraryFinding { library, answer } in findings {
@@ -341,8 +345,8 @@ pub fn section(findings: &[LibraryFinding]) -> String {
             Some(format!("- **{}**: {}\n", library.name, library.reason.as_ref()?))
         })
         .collect();
-    text += "\nIn all rows, the network, the clock and the random numbers are those of rumormill. An adapter of rumormill starts the nodes, and \
-             reports their state. These parts also matter:\n\n";
+    text += "\nIn all rows, the network, the clock and the random numbers are those of rumormill. \
+             An adapter of rumormill starts the nodes, and reports their state. These parts also matter:\n\n";
     text.extend(findings.iter().map(|finding| finding.library.conditions()));
     if !reasons.is_empty() {
         text += &format!("\nBoth columns can differ for these reasons:\n\n{}", reasons.concat());

@@ -64,8 +64,8 @@ impl Selection {
     }
 }
 
-/// Answers these questions, or all if there are none. A question can be a scenario file of the user. `each` receives each ranking as soon as
-/// it exists.
+/// Answers these questions, or all if there are none. A question can be a scenario file of the user. `each` receives
+/// each ranking as soon as it exists.
 ///
 /// # Errors
 /// If a question or a protocol is unknown, the store cannot be used, a run or `each` fails, or the user interrupts the runs.

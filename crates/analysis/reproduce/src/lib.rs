@@ -4,7 +4,8 @@
 //! - [`league`] ranks several libraries in the same scenarios.
 //! - [`found`] searches for the smallest fault that breaks each library.
 //!
-//! Each takes minutes, so it passes each answer to a callback as soon as it exists. A [`Store`] keeps the measured metrics, or has earlier ones.
+//! Each takes minutes, so it passes each answer to a callback as soon as it exists. A [`Store`] keeps the measured
+//! metrics, or has earlier ones.
 
 pub mod found;
 pub mod league;

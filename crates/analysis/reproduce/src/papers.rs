@@ -17,8 +17,10 @@ use crate::{
 
 /// The text below the title of docs/results/papers.md.
 const INTRODUCTION: &str = "\
-`rumormill reproduce NAME` repeats one of these results in the simulator, in at most 3 minutes on 2 cores. Only valkey-failover needs 8
-minutes. `scenarios/papers` has a file for each. The interval is that of the mean over repetitions with different seeds. `within` means that
+`rumormill reproduce NAME` repeats one of these results in the simulator, in at most 3 minutes on 2 cores. \
+Only valkey-failover needs 8
+minutes. `scenarios/papers` has a file for each. \
+The interval is that of the mean over repetitions with different seeds. `within` means that
 the mean differs by at most the tolerance. `differs` means that it differs for the reason below the table.
 
 `rumormill reproduce --all --kept bench-results/papers --markdown` makes this page from kept runs.";
@@ -40,9 +42,9 @@ struct PaperHead {
 impl PaperFile {
     fn new(name: &str, text: &str) -> Result<Self, Error> {
         let head = toml::from_str(text).map_err(|error| {
-            let line = error.span().map_or(0, |span| span.start);
+            let offset = error.span().map_or(0, |span| span.start);
             let why = error.message();
-            let line = 1 + text.bytes().take(line).filter(|byte| *byte == b'\n').count();
+            let line = 1 + text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
             Error::BadInput(format!("{name}, line {line}: {why}"))
         })?;
         Ok(Self { name: name.to_owned(), text: text.to_owned(), head })
@@ -69,7 +71,7 @@ impl PaperFile {
             rumormill_epidemic::experiment(&scenario)
                 .unwrap_or_else(|| rumormill_sim::simulated(scenario, registry))
         })?;
-        // An unknown metric should not cost minutes.
+        // Check the metrics and cells first, because the runs take minutes.
         self.head
             .paper
             .compare(&plan.index())
@@ -99,17 +101,17 @@ pub fn list() -> Result<Vec<Listed>, Error> {
     Ok(list)
 }
 
-/// Repeats the results with these names, or all that this program can measure if there are no names. A name can be a scenario file of the
-/// user. `each` receives each result as soon as it exists.
+/// Repeats the results with these names, or all that this program can measure if there are no names. A name can be a
+/// scenario file of the user. `on_result` receives each result as soon as it exists.
 ///
 /// # Errors
-/// If a name is unknown, the store cannot be used, a run or `each` fails, or the user interrupts the runs.
+/// If a name is unknown, the store cannot be used, a run or `on_result` fails, or the user interrupts the runs.
 pub fn reproduce(
     names: &[String],
     store: &Store,
     registry: &Registry,
     progress: &mut dyn SweepProgress,
-    mut each: impl FnMut(&Reproduction) -> Result<(), Error>,
+    mut on_result: impl FnMut(&Reproduction) -> Result<(), Error>,
 ) -> Result<Vec<Reproduction>, Error> {
     let wants_all = names.is_empty();
     let mut sources = Vec::new();
@@ -127,13 +129,14 @@ pub fn reproduce(
     for (source, directory) in sources.into_iter().zip(directories) {
         let Some(index) = metrics(&source, wants_all, store, registry, progress)? else { continue };
         let PaperFile { name, head: PaperHead { protocol, paper }, text } = source;
-        let is_epidemic = index.is_epidemic();
-        let protocol = protocol.filter(|_| !is_epidemic);
-        let protocol =
-            protocol.unwrap_or_else(|| if is_epidemic { "epidemic" } else { RUMORMILL }.to_owned());
+        let protocol = if index.is_epidemic() {
+            "epidemic".to_owned()
+        } else {
+            protocol.unwrap_or_else(|| RUMORMILL.to_owned())
+        };
         let comparisons = paper.compare(&index).map_err(Error::bad_input)?;
         let result = Reproduction { name, protocol, paper, comparisons };
-        each(&result)?;
+        on_result(&result)?;
         if let Some(directory) = directory {
             keep(&directory, &index, &text)?;
         }

@@ -12,7 +12,7 @@ use rumormill_protocol::{
 use rumormill_report::{
     Index, Table,
     estimates::{Estimate, VariantRuns, cells},
-    last,
+    last_key_segment,
     markup::{escape, line},
 };
 use serde::Deserialize;
@@ -169,7 +169,7 @@ impl Published {
         } else {
             Agreement::Outside
         };
-        let is_usual = agreement == Agreement::Within && tolerance <= TOLERANCE;
+        let is_within_default_tolerance = agreement == Agreement::Within && tolerance <= TOLERANCE;
         let (published, within) = match target {
             Target::Near(value) => (unit.show(value), format!(" {}", units::percent(tolerance))),
             Target::AtMost(most) => (format!("≤ {}", unit.show(most)), String::new()),
@@ -191,7 +191,7 @@ impl Published {
             measured: measured.map_or_else(|| NO_VALUE.to_owned(), |measured| measured.shown(unit)),
             interval: measured.and_then(|measured| measured.ends(unit)).unwrap_or_default(),
             verdict,
-            because: self.because.clone().filter(|_| !is_usual),
+            because: if is_within_default_tolerance { None } else { self.because.clone() },
             agreement,
         })
     }
@@ -205,7 +205,10 @@ fn estimate(
 ) -> Option<Estimate> {
     let mut estimates = Vec::new();
     for row in cells.iter().flatten().filter(|row| fits(row.cell_settings(), wanted)) {
-        estimates.push(row.estimate(&metric.path).filter(|_| row.is_valid())?);
+        if !row.is_valid() {
+            return None;
+        }
+        estimates.push(row.estimate(&metric.path)?);
     }
     Estimate::mean(&estimates)
 }
@@ -215,12 +218,13 @@ fn fits<'a>(cell: impl Iterator<Item = (&'a str, &'a str)>, wanted: &BTreeMap<St
     let cell: Vec<_> = cell.collect();
     wanted.iter().all(|(name, value)| {
         let value = text(value);
-        cell.iter().any(|(key, own)| (key == name || last(key) == name) && *own == value)
+        cell.iter().any(|(key, own)| (key == name || last_key_segment(key) == name) && *own == value)
     })
 }
 
 fn cell_label(cell: &BTreeMap<String, Value>) -> String {
-    let pairs: Vec<_> = cell.iter().map(|(key, value)| format!("{} {}", last(key), text(value))).collect();
+    let pairs: Vec<_> =
+        cell.iter().map(|(key, value)| format!("{} {}", last_key_segment(key), text(value))).collect();
     pairs.join(", ")
 }
 

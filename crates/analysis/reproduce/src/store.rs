@@ -23,7 +23,7 @@ pub struct Store {
 }
 
 impl Store {
-    /// Claims the directory of each result below --out. An unusable one should not cost minutes.
+    /// Claims the directory of each result below --out, so that an unusable directory fails before the runs.
     pub(crate) fn directories(&self, names: &[String]) -> Result<Vec<Option<RunDirectory>>, Error> {
         let existing = if self.overwrite { Existing::Overwrite } else { Existing::Refuse };
         let mut directories = Vec::new();
@@ -70,7 +70,8 @@ impl Store {
         Ok(Some(result))
     }
 
-    /// The runs that --out has for a result, if only the libraries with these `protocols` are measured again. Otherwise there are none.
+    /// The runs that --out has for a result, if only the libraries with these `protocols` are measured again.
+    /// Otherwise there are none.
     pub(crate) fn earlier_runs(
         &self,
         name: &str,
@@ -128,7 +129,8 @@ pub(crate) fn keep(directory: &RunDirectory, index: &Index, scenario: &str) -> R
     directory.write(SCENARIO, scenario.as_bytes())
 }
 
-/// Whether the metrics in a directory come from the settings of this scenario file. Libraries with the `ignored` protocols can differ.
+/// Whether the metrics in a directory come from the settings of this scenario file. Libraries with the `ignored`
+/// protocols can differ.
 fn has_scenario(place: &Path, scenario: &str, ignored: &[String]) -> bool {
     let measured = read_text_inside(place, SCENARIO).unwrap_or_default();
     settings(&measured, ignored) == settings(scenario, ignored)

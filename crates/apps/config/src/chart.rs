@@ -16,7 +16,8 @@ const SHARED_TABLES: [&str; 2] = ["global", "defaults"];
 /// The names of a product's charts. `{}` stands for the name of the product.
 const CHART_NAMES: [&str; 5] = ["{}", "{}-distributed", "{}-simple-scalable", "{}-cluster", "grafana-{}"];
 
-/// The charts that contain the chart of a product under its name. Any other table around it can be a sidecar, or another service with its own copy.
+/// The charts that contain the chart of a product under its name. Any other table around it can be a sidecar, or
+/// another service with its own copy.
 const UMBRELLA_CHARTS: [&str; 4] = ["kube-prometheus-stack", "prometheus", "loki-stack", "lgtm-distributed"];
 
 /// Whether the table with this dotted path describes the product.

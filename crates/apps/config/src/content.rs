@@ -70,8 +70,10 @@ pub(crate) fn documents(text: &str, format: FileFormat) -> Result<Vec<Tree>, Syn
         FileFormat::Lines => lines::parse(text).map(|tree| vec![tree]),
     };
     documents.map_err(|error| {
-        let variable =
-            template::first_variable(text).filter(|_| matches!(format, FileFormat::Hcl | FileFormat::Json));
+        let variable = match format {
+            FileFormat::Hcl | FileFormat::Json => template::first_variable(text),
+            FileFormat::Yaml | FileFormat::Lines => None,
+        };
         template::first_mark(text).or(variable).map_or(error, template::error)
     })
 }

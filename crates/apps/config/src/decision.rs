@@ -64,7 +64,8 @@ impl Decider<'_> {
             }
             used_variables.extend(readings.into_iter().flat_map(|reading| reading.variables));
         }
-        let region = self.region(&findings).filter(|_| winners.iter().any(|winner| winner.setting == "name"));
+        let has_name = winners.iter().any(|winner| winner.setting == "name");
+        let region = if has_name { self.region(&findings) } else { None };
         for candidate in &findings.candidates {
             let Candidate { location, name, .. } = candidate;
             match candidate.status {
@@ -78,7 +79,7 @@ impl Decider<'_> {
                 }
                 Status::Unsimulated => {
                     report.add(Outcome::Unsimulated, *location, name.clone());
-                    self.keep(candidate, &findings, &mut user_config);
+                    self.store_unsimulated(candidate, &findings, &mut user_config);
                 }
                 Status::Unknown | Status::Misplaced
                     if used_variables.iter().any(|variable| variable.name == *name) => {}
@@ -118,7 +119,9 @@ impl Decider<'_> {
         let candidates: Vec<_> = findings.candidates.iter().filter(is_of_key).collect();
         let mut readings = Vec::new();
         let Some(last) = candidates.last() else { return Ok(readings) };
-        if let Some(preset) = key.preset.filter(|_| !key.applies(self.product.preset(self.preset))) {
+        if let Some(preset) = key.preset
+            && !key.applies(self.product.preset(self.preset))
+        {
             for Candidate { location, name, .. } in candidates {
                 report.add(
                     Outcome::Unused,
@@ -176,8 +179,8 @@ impl Decider<'_> {
         last.text().is_some_and(is_plain).then_some(last)
     }
 
-    /// Keeps a value that the model lacks for the lines that rumormill prints.
-    fn keep(&self, candidate: &Candidate, findings: &Findings, user_config: &mut UserConfig) {
+    /// Stores a value that is not simulated, so that the printed configuration lines can repeat it.
+    fn store_unsimulated(&self, candidate: &Candidate, findings: &Findings, user_config: &mut UserConfig) {
         let Some((path, default)) = self.product.required.iter().find(|(path, _)| *path == candidate.path)
         else {
             let is_in_section = Reader::of(self.product).in_section(&candidate.path).is_some();
@@ -189,7 +192,7 @@ impl Decider<'_> {
             .variables
             .expand(text, candidate.component)
             .map_or_else(|_| text.to_owned(), |expanded| expanded.text);
-        let typed = text.parse().ok().filter(|_| !matches!(default, SettingValue::Name(_)));
+        let typed = if matches!(default, SettingValue::Name(_)) { None } else { text.parse().ok() };
         user_config.required.insert(path, typed.unwrap_or(Json::String(text)));
     }
 

@@ -27,7 +27,10 @@ pub enum ConfigError {
     #[error("has no effect, because {0} has no gossip settings: leave this option out")]
     NoSettings(&'static str),
     /// The file is not the product's own file, no Helm values, and no plain file.
-    #[error("{file} {kind}: extract {}, or write the flags and variables of {title} into a plain file, one on each line", .kind.own_file(.title))]
+    #[error(
+        "{file} {kind}: extract {}, or write the flags and variables of {title} into a plain file, one on each line",
+        .kind.own_file(.title)
+    )]
     Refused {
         /// The name of the file.
         file: String,

@@ -1,23 +1,23 @@
-//! Reads HCL 1, the language of Consul's configuration files, and JSON, which has the same structure. The Rust crates for HCL read
-//! version 2. They refuse files that Consul accepts, such as `acl = { tokens { agent = "..." } }`.
+//! Reads HCL 1, the language of Consul's configuration files, and JSON, which has the same structure. The Rust crates
+//! for HCL read version 2. They refuse files that Consul accepts, such as `acl = { tokens { agent = "..." } }`.
 
 use crate::tree::{DEPTH_MAX, Entry, SyntaxError, Text, Tree};
 
 /// Returns the table at the top level. An error names the line.
 pub(crate) fn parse(text: &str) -> Result<Tree, SyntaxError> {
-    let mut reader = HclParser { rest: text, line: 1, depth: 0, is_json: false };
-    reader.skip();
-    reader.is_json = reader.peek() == Some('{');
-    if reader.is_json {
-        reader.next();
-        let entries = reader.entries(Some('}'))?;
-        reader.skip();
-        return match reader.peek() {
+    let mut parser = HclParser { rest: text, line: 1, depth: 0, is_json: false };
+    parser.skip();
+    parser.is_json = parser.peek() == Some('{');
+    if parser.is_json {
+        parser.next();
+        let entries = parser.entries(Some('}'))?;
+        parser.skip();
+        return match parser.peek() {
             None => Ok(Tree::Table(entries)),
-            Some(_) => Err(reader.error("there is text after the last }: remove it")),
+            Some(_) => Err(parser.error("there is text after the last }: remove it")),
         };
     }
-    reader.entries(None).map(Tree::Table)
+    parser.entries(None).map(Tree::Table)
 }
 
 struct HclParser<'a> {

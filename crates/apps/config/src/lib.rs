@@ -1,9 +1,10 @@
 //! The readers of `--config`. They take the gossip settings of a product, such as Consul, Loki or Redis. They read the
 //! product's own file, Helm values, and a plain file of flags or variables.
 //!
-//! Start at [`apply`]. `content` parses a file or refuses it, and `scan` lists its assignments. `candidate` keeps those about gossip, and
-//! `decision` chooses the values. Each protocol declares the keys of its products ([`Product`]), and `readers` has their other rules.
-//! [`UserConfig`] writes the lines that change a setting in the product.
+//! Start at [`apply`]. `content` parses a file or refuses it, and `scan` lists its assignments. `candidate` keeps
+//! those about gossip, and `decision` chooses the values. Each protocol declares the keys of its products
+//! ([`Product`]), and `readers` has their other rules. [`UserConfig`] writes the lines that change a setting in the
+//! product.
 
 mod candidate;
 mod chart;
@@ -48,7 +49,8 @@ pub struct ConfigFile {
 /// Applies the gossip settings of the files to a scenario that names their product. Later files win.
 ///
 /// # Errors
-/// If the scenario names no product with such files, if a file is damaged or of another kind, or if a gossip setting has no usable value.
+/// If the scenario names no product with such files, if a file is damaged or of another kind, or if a gossip setting
+/// has no usable value.
 pub fn apply(
     builder: &mut ScenarioBuilder,
     files: &[ConfigFile],

@@ -1,4 +1,5 @@
-//! Recognises names that rumormill does not read, although users can expect an effect. They get a warning, and never give a value.
+//! Recognises names that rumormill does not read, although users can expect an effect. They get a warning, and never
+//! give a value.
 
 use rumormill_protocol::{Notation, Product};
 
@@ -55,8 +56,10 @@ impl SettingNames {
                 exact.extend(names);
                 continue;
             }
-            let own_name = Some(key.setting).filter(|name| name.len() >= DISTINCT_LETTERS_MIN);
-            similar.extend(names.chain(own_name).map(letters));
+            similar.extend(names.map(letters));
+            if key.setting.len() >= DISTINCT_LETTERS_MIN {
+                similar.push(letters(key.setting));
+            }
         }
         Self { exact, similar }
     }
@@ -86,7 +89,8 @@ impl SettingNames {
     }
 }
 
-/// The part of a dotted path that identifies the setting, such as `zone_aware_routing` of `memberlist.zone_aware_routing.enabled`.
+/// The part of a dotted path that identifies the setting, such as `zone_aware_routing` of
+/// `memberlist.zone_aware_routing.enabled`.
 fn distinct_part(path: &str) -> Option<&str> {
     path.rsplit('.').find(|part| !COMMON_WORDS.contains(&part.trim_start_matches('-')))
 }

@@ -1,4 +1,5 @@
-//! The ways in which products read their configuration. A [`Product`] declares its keys, and a [`Reader`] adds all that only reading needs.
+//! The ways in which products read their configuration. A [`Product`] declares its keys, and a [`Reader`] adds the
+//! rules for reading them.
 //!
 //! A new reader is one module in `readers/`, and one line in [`READERS`].
 
@@ -42,27 +43,28 @@ pub(crate) struct Reader {
     pub(crate) products: &'static [&'static str],
     /// The extensions of the files that count in a directory.
     pub(crate) extensions: &'static [&'static str],
-    /// The ends of the names of files in a directory that have such an extension, but do not count.
+    /// The suffixes of files in a directory that are skipped despite their extension.
     pub(crate) skipped_files: &'static [&'static str],
-    /// The tables of Helm values that describe processes of the product, separated by spaces. Other tables describe other services.
+    /// The tables of Helm values that describe processes of the product, separated by spaces. Other tables describe
+    /// other services.
     pub(crate) components: &'static str,
     /// The keys of Helm values, the flags and the variables whose value is a whole file of the product.
     pub(crate) file_holders: &'static [&'static str],
-    /// The beginnings of the variables that hold flags, besides the name of the product. `JVM_` stands for `JVM_OPTS`, for example.
+    /// The prefixes of variables that hold flags, besides the product's name. For example, `JVM_` matches `JVM_OPTS`.
     pub(crate) flag_holders: &'static [&'static str],
     /// Other names of keys and tables. If Helm values have a setting twice, the later alias wins.
     pub(crate) aliases: &'static [Alias],
-    /// The beginnings of all names that belong to gossip. An unknown name with such a beginning is reported.
+    /// The prefixes of all gossip settings. An unknown name with such a prefix is reported.
     pub(crate) sections: &'static [&'static str],
     /// Whether the product has a file only for gossip. All its keys then count as a section.
     pub(crate) is_all_gossip: bool,
-    /// The settings in the sections that the model lacks. They are without the beginning of their section, and separated by spaces.
+    /// The settings in the sections that are not simulated, without the section's prefix and separated by spaces.
     pub(crate) unsimulated: &'static str,
     /// The whole names of further settings for gossip that the model lacks, separated by spaces.
     pub(crate) unsimulated_elsewhere: &'static str,
     /// The settings outside the sections whose value can make the simulation wrong.
     pub(crate) caveats: &'static [Caveat],
-    /// Whether the product reads keys in any case.
+    /// Whether the product's keys are case-insensitive.
     pub(crate) ignores_case: bool,
     /// Whether an unknown key in a section is an error. This fits only if all versions of the product have the same keys.
     pub(crate) refuses_unknown: bool,
@@ -197,11 +199,11 @@ impl Reader {
         if self.ignores_case { one.eq_ignore_ascii_case(other) } else { one == other }
     }
 
-    /// The part of a path after the beginning of its section. `None` outside the sections.
+    /// The part of a path after the prefix of its section. `None` outside the sections.
     pub(crate) fn in_section<'a>(&self, path: &'a str) -> Option<&'a str> {
         self.sections.iter().find_map(|section| {
-            let (beginning, rest) = one_dash(path).split_at_checked(one_dash(section).len())?;
-            self.is_same(beginning, section).then_some(rest)
+            let (prefix, rest) = one_dash(path).split_at_checked(one_dash(section).len())?;
+            self.is_same(prefix, section).then_some(rest)
         })
     }
 

@@ -29,13 +29,14 @@ pub(crate) enum Warning {
     )]
     AmbiguousVariable(String),
     #[display(
-        "MetalLB does not start without a duration, and takes other missing keys as 0 or false. The simulation uses memberlist's defaults for {}.",
+        "MetalLB does not start without a duration, and takes other missing keys as 0 or false. \
+         The simulation uses memberlist's defaults for {}.",
         _0.join(", ")
     )]
     MetallbLacksKeys(Vec<&'static str>),
     #[display(
-        "Weaviate joins again after a partition only with {}, which the files lack. The simulation assumes the values of its Helm chart. \
-         Without the chart, add --set node.rejoin_interval=0s.",
+        "Weaviate joins again after a partition only with {}, which the files lack. \
+         The simulation assumes the values of its Helm chart. Without the chart, add --set node.rejoin_interval=0s.",
         _0.join(" and ")
     )]
     WeaviateLacksVariables(Vec<&'static str>),

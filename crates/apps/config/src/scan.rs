@@ -140,9 +140,9 @@ impl Scanner<'_> {
     }
 
     fn holds_flags(&self, variable: &str) -> bool {
-        let own = format!("{}_", self.product.name.to_ascii_uppercase());
-        let mut beginnings = self.reader.flag_holders.iter().copied().chain([own.as_str()]);
-        let rest = beginnings.find_map(|beginning| variable.strip_prefix(beginning)).unwrap_or(variable);
+        let product_prefix = format!("{}_", self.product.name.to_ascii_uppercase());
+        let mut prefixes = self.reader.flag_holders.iter().copied().chain([product_prefix.as_str()]);
+        let rest = prefixes.find_map(|prefix| variable.strip_prefix(prefix)).unwrap_or(variable);
         FLAG_HOLDERS.contains(&rest.trim_start_matches("EXTRA_").trim_start_matches("CUSTOM_"))
     }
 

@@ -17,7 +17,8 @@ pub(crate) fn has_mark(text: &str) -> bool {
     MARKS.iter().any(|mark| text.contains(mark))
 }
 
-/// The first line with a placeholder or a statement, from 1. Consul and Nomad read addresses such as `{{ GetPrivateIP }}` themselves.
+/// The first line with a placeholder or a statement, from 1. Consul and Nomad read addresses such as `{{ GetPrivateIP
+/// }}` themselves.
 pub(crate) fn first_mark(text: &str) -> Option<usize> {
     first_line(text, |line| has_mark(line) && !line.contains("{{ Get") && !line.contains("{{Get"))
 }

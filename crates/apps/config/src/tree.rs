@@ -29,7 +29,7 @@ pub(crate) struct Text {
     pub(crate) line: usize,
     /// Whether each line of the content is one line of the file. Folded texts and those with `\n` have other line breaks.
     pub(crate) keeps_lines: bool,
-    /// Whether it is a scalar of YAML without quotation marks. Its content then decides whether it is a number, a flag or missing.
+    /// Whether it is an unquoted YAML scalar. The content of such a scalar decides its type: number, flag or null.
     pub(crate) is_plain: bool,
 }
 

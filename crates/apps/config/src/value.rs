@@ -15,6 +15,9 @@ use crate::{
     variables::{Expanded, Undefined, UsedVariable, Variables},
 };
 
+/// A name needs this number of digits to tell the nodes apart.
+const NAME_DIGITS_MIN: usize = 4;
+
 /// The value of one candidate.
 pub(crate) struct Reading {
     pub(crate) effect: Effect,
@@ -217,11 +220,11 @@ pub(crate) fn go_duration(text: &str) -> Option<Duration> {
     }
 }
 
-/// A pattern for the names of all nodes, from the name of one. Each digit becomes `?`, so the names have the same length. If these are too
-/// few to tell the nodes apart, the last number becomes `{}`, or `{}` comes at the end.
+/// Derives a pattern for all node names from one name. Each digit becomes `?`, so the names have the same length. If
+/// the name has too few digits, its last number becomes `{}`. A name without digits gets `{}` at the end.
 fn name_pattern(name: &str) -> String {
     let pattern = name.replace(|letter: char| letter.is_ascii_digit(), "?");
-    if pattern.matches('?').count() >= 4 {
+    if pattern.matches('?').count() >= NAME_DIGITS_MIN {
         return pattern;
     }
     let end = name.rfind(|letter: char| letter.is_ascii_digit()).map_or(name.len(), |last| last + 1);

@@ -20,20 +20,21 @@ pub struct UserConfig {
 }
 
 impl UserConfig {
-    /// The settings of a scenario that differ from the defaults of its product, as text for the terminal. Empty without a product.
+    /// The settings of a scenario that differ from the defaults of its product, as text for the terminal. Empty
+    /// without a product.
     ///
     /// # Errors
     /// If the product is not among `protocols`.
     pub fn changes(&self, scenario: &Scenario, protocols: &Protocols) -> Result<String, ScenarioError> {
         let Some(product) = scenario.node.product else { return Ok(String::new()) };
         let changes = protocols.find(product.name)?.changes(&scenario.node)?;
-        let (lines, rest) = lines(product, &scenario.node, &changes, self);
+        let (lines, remarks) = lines(product, &scenario.node, &changes, self);
         let mut text = String::new();
         if !lines.is_empty() {
             text += &format!("\nLines for {}:\n{lines}", place(product, &lines));
         }
-        if !rest.is_empty() {
-            text += &format!("\n{}", paragraph("", &rest));
+        if !remarks.is_empty() {
+            text += &format!("\n{}", paragraph("", &remarks));
         }
         Ok(text)
     }
@@ -78,8 +79,8 @@ fn unquoted(value: &Json) -> String {
     value.to_string().replace('"', "")
 }
 
-/// The lines of the product's configuration file, command line or environment with these settings of `node`, and sentences about those that the
-/// lines cannot set.
+/// Returns the lines that apply these settings in the product's file, command line or environment. The second text
+/// has remarks about the settings that no line can apply.
 fn lines(
     product: &Product,
     node: &ProtocolSettings,
@@ -88,7 +89,7 @@ fn lines(
 ) -> (String, String) {
     let mut tables = Map::new();
     let mut missing = Vec::new();
-    let mut rest = String::new();
+    let mut remarks = String::new();
     let mut options = String::new();
     for (name, value) in &user_config.complete(changed, node) {
         let selects = |key: &&ProductKey| match key.notation {
@@ -103,7 +104,7 @@ fn lines(
             .find(|key| user_config.has_options && key.is_option() && key.setting == *name);
         match product.keys.iter().find(selects).or(option).or_else(|| product.key(name, node.preset)) {
             Some(key) if key.notation == Notation::Secret => {
-                rest = format!("Encryption also needs your key in {}. ", key.path);
+                remarks = format!("Encryption also needs your key in {}. ", key.path);
             }
             // Write no line for the node name, because it differs between nodes.
             Some(key) if matches!(key.notation, Notation::Name { .. }) => {}
@@ -127,7 +128,7 @@ fn lines(
         }
     }
     if !missing.is_empty() {
-        rest += &format!("{} has no setting for {}.", product.title, missing.join(", "));
+        remarks += &format!("{} has no setting for {}.", product.title, missing.join(", "));
     }
     if !product.required.is_empty() && !tables.is_empty() {
         for (name, value) in node.values() {
@@ -142,7 +143,7 @@ fn lines(
         }
     }
     if user_config.has_other_keys && product.format != FileFormat::Lines && !tables.is_empty() {
-        rest = format!("Keep the other keys of your table. {rest}");
+        remarks = format!("Keep the other keys of your table. {remarks}");
     }
     let lines = match product.format {
         FileFormat::Hcl => hcl(&tables),
@@ -150,7 +151,7 @@ fn lines(
         FileFormat::Json => json(&tables),
         FileFormat::Lines => plain_lines(&tables, if user_config.has_options { "--" } else { "" }),
     };
-    (options + &lines, rest.trim_end().to_owned())
+    (options + &lines, remarks.trim_end().to_owned())
 }
 
 /// Adds a value to the table of its key.
@@ -177,7 +178,9 @@ fn yaml(tables: &Map<String, Json>) -> String {
             // A dotted key becomes a nested YAML table.
             let (inner, key) =
                 key.split_once('.').map_or((None, key.as_str()), |(inner, key)| (Some(inner), key));
-            if let Some(inner) = inner.filter(|_| inner != open_table) {
+            if inner != open_table
+                && let Some(inner) = inner
+            {
                 text += &format!("  {inner}:\n");
             }
             open_table = inner;

@@ -50,7 +50,8 @@ impl Backends<'_> {
         Ok(Variant::new(scenario.clone(), factory, self.backend(scenario)?))
     }
 
-    /// A recipe has shell commands, and users run scenarios of other people. So only the command line can choose a file as the recipe.
+    /// A recipe has shell commands, and users run scenarios of other people.
+    /// So only the command line can choose a file as the recipe.
     fn refuse_foreign_recipe(self, scenario: &Scenario) -> Result<(), Error> {
         let recipe = &scenario.protocol;
         let is_built_in = programs::built_in().any(|program| programs::protocol(program) == *recipe);
@@ -61,7 +62,8 @@ impl Backends<'_> {
             return Ok(());
         }
         Err(Error::BadInput(format!(
-            "protocol is the recipe {recipe}, but a scenario cannot start commands: read this file, and give it to run --program or to --programs"
+            "protocol is the recipe {recipe}, but a scenario cannot start commands: \
+             read this file, and give it to run --program or to --programs"
         )))
     }
 
@@ -83,7 +85,9 @@ impl Backends<'_> {
     /// Returns an error if an option belongs to a backend in which no variant runs.
     pub(crate) fn refuse_stray_options(self, variants: &[Variant]) -> Result<(), Error> {
         let used: Vec<_> = variants.iter().map(|variant| variant.backend.name()).collect();
-        if let Some(option) = self.options.first_sim_option().filter(|_| !used.contains(&BackendKind::Sim)) {
+        if !used.contains(&BackendKind::Sim)
+            && let Some(option) = self.options.first_sim_option()
+        {
             return Err(Error::BadInput(format!("{option} is an option of the backend sim: add --on sim")));
         }
         if self.options.processes.is_some() && !used.contains(&BackendKind::Local) {
@@ -96,12 +100,15 @@ impl Backends<'_> {
 
 /// Returns an error if an option of fleets is given for another backend.
 fn refuse_fleet_options(backend: BackendKind, fleet: &FleetOptions) -> Result<(), Error> {
-    match fleet.first_given().filter(|_| backend != BackendKind::Fleet) {
-        Some(option) => Err(Error::BadInput(format!(
-            "{option} is an option of the backend fleet, but the backend is {backend}: use --hosts or --engine, and no other backend"
-        ))),
-        None => Ok(()),
+    if backend != BackendKind::Fleet
+        && let Some(option) = fleet.first_given()
+    {
+        return Err(Error::BadInput(format!(
+            "{option} is an option of the backend fleet, but the backend is {backend}: \
+             use --hosts or --engine, and no other backend"
+        )));
     }
+    Ok(())
 }
 
 /// A backend in the option `compare --backends`.

@@ -6,7 +6,8 @@ use rumormill_scenario::{Clock, Scenario, ScenarioBuilder};
 use crate::{backends, options::BackendOptions};
 
 /// The sentence of `run` if it takes the stepped clock by itself.
-pub(crate) const TOO_SMALL: &str = "This machine is too small for these nodes in real time, so they get the stepped clock. --clock real chooses real time.\n";
+pub(crate) const TOO_SMALL: &str = "This machine is too small for these nodes in real time, \
+    so they get the stepped clock. --clock real chooses real time.\n";
 
 /// The rule by which a command chooses the clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,8 +68,12 @@ fn check_named(rule: ClockRule, scenarios: &[&Scenario]) -> Result<(), Error> {
     let has = |clock| scenarios.iter().any(|scenario| scenario.run.clock == clock);
     let problem = match rule {
         _ if !has(Clock::Stepped) => return Ok(()),
-        ClockRule::Real(cause) => format!("clock is \"stepped\", but {cause} always uses real time: use --clock real"),
-        _ if has(Clock::Real) => "matrix.clock has both clocks, but all runs of one command have the same: repeat the command with --clock".to_owned(),
+        ClockRule::Real(cause) => {
+            format!("clock is \"stepped\", but {cause} always uses real time: use --clock real")
+        }
+        _ if has(Clock::Real) => "matrix.clock has both clocks, but all runs of one command have the same: \
+            repeat the command with --clock"
+            .to_owned(),
         _ => return Ok(()),
     };
     Err(Error::BadInput(problem))

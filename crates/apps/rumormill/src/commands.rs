@@ -102,7 +102,15 @@ fn groups() -> String {
 
 /// Benchmark and load test for gossip protocols: bandwidth, convergence and detection
 #[derive(Debug, Parser)]
-#[command(name = "rumormill", version = VERSION, help_template = TEMPLATE, before_help = groups(), after_help = EXAMPLES, after_long_help = MORE_EXAMPLES, subcommand_required = true)]
+#[command(
+    name = "rumormill",
+    version = VERSION,
+    help_template = TEMPLATE,
+    before_help = groups(),
+    after_help = EXAMPLES,
+    after_long_help = MORE_EXAMPLES,
+    subcommand_required = true
+)]
 pub(crate) struct Arguments {
     /// Logs what happens to standard error, with -vv in more detail. RUST_LOG chooses single modules
     #[arg(short, long, global = true, action = ArgAction::Count, display_order = 900)]

@@ -6,6 +6,8 @@ use rumormill_harness::Error;
 pub(crate) const DONE: u8 = 0;
 /// `diff` found a regression, or a limit is exceeded.
 pub(crate) const LIMIT_BROKEN: u8 = 1;
+/// The input is wrong, or this machine is too small for the run.
+const BAD_INPUT: u8 = 2;
 /// The result is not valid, a search is undecided, or the user interrupted the command.
 pub(crate) const NOT_VALID: u8 = 3;
 /// The results cannot be compared.
@@ -17,7 +19,7 @@ pub(crate) const FAILED: u8 = 5;
 /// The exit code after a failure.
 pub(crate) const fn for_error(failure: &Error) -> u8 {
     match failure {
-        Error::BadInput(_) => 2,
+        Error::BadInput(_) => BAD_INPUT,
         Error::Interrupted => NOT_VALID,
         Error::Failed(_) | Error::Library(_) => FAILED,
     }

@@ -1,9 +1,10 @@
 //! The command line of rumormill, for a registry of protocols.
 //!
-//! To measure your own protocol, fill a [`Registry`] and call [`run_command_line`]. `commands` has a file for each command, and `options` has the options
-//! that they share. The commands
-//! create experiments for the crate `rumormill-harness`, and `sweep` measures them and prints the outcome. `backends` lists where nodes
-//! can run. All input is checked before anything starts or is written.
+//! To measure your own protocol, fill a [`Registry`] and call [`run_command_line`].
+//!
+//! `commands` has a file for each command, and `options` has the options that they share. The commands create
+//! experiments for the crate `rumormill-harness`, and `sweep` measures them and prints the outcome.
+//! `backends` lists where nodes can run. All input is checked before anything starts or is written.
 
 use std::{
     panic,
@@ -41,7 +42,13 @@ pub fn standard_registry() -> Registry {
     if cfg!(not(feature = "iroh")) {
         registry.explain("iroh", "use a program that was built with --features iroh".to_owned());
     }
-    registry.explain("swim", format!("our own node \"{RUMORMILL}\" uses SWIM, and so do \"memberlist\" and \"foca\": choose one of them"));
+    registry.explain(
+        "swim",
+        format!(
+            "our own node \"{RUMORMILL}\" uses SWIM, and so do \"memberlist\" and \"foca\": \
+        choose one of them"
+        ),
+    );
     registry.explain(LIBRARY, "start your library with --library COMMAND".to_owned());
     for program in backends::programs::built_in() {
         registry.explain(program, format!("use --program {program}"));
@@ -62,9 +69,10 @@ pub fn run_command_line(registry: &Registry) -> ExitCode {
     }))
 }
 
-/// Ends the process with a sentence if the operating system refuses a thread. The standard library panics then, also in other libraries.
+/// Ends the process with an error message if the operating system refuses a thread.
+/// This needs a panic hook, because the standard library panics in this case, also inside dependencies.
 fn report_refused_threads() {
-    let usual = panic::take_hook();
+    let previous_hook = panic::take_hook();
     panic::set_hook(Box::new(move |info| {
         if info
             .payload()
@@ -76,6 +84,6 @@ fn report_refused_threads() {
             );
             process::exit(exit_code::FAILED.into());
         }
-        usual(info);
+        previous_hook(info);
     }));
 }

@@ -1,4 +1,5 @@
-//! The options that several commands share. An option has the same name and meaning in each command, because it is defined only here.
+//! The options that several commands share.
+//! An option has the same name and meaning in each command, because it is defined only here.
 //!
 //! A command flattens the groups that it can use. [`RunOptions`] joins all of them for the commands that keep results of runs.
 
@@ -32,13 +33,15 @@ const THREADS_MAX: usize = 1024;
 /// The place where the nodes run.
 #[derive(Debug, Default, Args)]
 pub(crate) struct BackendOptions {
-    /// Backend of the nodes: local (real nodes on this machine), sim (virtual time) or fleet (many hosts) [default: local, or fleet with --hosts or --engine]
+    /// Backend of the nodes: local (real nodes on this machine), sim (virtual time) or fleet (many hosts)
+    /// [default: local, or fleet with --hosts or --engine]
     #[arg(long, alias = "backend", value_name = "BACKEND")]
     pub(crate) on: Option<String>,
     /// The recipe of `run --program`, as a scenario names it.
     #[arg(skip)]
     pub(crate) recipe: Option<String>,
-    /// Clock of real nodes: real, or stepped, which waits for the nodes [default: stepped in compare; in run, real if this machine is large enough] (clock)
+    /// Clock of real nodes: real, or stepped, which waits for the nodes
+    /// [default: stepped in compare; in run, real if this machine is large enough] (clock)
     #[arg(long, hide_short_help = true, value_name = "real|stepped")]
     pub(crate) clock: Option<String>,
     /// With --on local, number of processes among which the nodes are divided [default: 1]
@@ -178,7 +181,9 @@ impl RunOptions {
     /// Returns an error for values that belong to another option. The errors of the scenario would not name it.
     fn refuse_misplaced_values(&self) -> Result<(), Error> {
         let port = self.source.file.as_ref().and_then(|file| file.to_str()?.parse::<u16>().ok());
-        if let Some(port) = port.filter(|_| self.watch.watch.is_some()) {
+        if self.watch.watch.is_some()
+            && let Some(port) = port
+        {
             return Err(Error::BadInput(format!(
                 "--watch takes its port after an equals sign: use --watch={port}"
             )));

@@ -10,7 +10,7 @@ use anyhow::{Context, bail};
 use rumormill_diff::ComparedCell;
 use rumormill_harness::Error;
 use rumormill_metrics::{Record, RunResult};
-use rumormill_report::{Index, Kept, kept};
+use rumormill_report::{Index, Kept, read_exports};
 use rumormill_sweep::files::{
     index, inside,
     result::{self, RESULT},
@@ -28,7 +28,8 @@ pub(crate) fn directory<'a>(path: &'a Path, command: &str) -> Result<&'a Path, E
     let name = path.display();
     if rumormill_load::files::find(path).is_some() {
         return Err(Error::BadInput(format!(
-            "{name} is a load test, but {command} expects a run: repeat its steps with rumormill run and one of its files *-boot-1.toml"
+            "{name} is a load test, but {command} expects a run: \
+             repeat its steps with rumormill run and one of its files *-boot-1.toml"
         )));
     }
     if path.is_dir() {
@@ -117,7 +118,7 @@ impl StoredRun {
         let (result, json) = Self::result(path).map_err(|why| {
             Error::BadInput(format!("{} is not a readable result: {why}", path.join(RESULT).display()))
         })?;
-        let kept = kept(&result, |name| read(path, name).map_err(std::io::Error::other))
+        let kept = read_exports(&result, |name| read(path, name).map_err(std::io::Error::other))
             .map_err(|why| Error::BadInput(format!("in {}: {why}", path.display())))?;
         Ok(Self { result, json, kept })
     }

@@ -36,7 +36,8 @@ const FINAL_READ_TIMEOUT: Duration = Duration::from_secs(1);
 const QUEUED_LINES_MAX: usize = 16;
 
 /// The page runs only the scripts of this server, and reaches no other site. A report that it opens inherits this.
-const POLICY: &str = "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; base-uri 'none'; frame-ancestors 'none'";
+const POLICY: &str = "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; \
+    base-uri 'none'; frame-ancestors 'none'";
 
 /// A running server. It ends when it is dropped.
 #[derive(Debug)]
@@ -130,8 +131,8 @@ async fn guard(request: Request, next: Next) -> Response {
     response
 }
 
-/// A page of another site has another origin. It can make its own name point to this machine, and then has the same origin, but
-/// another host.
+/// Checks the headers `Origin` and `Host`. A page of another site has another origin.
+/// With DNS rebinding, such a page has the same origin, but its host is not this machine's name.
 fn is_from_here(headers: &HeaderMap) -> bool {
     let text = |name| headers.get(name).map(|value| value.to_str().unwrap_or("?"));
     let host = text(header::HOST).unwrap_or_default();

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use rumormill_harness::{Error, Progress, Registry, Variant};
 use rumormill_metrics::VerdictStatus;
-use rumormill_report::{Index, PAGE, comparison, junit::Suite, matrix, worst};
+use rumormill_report::{Index, PAGE, comparison, junit::Suite, matrix, worst_anomaly_sentence};
 use rumormill_sweep::{
     Destination, OneRun, Outcome, Plan, SweepSummary,
     files::result::{self, RESULT},
@@ -78,7 +78,7 @@ fn show_one(run: OneRun, home: &Path, options: &RunOptions, monitor: &mut Monito
     } else {
         let text = comparison(&result, &records, options.detail());
         let why = match &saved {
-            Ok(saved) if worst(&result).is_some() => {
+            Ok(saved) if worst_anomaly_sentence(&result).is_some() => {
                 format!("Why this went wrong: rumormill explain {}\n", saved.directory.path().display())
             }
             _ => String::new(),

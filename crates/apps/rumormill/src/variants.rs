@@ -20,7 +20,14 @@ use crate::{
 #[derive(Debug, Default, Args)]
 pub(crate) struct VariantOptions {
     /// Compares ways to share state. Without another choice, compare runs all but delta-push
-    #[arg(long, alias = "variant", value_name = "NAME,...", value_delimiter = ',', value_parser = strategy, conflicts_with_all = ["protocols", "programs", "libraries", "backends"])]
+    #[arg(
+        long,
+        alias = "variant",
+        value_name = "NAME,...",
+        value_delimiter = ',',
+        value_parser = strategy,
+        conflicts_with_all = ["protocols", "programs", "libraries", "backends"]
+    )]
     pub(crate) variants: Vec<Strategy>,
     /// Compares protocols
     #[arg(long, alias = "protocol", value_name = "NAME,...", value_delimiter = ',')]
@@ -35,7 +42,13 @@ pub(crate) struct VariantOptions {
     )]
     pub(crate) programs: Vec<String>,
     /// Commands that start libraries as all nodes, such as ./my-library. Can be combined with --protocols, in virtual time
-    #[arg(long, alias = "library", value_name = "COMMAND,...", value_delimiter = ',', conflicts_with_all = ["backends", "programs", "on"])]
+    #[arg(
+        long,
+        alias = "library",
+        value_name = "COMMAND,...",
+        value_delimiter = ',',
+        conflicts_with_all = ["backends", "programs", "on"]
+    )]
     pub(crate) libraries: Vec<String>,
     /// Compares one protocol in several backends
     #[arg(
@@ -95,8 +108,8 @@ impl VariantOptions {
         Ok(builder)
     }
 
-    /// Creates the chosen variants of a scenario from [`Self::builder`]. Without a choice, this is one variant with the protocol of the
-    /// scenario.
+    /// Creates the chosen variants of a scenario from [`Self::builder`].
+    /// Without a choice, this is one variant with the protocol of the scenario.
     pub(crate) fn create(
         &self,
         scenario: &Scenario,

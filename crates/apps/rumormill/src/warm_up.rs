@@ -45,16 +45,18 @@ pub(crate) fn lengthen(scenario: &mut Scenario) {
 /// The warning if even the longest warm-up is too short for our own node.
 pub(crate) fn too_short(scenario: &Scenario) -> Option<Problem> {
     let warm_up = scenario.phases.warm_up;
-    let needed = (warm_up >= WARM_UP_MAX && scenario.node.is::<NodeSettings>())
-        .then(|| time_until_steady(scenario))?;
+    if warm_up < WARM_UP_MAX || !scenario.node.is::<NodeSettings>() {
+        return None;
+    }
+    let needed = time_until_steady(scenario);
     (warm_up < needed).then_some(Problem::ShortWarmUp { warm_up, needed })
 }
 
 /// The time from the start of the writes until traffic and stale reads are steady.
 ///
-/// Exchanges in both directions triple the informed nodes in each round, and exchanges in one direction double them (Karp and others,
-/// "Randomized rumor spreading", 2000). A pushed value then still has to cross the remaining links, and 95 % of them have had their turn after three rounds
-/// for each partner.
+/// Exchanges in both directions triple the informed nodes in each round, and exchanges in one direction double them
+/// (Karp and others, "Randomized rumor spreading", 2000). A pushed value then still has to cross the remaining links.
+/// After three rounds for each partner, 95 % of the links have had an exchange.
 fn time_until_steady(scenario: &Scenario) -> Duration {
     let writes_per_second = scenario.workload.writes_per_second;
     // A phase without a write has nothing to wait for.
@@ -65,10 +67,10 @@ fn time_until_steady(scenario: &Scenario) -> Duration {
     }
     let node: NodeSettings = scenario.node.read();
     let nodes = scenario.cluster.nodes;
-    let in_both_directions = nodes.ilog(3) + 3;
+    let push_pull_rounds = nodes.ilog(3) + 3;
     let rounds = match node.state {
-        StateMode::Full | StateMode::Digest => in_both_directions,
-        StateMode::Delta if node.dissemination == DisseminationMode::Periodic => in_both_directions,
+        StateMode::Full | StateMode::Digest => push_pull_rounds,
+        StateMode::Delta if node.dissemination == DisseminationMode::Periodic => push_pull_rounds,
         StateMode::Delta if node.dissemination == DisseminationMode::PeriodicPush => {
             nodes.ilog2() + 1 + 3 * node.partners.min(nodes - 1) as u32
         }

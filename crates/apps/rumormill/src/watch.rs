@@ -1,4 +1,5 @@
-//! `--watch`: a page that shows a run as it happens, and live metrics for Prometheus. The result keeps the changes that the page shows.
+//! `--watch`: a page that shows a run as it happens, and live metrics for Prometheus.
+//! The result keeps the changes that the page shows.
 
 use std::{
     fs::{self, File},
@@ -28,17 +29,25 @@ use crate::{
 const KEPT_BYTES_MAX: usize = 50_000_000;
 
 /// The media type of Prometheus's text format.
-const METRICS: &str = "text/plain; version=0.0.4; charset=utf-8";
+const METRICS_CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-/// Interval between two looks for new changes.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// Interval between two polls for new changes.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const READ_BUFFER_BYTES: usize = 1 << 16;
 
 /// Options for live metrics.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(crate) struct WatchOption {
-    /// Shows the run in a web page as it happens, and keeps this for rumormill view. Only this machine reaches the page. PORT/metrics
-    /// has live metrics for Prometheus [default: any free port]
-    #[arg(long, value_name = "PORT", num_args = 0..=1, require_equals = true, default_missing_value = "0", value_parser = values::port)]
+    /// Shows the run in a web page as it happens, and keeps this for rumormill view. Only this machine reaches the page.
+    /// PORT/metrics has live metrics for Prometheus [default: any free port]
+    #[arg(
+        long,
+        value_name = "PORT",
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "0",
+        value_parser = values::port
+    )]
     pub(crate) watch: Option<u16>,
 }
 
@@ -123,7 +132,11 @@ impl Live {
     pub(crate) fn end(&mut self, has_result: bool) -> Result<(), Error> {
         self.finish();
         let changes = self.shown.lock().changes.clone();
-        let home = changes.ancestors().nth(3).filter(|_| !has_result && changes.exists());
+        if has_result || !changes.exists() {
+            return Ok(());
+        }
+        // The path of the file is `home/NEW_LOGS/variant/CHANGES`.
+        let home = changes.ancestors().nth(3);
         home.map_or(Ok(()), |home| inventory::remove(&[changes.clone()].into(), home))
     }
 
@@ -177,7 +190,9 @@ impl Shown {
             .route("/runs/{name}", get(async move || run.follow()))
             .route(
                 "/metrics",
-                get(async move || ([(header::CONTENT_TYPE, METRICS)], metrics.lock().metrics.clone())),
+                get(async move || {
+                    ([(header::CONTENT_TYPE, METRICS_CONTENT_TYPE)], metrics.lock().metrics.clone())
+                }),
             )
     }
 
@@ -196,7 +211,7 @@ impl Shown {
             (variant.sequence_number, variant.changes.clone())
         };
         let Ok(mut file) = File::open(changes) else { return Ok(()) };
-        let mut part = vec![0; 1 << 16];
+        let mut part = vec![0; READ_BUFFER_BYTES];
         loop {
             let is_over = {
                 let variant = self.lock();
@@ -204,7 +219,7 @@ impl Shown {
             };
             match file.read(&mut part) {
                 Ok(0) if is_over => return Ok(()),
-                Ok(0) => thread::sleep(LOOK_EVERY),
+                Ok(0) => thread::sleep(POLL_INTERVAL),
                 Ok(read) => lines.send_bytes(&part[..read])?,
                 Err(_) => return Ok(()),
             }

@@ -1,8 +1,8 @@
 //! A web page that shows a cluster, and the runs behind it.
 //!
 //! The page gets [`Part`]s of a run. They come from the simulator in the browser (`wasm`), or from the program.
-//! The function [`simulate`] runs a scenario. The type [`Watch`] follows a run in any backend. The function [`story`] tells what happened to a node.
-//! A run has the same result with and without a page.
+//! The function [`simulate`] runs a scenario. The type [`Watch`] follows a run in any backend.
+//! The function [`story`] tells what happened to a node. A run has the same result with and without a page.
 
 mod changes;
 mod opinions;

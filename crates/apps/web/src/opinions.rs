@@ -2,19 +2,18 @@ use std::collections::BTreeSet;
 
 use rumormill_protocol::{NodeId, NodeSet};
 
-/// The opinions of all nodes about each other. For each member, this counts the nodes that suspect it, and those that believe that it
-/// is dead.
+/// For each member, counts the nodes that suspect it, and the nodes that have declared it dead.
 #[derive(Default)]
 pub(crate) struct OpinionCounts {
-    suspected: Counted,
-    dead: Counted,
+    suspected: OpinionTally,
+    dead: OpinionTally,
     /// Members whose counts changed.
     changed: BTreeSet<NodeId>,
 }
 
 /// One opinion of all nodes.
 #[derive(Default)]
-struct Counted {
+struct OpinionTally {
     /// By node: the members of which it has this opinion.
     members: Vec<NodeSet>,
     /// By member: the number of nodes with this opinion.
@@ -60,7 +59,7 @@ impl OpinionCounts {
     }
 }
 
-impl Counted {
+impl OpinionTally {
     fn contains(&self, node: NodeId, member: NodeId) -> bool {
         self.members.get(node.index()).is_some_and(|members| members.contains(member))
     }

@@ -18,8 +18,8 @@ pub struct NodeStory {
     pub is_tested: bool,
 }
 
-/// Simulates a scenario file again, and tells the worst thing that happened to a node. If nothing went wrong, it tells the life of the
-/// node. With `tests`, it also tests the causes, for at most half a minute.
+/// Simulates a scenario file again, and explains the worst anomaly of a node. Without an anomaly, it tells the
+/// history of the node. With `tests`, it also tests the causes, for at most half a minute.
 ///
 /// # Errors
 /// If the scenario is not valid or cannot run in a page, or if it has no such node.
@@ -46,8 +46,8 @@ pub fn story(
     let worst = anomalies.find(|anomaly| anomaly.is_bad() && [anomaly.node, anomaly.first].contains(&node));
     let is_tested = tests || worst.is_none();
     if let Some(worst) = worst {
-        let tests = if tests { TESTS_MAX } else { Duration::ZERO };
-        (story, _) = explain(variant, &Subject::Anomaly(worst), tests, registry, progress)?;
+        let test_budget = if tests { TESTS_MAX } else { Duration::ZERO };
+        (story, _) = explain(variant, &Subject::Anomaly(worst), test_budget, registry, progress)?;
     }
     Ok(NodeStory { text: story.to_string(), diagram: chart(&story), is_tested })
 }

@@ -56,7 +56,10 @@ impl BitSet {
         let mut word = self.bits.as_slice()[index];
         let first = index as u32 * Block::BITS;
         std::iter::from_fn(move || {
-            let node = (word != 0).then(|| first + word.trailing_zeros())?;
+            if word == 0 {
+                return None;
+            }
+            let node = first + word.trailing_zeros();
             word &= word - 1;
             Some(node)
         })

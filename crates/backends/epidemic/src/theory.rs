@@ -27,17 +27,17 @@ impl Epidemic {
         if self.stop == Stop::Never {
             theory.residue = Some(0.0);
             theory.residue_formula = Some("none, because nodes never stop");
-            self.spreading(&mut theory);
+            self.predict_rounds(&mut theory);
         } else if self.spread == Spread::Push {
-            self.dying_out(&mut theory);
+            self.predict_residue(&mut theory);
         }
         theory
     }
 
-    fn spreading(&self, theory: &mut Theory) {
-        let is_limit =
+    fn predict_rounds(&self, theory: &mut Theory) {
+        let is_asymptotic =
             self.nodes >= LARGE_CLUSTER_NODES && u64::from(self.fanout).pow(2) <= u64::from(self.nodes);
-        if self.calls == Calls::Rounds && !is_limit {
+        if self.calls == Calls::Rounds && !is_asymptotic {
             return;
         }
         let nodes = f64::from(self.nodes);
@@ -71,7 +71,7 @@ impl Epidemic {
         theory.reached[MILESTONES_PERCENT.len() - 1] = Some(until_all);
     }
 
-    fn dying_out(&self, theory: &mut Theory) {
+    fn predict_residue(&self, theory: &mut Theory) {
         let k = f64::from(self.k);
         let (exponent, formula) = match self.stop {
             Stop::FeedbackCoin if self.fanout == 1 => {
@@ -97,13 +97,14 @@ fn smallest_residue(c: f64) -> f64 {
     /// Maximum number of iterations. They converge slowly if c is close to 1. The remaining error is far
     /// below the differences between runs.
     const STEPS_MAX: usize = 100_000;
+    const TOLERANCE: f64 = 1e-15;
     if c <= 1.0 {
         return 1.0;
     }
     let mut residue = 0.0;
     for _ in 0..STEPS_MAX {
         let next = (-c * (1.0 - residue)).exp();
-        if next - residue < 1e-15 {
+        if next - residue < TOLERANCE {
             break;
         }
         residue = next;

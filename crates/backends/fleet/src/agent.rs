@@ -99,8 +99,8 @@ pub enum AgentError {
 /// coordinator.
 ///
 /// # Errors
-/// If the connection ends, or if the coordinator is silent for too long. Threads can then still wait for `input` or `output`, so the
-/// caller should end the process.
+/// If the connection ends, or if the coordinator is silent for too long.
+/// Threads can then still wait for `input` or `output`, so the caller should end the process.
 pub fn serve(
     options: &AgentOptions,
     hosting: &mut dyn Hosting,
@@ -171,13 +171,13 @@ fn receive(input: impl Read, clock: AgentClock, requests: &Sender<AgentRequest>,
 
 /// Sends all replies. Nothing is sent before the first ping, because `kubectl` connects a pod's output only when the pod runs.
 fn send(mut output: impl Write, version: &str, replies: &Receiver<Reply>) {
-    let mut is_open = false;
+    let mut has_sent_opening = false;
     for reply in replies {
-        let opened = if is_open { Ok(()) } else { frame::open(&mut output, version) };
+        let opened = if has_sent_opening { Ok(()) } else { frame::open(&mut output, version) };
         if opened.and_then(|()| frame::write(&mut output, &reply)).is_err() {
             // The connection has ended, so the other thread ends as well.
             return;
         }
-        is_open = true;
+        has_sent_opening = true;
     }
 }

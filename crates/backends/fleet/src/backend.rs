@@ -22,12 +22,14 @@ use crate::{
 /// The longest wait for agents on this machine.
 const LOCAL_WAIT: Duration = Duration::from_secs(60);
 
-/// The file descriptors of the coordinator: for the pipes of each agent, and for everything else.
+/// File descriptors of the coordinator for the pipes of one agent.
 const DESCRIPTORS_PER_AGENT: u64 = 3;
+/// All other file descriptors of the coordinator.
 const OWN_DESCRIPTORS: u64 = 24;
 
-/// The time that the one recording thread of a coordinator needs for a write, and for each of its deliveries. Measured on a Xeon with 2 GHz.
+/// The time that the coordinator's recording thread needs for a write. Measured on a Xeon with 2 GHz.
 const SECONDS_PER_WRITE: f64 = 4e-6;
+/// The additional time for each delivery of the write.
 const SECONDS_PER_DELIVERY: f64 = 1e-6;
 
 /// The options that each agent applies to its host.
@@ -46,7 +48,8 @@ pub struct HostOptions {
 pub struct Fleet {
     /// Starts the agents.
     pub launcher: Launcher,
-    /// The path of rumormill on the agents' hosts. `None` means the one in their `PATH`. Over ssh, a host that lacks this very program then gets a copy.
+    /// The path of rumormill on the agents' hosts. `None` means the one in their `PATH`.
+    /// Over ssh, a host that lacks this very program then gets a copy.
     pub program: Option<String>,
     /// The options of the hosts.
     pub host: HostOptions,
@@ -104,16 +107,18 @@ impl Fleet {
             return Ok(());
         };
         Err(Error::BadInput(format!(
-            "the pipes to {agents} processes take {needed} file descriptors, but this process may open {limit}: raise the hard limit \
-             of ulimit -n, or use fewer processes"
+            "the pipes to {agents} processes take {needed} file descriptors, but this process may open {limit}: \
+             raise the hard limit of ulimit -n, or use fewer processes"
         )))
     }
 
     /// This program, if hosts can ask for it.
     fn own_program(&self) -> Result<Option<OwnProgram>, Error> {
         let is_offered = self.program.is_none() && self.has_logins();
-        let program = is_offered.then(OwnProgram::read).transpose();
-        program.map_err(|error| {
+        if !is_offered {
+            return Ok(None);
+        }
+        OwnProgram::read().map(Some).map_err(|error| {
             Error::Failed(format!("cannot read this program for the hosts: {error}. Use --agent-program"))
         })
     }
@@ -254,8 +259,8 @@ pub struct Processes {
 }
 
 impl Processes {
-    /// Creates a backend with `capacity.processes` agents. Each is a copy of the running program. `version`, `log` and `log_filter`
-    /// are those of [`Fleet`].
+    /// Creates a backend with `capacity.processes` agents. Each is a copy of the running program.
+    /// `version`, `log` and `log_filter` are those of [`Fleet`].
     pub fn new(capacity: Capacity, version: &'static str, log: fn(&str), log_filter: Option<String>) -> Self {
         let program = env::current_exe().ok().map(|path| path.display().to_string());
         let launcher = Launcher::Local(capacity.processes);

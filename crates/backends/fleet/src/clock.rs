@@ -7,8 +7,11 @@ use serde::{Deserialize, Serialize};
 /// The drift between two clocks that is always assumed, in parts per million. Crystals have up to 50 each.
 const DRIFT_PPM: u64 = 100;
 
-/// Pings prove only a part of a drift, so the bound has this multiple.
+/// Pings show only a lower bound of the drift, so the error bound multiplies it by this factor.
 const PROVEN_DRIFT_FACTOR: u64 = 2;
+
+/// Each ping lowers the proven drift by one part in this number.
+const DRIFT_DECAY_PARTS: u64 = 64;
 
 /// A smaller change of the offset is drift, and no stopped clock.
 const JUMP_NS_MIN: u64 = 100_000_000;
@@ -61,7 +64,9 @@ impl OffsetEstimator {
         let at_ns = sent_ns.midpoint(received_ns);
         let offset_ns = theirs_ns.wrapping_sub(at_ns).cast_signed();
         let round_trip_ns = received_ns - sent_ns;
-        if let Some(known) = self.estimate(at_ns).filter(|_| round_trip_ns <= JUDGED_ROUND_TRIP_NS) {
+        if round_trip_ns <= JUDGED_ROUND_TRIP_NS
+            && let Some(known) = self.estimate(at_ns)
+        {
             let jump_ns = offset_ns.abs_diff(known.offset_ns);
             // The round trips and the drift cannot explain this difference, so a clock has stopped.
             if jump_ns > JUMP_NS_MIN.max(known.uncertainty_ns + round_trip_ns.div_ceil(2)) {
@@ -78,7 +83,8 @@ impl OffsetEstimator {
                 unexplained_ns.saturating_mul(1_000_000) / at_ns.abs_diff(earlier.at_ns).max(1)
             });
             // A slow ping proves nothing, so the known drift fades slowly.
-            self.proven_drift_ppm = drifts.fold(self.proven_drift_ppm * 63 / 64, u64::max).min(1_000_000);
+            let faded_ppm = self.proven_drift_ppm * (DRIFT_DECAY_PARTS - 1) / DRIFT_DECAY_PARTS;
+            self.proven_drift_ppm = drifts.fold(faded_ppm, u64::max).min(1_000_000);
         }
         if self.samples.len() == SAMPLES_MAX {
             self.samples.pop_front();

@@ -40,6 +40,9 @@ const SILENCE_MAX_INTERRUPTED: Duration = Duration::from_secs(1);
 /// The longest wait for an answer after the user has interrupted the run.
 const ANSWER_WITHIN_INTERRUPTED: Duration = Duration::from_secs(10);
 
+/// Interval at which the shutdown checks whether the agents have ended.
+const EXIT_CHECK_EVERY: Duration = Duration::from_millis(5);
+
 /// The settings of a fleet.
 pub struct FleetSpec {
     /// Name, version and commit of this program. Agents must have the same.
@@ -95,8 +98,9 @@ pub(crate) fn lock<T>(guarded: &Mutex<T>) -> MutexGuard<'_, T> {
 /// A cluster whose nodes run in agents. Each agent has a contiguous range of nodes, and all ranges have about
 /// the same size.
 ///
-/// Agents stamp events with their own clocks, and the coordinator corrects them by the measured offset. The clock of the run is that of the
-/// first agent if the agents send test packets to each other, and otherwise that of the coordinator.
+/// Agents stamp events with their own clocks, and the coordinator corrects them by the measured offset.
+/// The clock of the run is that of the first agent if the agents send test packets to each other,
+/// and otherwise that of the coordinator.
 pub struct FleetCluster {
     epoch: Instant,
     /// Time of the epoch on this host's wall clock.
@@ -155,7 +159,7 @@ impl FleetCluster {
         self.epoch.elapsed().as_nanos() as u64
     }
 
-    fn worked(&self) -> Duration {
+    fn busy_time(&self) -> Duration {
         self.epoch.elapsed().saturating_sub(self.slept)
     }
 
@@ -164,11 +168,11 @@ impl FleetCluster {
         after.checked_sub(1).filter(|&number| self.agents[number].nodes.contains(&node.index()))
     }
 
-    fn give(&mut self, at: Option<Time>, node: NodeId, action: Action) -> Result<(), ClusterError> {
+    fn queue_action(&mut self, at: Option<Time>, node: NodeId, action: Action) -> Result<(), ClusterError> {
         let Some(number) = self.owner(node) else {
             return Err(ClusterError::Fleet(format!("{node} does not belong to this cluster")));
         };
-        self.agents[number].give(at, node, action);
+        self.agents[number].queue_action(at, node, action);
         Ok(())
     }
 }
@@ -196,7 +200,7 @@ impl Cluster for FleetCluster {
     }
 
     fn act(&mut self, node: NodeId, action: Action) -> Result<(), ClusterError> {
-        self.give(None, node, action)
+        self.queue_action(None, node, action)
     }
 
     fn remote(&mut self) -> Option<&mut dyn RemoteCluster> {
@@ -204,7 +208,7 @@ impl Cluster for FleetCluster {
     }
 
     fn act_at(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), ClusterError> {
-        self.give(Some(at), node, action)
+        self.queue_action(Some(at), node, action)
     }
 
     fn boot_stamps(&mut self) -> Result<Vec<BootStamps>, ClusterError> {
@@ -222,35 +226,35 @@ impl Cluster for FleetCluster {
         Ok(answers.into_iter().collect::<Option<Vec<_>>>().unwrap_or_default().concat())
     }
 
-    fn begin_load(&mut self) {
-        self.recording_began = (self.now, self.worked());
+    fn begin_usage(&mut self) {
+        self.recording_began = (self.now, self.busy_time());
         self.note_clocks();
         // The next call reports agents that cannot answer.
-        let _ = self.ask(Question::BeginLoad, |link, answer| {
+        let _ = self.ask(Question::BeginUsage, |link, answer| {
             link.lag_at_start = link.lag.clone();
-            matches!(answer, Answer::BeginLoad).then_some(())
+            matches!(answer, Answer::BeginUsage).then_some(())
         });
     }
 
-    fn load(&mut self, own: MachineUsage) -> MachineUsage {
-        let (began, worked) = self.recording_began;
-        self.coordinator_busy_share =
-            self.worked().saturating_sub(worked).as_secs_f64() / (self.now - began).as_secs_f64().max(1.0);
+    fn end_usage(&mut self, own: MachineUsage) -> MachineUsage {
+        let (began, busy_before) = self.recording_began;
+        self.coordinator_busy_share = self.busy_time().saturating_sub(busy_before).as_secs_f64()
+            / (self.now - began).as_secs_f64().max(1.0);
         self.note_clocks();
         let read = |link: &mut AgentLink, answer| {
-            let Answer::Load(form) = answer else { return None };
+            let Answer::EndUsage(form) = answer else { return None };
             link.result.scheduler_lag_us = link.lag.since(&link.lag_at_start).summary();
             link.result.load = form.read()?;
             Some((link.location.machine.clone(), link.result.load))
         };
         // The next call reports agents that cannot answer.
-        let Ok(answers) = self.ask(Question::Load, read) else { return own };
+        let Ok(answers) = self.ask(Question::EndUsage, read) else { return own };
         let mut reports: Vec<_> = answers.into_iter().flatten().collect();
         // The coordinator only matters to nodes on its own machine.
         if reports.iter().any(|(machine, _)| *machine == self.here.machine) {
             reports.push((self.here.machine.clone(), own));
         }
-        self.exclude_own_load(&reports);
+        self.exclude_own_usage(&reports);
         merge(&reports)
     }
 
@@ -327,7 +331,7 @@ impl Cluster for FleetCluster {
                 .iter_mut()
                 .any(|link| !link.result.lost && link.connection.poll_running(&self.wait_policy))
         {
-            thread::sleep(Duration::from_millis(5));
+            thread::sleep(EXIT_CHECK_EVERY);
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Brings the coordinator's own program to a host that lacks it. A script on the host asks for it over the connection of the agent.
+//! Brings the coordinator's own program to a host that lacks it.
+//! A script on the host asks for it over the connection of the agent.
 
 use std::{
     collections::BTreeMap,
@@ -24,7 +25,7 @@ const SCRIPT: &str = include_str!("delivery.sh");
 /// The beginning of the script's lines for the coordinator.
 const MARK: &str = "rumormill start: ";
 
-/// The way out if no copy works.
+/// The advice for the user if no copy works.
 const INSTALL: &str = "install the same version of rumormill there, and name it with --agent-program PATH";
 
 /// The number of hosts that get their copy at the same time. More would only fill the queue of a slow uplink.
@@ -42,7 +43,7 @@ pub(crate) struct OwnProgram {
     path: PathBuf,
     /// Its SHA-256 in hexadecimal digits.
     pub(crate) hash: String,
-    /// Its content for each program with which a host unpacks it.
+    /// The compressed program, by the name of the command that unpacks it on the host.
     packed: Mutex<BTreeMap<String, Arc<[u8]>>>,
     /// The number of copies that are on their way.
     copies: Mutex<usize>,
@@ -109,13 +110,15 @@ impl OwnProgram {
         Ok(Self { path, hash, ..Self::default() })
     }
 
-    /// The command that starts this version on a host. The arguments of the program follow it. `version` is the output of `--version`.
+    /// The command that starts this version on a host. The arguments of the program follow it.
+    /// `version` is the output of `--version`.
     pub(crate) fn command(&self, version: &str) -> Vec<String> {
         let lines: Vec<_> = SCRIPT.lines().map(str::trim).filter(|line| !line.starts_with('#')).collect();
         ["sh", "-c", &lines.join(" "), "sh", version, &self.hash].map(str::to_owned).into()
     }
 
-    /// Answers the script until it starts the agent. `log` receives other lines of the host. `progress` is called while a copy leaves.
+    /// Answers the script until it starts the agent. `log` receives other lines of the host.
+    /// `progress` is called while a copy leaves.
     pub(crate) fn deliver(
         &self,
         input: &mut impl Write,

@@ -11,6 +11,9 @@ use serde::{Serialize, de::DeserializeOwned};
 /// Maximum length of a message. The longest one is an inspection of thousands of nodes.
 const BYTES_MAX: usize = 64 << 20;
 
+/// Size of the length before each message.
+const LENGTH_BYTES: usize = 4;
+
 /// Maximum length of a line before the first message. Longer lines are split.
 pub(crate) const LINE_BYTES_MAX: u64 = 4 << 10;
 
@@ -23,12 +26,12 @@ const OPENING: &str = "\0rumormill agent: ";
 const LINE_END: u8 = b'\n';
 
 pub(crate) fn write(stream: &mut impl Write, message: &impl Serialize) -> io::Result<()> {
-    let mut bytes = postcard::to_extend(message, vec![0; 4]).map_err(invalid_data_error)?;
-    let length = bytes.len() - 4;
+    let mut bytes = postcard::to_extend(message, vec![0; LENGTH_BYTES]).map_err(invalid_data_error)?;
+    let length = bytes.len() - LENGTH_BYTES;
     if length > BYTES_MAX {
         return Err(invalid_data_error(format!("a message of {length} bytes is too long")));
     }
-    bytes[..4].copy_from_slice(&(length as u32).to_be_bytes());
+    bytes[..LENGTH_BYTES].copy_from_slice(&(length as u32).to_be_bytes());
     bytes.push(LINE_END);
     stream.write_all(&bytes)?;
     stream.flush()
@@ -44,7 +47,7 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
 
 /// Reads a message without decoding it.
 pub(crate) fn read_bytes(stream: &mut impl Read, bytes_max: usize) -> io::Result<Vec<u8>> {
-    let mut length = [0; 4];
+    let mut length = [0; LENGTH_BYTES];
     stream.read_exact(&mut length).map_err(|_| eof_error())?;
     let length = u32::from_be_bytes(length) as usize;
     if length > bytes_max.min(BYTES_MAX) {

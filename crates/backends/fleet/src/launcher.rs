@@ -59,8 +59,9 @@ impl Launcher {
         }
     }
 
-    /// The commands that start the agents. `program` is the command that starts rumormill on their hosts. `log_filter` selects what they log.
-    /// It is an option, because `ssh` and `kubectl` do not pass on the environment. `run` tells the pods of this run from others.
+    /// The commands that start the agents. `program` is the command that starts rumormill on their hosts.
+    /// `log_filter` becomes a command-line option, because `ssh` and `kubectl` do not pass on the environment.
+    /// `run` distinguishes the pods of this run from others.
     pub(crate) fn commands(
         &self,
         program: &[String],
@@ -142,7 +143,8 @@ fn command<'a>(name: String, words: impl IntoIterator<Item = &'a str>) -> AgentC
 }
 
 impl AgentCommand {
-    /// Starts the agent. `log` receives the lines that it prints to standard error, with the name of its host. The host can ask for `program`.
+    /// Starts the agent. `log` receives the lines that it prints to standard error, with the name of its host.
+    /// The host can ask for `program`.
     ///
     /// # Errors
     /// If the command cannot be started.

@@ -2,10 +2,11 @@
 //!
 //! [`Fleet`] and [`Processes`] are the backends.
 //!
-//! A coordinator starts agents with a [`Launcher`], and talks to them over their standard input and output. Each agent
-//! runs a share of the nodes, see [`serve`]. The [`FleetCluster`] behaves like any other cluster. Its agents get actions and questions
-//! ahead, and carry them out on time. They send events and answers to the coordinator, which records them. So the distance between
-//! both changes no metric. Between each other, the agents send test packets, which find firewalls and loss, and compare their clocks.
+//! A coordinator starts agents with a [`Launcher`], and talks to them over their standard input and output.
+//! Each agent runs a share of the nodes, see [`serve`]. The [`FleetCluster`] behaves like any other cluster.
+//! Its agents get actions and questions ahead, and carry them out on time. They send events and answers to the
+//! coordinator, which records them. So the distance between both changes no metric.
+//! Between each other, the agents send test packets, which find firewalls and loss, and compare their clocks.
 //!
 //! Each end has a thread that reads and one that writes, so a broken connection blocks nobody. The coordinator's pings
 //! compare the clocks, and show both ends that the connection works.

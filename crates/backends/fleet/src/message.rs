@@ -30,8 +30,8 @@ pub struct Setup {
     pub nodes: u32,
     /// Number of agents in the fleet.
     pub agents: u32,
-    /// The options of the agent's host. `None` if all agents run on the coordinator's machine, which has checked it. Nodes then use the
-    /// loopback interface.
+    /// The options of the agent's host. `None` if all agents run on the coordinator's machine,
+    /// which has checked it. Nodes then use the loopback interface.
     pub host: Option<HostOptions>,
 }
 
@@ -91,8 +91,8 @@ pub(crate) enum Question {
     /// A snapshot for the live view and the time series. It can be [missed](Answer::MissedLook).
     Look,
     SentBytes(IpVersion),
-    BeginLoad,
-    Load,
+    BeginUsage,
+    EndUsage,
     BootStamps,
     Inspect {
         members: Vec<NodeId>,
@@ -108,14 +108,14 @@ pub(crate) enum Question {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Answer {
     Snapshot(SnapshotForm),
-    /// Has the load of the last second.
+    /// Has the usage of the last second.
     Look(SnapshotForm, UsageJson),
     /// The question came too late for its time.
     MissedLook,
     /// The bytes that each node has sent, with headers.
     SentBytes(Vec<u64>),
-    BeginLoad,
-    Load(UsageJson),
+    BeginUsage,
+    EndUsage(UsageJson),
     BootStamps(Vec<BootStamps>),
     Inspect(InspectionsForm),
     Content(ContentReport),

@@ -15,6 +15,9 @@ use crate::{delivery::OwnProgram, frame::LINE_BYTES_MAX, spawn};
 /// The time in which a process must end after SIGTERM.
 const END_WITHIN: Duration = Duration::from_secs(5);
 
+/// Interval at which the coordinator checks whether the process has ended.
+const EXIT_CHECK_EVERY: Duration = Duration::from_millis(5);
+
 /// The coordinator shows at most this much of a host's standard error.
 const LOG_BYTES_MAX: u64 = 16 << 20;
 
@@ -74,7 +77,7 @@ impl AgentProcess {
                 kill_group(&mut self.child);
                 return String::new();
             }
-            thread::sleep(Duration::from_millis(5));
+            thread::sleep(EXIT_CHECK_EVERY);
         }
         debug!(host = self.host, status = ?self.child.try_wait(), "the process of an agent has ended");
         log.and_then(|log| log.join().ok()).unwrap_or_default()

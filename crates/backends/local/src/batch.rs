@@ -108,7 +108,8 @@ impl Inbox {
     }
 }
 
-/// Consecutive packets of one node to one address, which cross the kernel together (segmentation offload). All but the last one are full.
+/// Consecutive packets of one node to one address, which cross the kernel together (segmentation offload).
+/// All but the last one are full.
 #[derive(Default)]
 pub(crate) struct Train {
     destination: Option<SocketAddr>,
@@ -129,7 +130,8 @@ impl Train {
         self.packets
     }
 
-    /// Whether a packet to this address can follow the present ones. The answer to a long foreign datagram can be too long for that.
+    /// Whether a packet to this address can follow the present ones.
+    /// The answer to a long foreign datagram can be too long for that.
     pub(crate) fn has_room(&self, socket: &NodeSocket, destination: SocketAddr, packet: &[u8]) -> bool {
         // Handshakes gain nothing from trains. Without them, the kernel counts each packet of a quiet cluster.
         self.destination == Some(destination)

@@ -94,8 +94,8 @@ impl Capacity {
         ))
     }
 
-    /// Whether this machine is large enough for valid times of a scenario in real time. The choice of the clock changes the result, so it
-    /// does not follow the noise of the measurement.
+    /// Whether this machine is large enough for valid times of a scenario in real time.
+    /// The choice of the clock changes the result, so it does not follow the noise of the measurement.
     pub fn carries_real_time(&self, scenario: &Scenario, footprint: &Footprint) -> bool {
         let cost = self.packet_cost();
         let cores = harness::usable_cores();
@@ -210,11 +210,11 @@ fn descriptors(scenario: &Scenario, processes: usize, needs: &Needs, machine: &R
     });
     let row = row("file descriptors", units::count(needed), limit);
     let Some(limit) = machine.descriptors.filter(|&limit| limit < needed) else { return row };
-    let each = limit.saturating_sub(SPARE_DESCRIPTORS);
-    let fits = each.saturating_mul(processes as u64);
+    let nodes_per_process = limit.saturating_sub(SPARE_DESCRIPTORS);
+    let fits = nodes_per_process.saturating_mul(processes as u64);
     let fix = format!("sudo prlimit --pid $$ --nofile={needed}:{needed}");
-    let spread = match nodes.checked_div(each) {
-        Some(_) => format!("spread them with --processes {}, ", nodes.div_ceil(each)),
+    let spread = match nodes.checked_div(nodes_per_process) {
+        Some(_) => format!("spread them with --processes {}, ", nodes.div_ceil(nodes_per_process)),
         // A process cannot even open the descriptors that it needs without nodes, so more processes do not help.
         None => String::new(),
     };
@@ -309,8 +309,8 @@ fn swap(machine: &Resources) -> ResourceCheck {
     let out = machine.swapped_out_bytes;
     let row = row("swapped out", "0 B".into(), out.map(|bytes| units::bytes(bytes as f64)));
     let Some(bytes) = out.filter(|&bytes| bytes > 0) else { return row };
-    let returns = machine.memory_available_bytes.is_some_and(|available| available > 2 * bytes);
-    let fix = if returns { "sudo swapoff -a && sudo swapon -a" } else { "free memory" };
+    let can_swap_in = machine.memory_available_bytes.is_some_and(|available| available > 2 * bytes);
+    let fix = if can_swap_in { "sudo swapoff -a && sudo swapon -a" } else { "free memory" };
     ResourceCheck { verdict: Grade::Tight, fix: Some(fix.to_owned()), ..row }
 }
 
@@ -358,8 +358,8 @@ fn cores(scenario: &Scenario, needs: &Needs, machine: &Resources) -> ResourceChe
     }
 }
 
-/// The writes per second at which the nodes need `usable_cores`, rounded down to two significant digits. `None` if the nodes need more
-/// without any writes.
+/// The writes per second at which the nodes need `usable_cores`, rounded down to two significant digits.
+/// `None` if the nodes need more without any writes.
 fn fitting_rate(scenario: &Scenario, needs: &Needs, usable_cores: f64) -> Option<f64> {
     let write_cores = needs.writes.cores(scenario.workload.writes_per_second);
     let left = usable_cores - (needs.cores? - write_cores);
@@ -367,7 +367,8 @@ fn fitting_rate(scenario: &Scenario, needs: &Needs, usable_cores: f64) -> Option
         return None;
     }
     let thousandths = (needs.writes.writes_per_second(left) * 1_000.0) as usize;
-    Some(scale_down(thousandths, 1.0) as f64 / 1_000.0).filter(|rate| *rate > 0.0)
+    let rate = scale_down(thousandths, 1.0) as f64 / 1_000.0;
+    if rate > 0.0 { Some(rate) } else { None }
 }
 
 /// The traffic of full state or digests, if the protocol sends them periodically.

@@ -81,7 +81,8 @@ impl LocalCluster {
         Self::launch_share(spec, Share { first: NodeId(0), sockets, authority, book })
     }
 
-    /// Starts the nodes of one process in a larger cluster. `spec.nodes` is their number. Only a whole cluster can have the stepped clock.
+    /// Starts the nodes of one process in a larger cluster. `spec.nodes` is their number.
+    /// Only a whole cluster can have the stepped clock.
     ///
     /// # Errors
     /// If the operating system refuses a thread, or if a certificate cannot be created.
@@ -219,11 +220,11 @@ impl Cluster for LocalCluster {
         self.shards.send(shard, ShardRequest::Act { index, action, sent_at })
     }
 
-    fn begin_load(&mut self) {
+    fn begin_usage(&mut self) {
         self.cpu_time_before = self.cpu_time();
     }
 
-    fn load(&mut self, own: MachineUsage) -> MachineUsage {
+    fn end_usage(&mut self, own: MachineUsage) -> MachineUsage {
         let used = self.cpu_time().zip(self.cpu_time_before).map(|(now, before)| now.saturating_sub(before));
         MachineUsage { nodes_cpu_seconds: used.map(|time| time.as_secs_f64()), ..own }
     }
@@ -296,7 +297,7 @@ impl Cluster for LocalCluster {
     }
 }
 
-/// Joins the values of all shards. The shards got their nodes in turn, like cards.
+/// Joins the values of all shards. The nodes were assigned to the shards round-robin.
 fn in_node_order<T>(by_shard: Vec<Vec<T>>) -> Vec<T> {
     let mut all = Vec::with_capacity(by_shard.iter().map(Vec::len).sum());
     let mut shards: Vec<_> = by_shard.into_iter().map(Vec::into_iter).collect();

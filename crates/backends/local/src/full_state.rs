@@ -10,23 +10,26 @@ use rumormill_scenario::{Clock, Scenario};
 
 use crate::{PacketCost, needs};
 
-/// Bytes of full state per second that one core of the reference machine can process at a load of [`BUSY_SHARE`]. docs/design/method.md
-/// lists it.
+/// Bytes of full state per second that keep one core of the reference machine busy for [`BUSY_SHARE`] of the time.
+/// docs/design/method.md lists this constant.
 const BYTES_PER_SECOND_PER_CORE: f64 = 25e6;
 const BUSY_SHARE: f64 = 0.6;
 
 /// The smallest share of the cores that counts as available for full state, even if other work needs more.
-const LEFT_SHARE_LEAST: f64 = 0.05;
+const LEFT_SHARE_MIN: f64 = 0.05;
 
-/// The longer interval that this many cores can keep up with. `None` if the requested interval is possible, as it always is with the
-/// stepped clock.
+/// The longer interval that this many cores can keep up with.
+/// `None` if the requested interval is possible, as it always is with the stepped clock.
 pub(crate) fn reduction(
     scenario: &Scenario,
     footprint: &Footprint,
     cores: f64,
     cost: PacketCost,
 ) -> Option<Reduction> {
-    let exchange = footprint.state_exchange.as_ref().filter(|_| scenario.run.clock == Clock::Real)?;
+    if scenario.run.clock != Clock::Real {
+        return None;
+    }
+    let exchange = footprint.state_exchange.as_ref()?;
     let asked_bytes_per_second = bytes_per_second(exchange);
     let fitting_bytes_per_second = carried_bytes_per_second(scenario, footprint, cores, cost);
     if asked_bytes_per_second <= fitting_bytes_per_second {
@@ -62,7 +65,7 @@ pub(crate) fn carried_bytes_per_second(
     cost: PacketCost,
 ) -> f64 {
     let left = cores - needs::cores(scenario, footprint, cost).unwrap_or(0.0) / BUSY_SHARE;
-    left.max(LEFT_SHARE_LEAST * cores) * BYTES_PER_SECOND_PER_CORE / cost.slowdown()
+    left.max(LEFT_SHARE_MIN * cores) * BYTES_PER_SECOND_PER_CORE / cost.slowdown()
 }
 
 /// The error message if a scenario needs too much, with the calculation and an interval that works.

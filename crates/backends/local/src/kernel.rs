@@ -22,7 +22,8 @@ pub(crate) struct KernelWatch {
     /// Addresses of the cluster's sockets.
     cluster_addresses: BTreeSet<SocketAddr>,
     begin: KernelCounters,
-    /// The last list of all sockets. The kernel needs 50 ms to list 10,000, so the list is read again only if the stamp has changed.
+    /// The last list of all sockets. The kernel needs 50 ms to list 10,000,
+    /// so the list is read again only if the stamp has changed.
     sockets: Sockets,
     stamp: Option<SocketsStamp>,
 }
@@ -93,7 +94,8 @@ impl KernelWatch {
     /// Lists the sockets with `read_table`, unless the last list still holds.
     fn update_sockets(&mut self, tables: &Tables, read_table: impl Fn(&str) -> String) {
         // A kernel without these counters seems to have no sockets.
-        let stamp = Some(tables.sockets_stamp()).filter(|stamp| stamp.open_sockets > 0);
+        let stamp = tables.sockets_stamp();
+        let stamp = if stamp.open_sockets > 0 { Some(stamp) } else { None };
         if std::mem::replace(&mut self.stamp, stamp) != stamp || stamp.is_none() {
             self.sockets =
                 Sockets::parse(self.host, &read_table("udp"), &read_table("udp6"), &self.cluster_addresses);
@@ -102,8 +104,8 @@ impl KernelWatch {
 
     fn compare(&self, tables: &Tables) -> KernelReport {
         let now = self.state(tables);
-        // Without the link header, a packet with s bytes of UDP payload counts s + 28 bytes over IPv4 and s +
-        // 48 bytes over IPv6.
+        // Without the link header, a packet with s bytes of UDP payload counts s + 28 bytes over IPv4
+        // and s + 48 bytes over IPv6.
         let interface = self.device(tables).map(|device| Interface {
             wire_bytes: device.sent_bytes,
             packets: device.sent_packets,
@@ -146,16 +148,19 @@ impl KernelCounters {
     fn foreign_senders(&self, now: &Self) -> Option<String> {
         let sockets = self.sockets.foreign.union(&now.sockets.foreign).count();
         let raw = self.raw_sockets.max(now.raw_sockets);
-        let others: Vec<String> = [
-            (sockets > 0).then(|| format!("{sockets} UDP socket{} of other programs", plural(sockets))),
-            (raw > 0).then(|| format!("{raw} raw socket{}", plural(raw))),
-            (now.tcp_segments != self.tcp_segments)
-                .then(|| "TCP connections of this network namespace".into()),
-            (now.icmp_messages != self.icmp_messages).then(|| "ICMP messages".into()),
-        ]
-        .into_iter()
-        .flatten()
-        .collect();
+        let mut others = Vec::new();
+        if sockets > 0 {
+            others.push(format!("{sockets} UDP socket{} of other programs", plural(sockets)));
+        }
+        if raw > 0 {
+            others.push(format!("{raw} raw socket{}", plural(raw)));
+        }
+        if now.tcp_segments != self.tcp_segments {
+            others.push("TCP connections of this network namespace".to_owned());
+        }
+        if now.icmp_messages != self.icmp_messages {
+            others.push("ICMP messages".to_owned());
+        }
         let (last, rest) = others.split_last()?;
         Some(if rest.is_empty() { last.clone() } else { format!("{} and {last}", rest.join(", ")) })
     }
@@ -196,7 +201,8 @@ const fn plural(count: usize) -> &'static str {
 mod tests {
     use super::*;
 
-    const HEADER: &str = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode ref pointer drops\n";
+    const HEADER: &str = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when \
+                          retrnsmt   uid  timeout inode ref pointer drops\n";
 
     fn udp(local: &str, inode: u32, drops: u32) -> String {
         format!(
@@ -217,7 +223,8 @@ mod tests {
             dev: "head\nhead\n    lo: 1 2 0 0 0 0 0 0 3000 40 0 0 0 0 0 0\n".into(),
             raw: HEADER.into(),
             snmp: format!(
-                "Icmp: InMsgs OutMsgs\nIcmp: 1 7\nTcp: MaxConn OutSegs\nTcp: -1 {tcp}\nUdp: NoPorts InErrors\nUdp: 3 {udp_errors}\n"
+                "Icmp: InMsgs OutMsgs\nIcmp: 1 7\nTcp: MaxConn OutSegs\nTcp: -1 {tcp}\n\
+                 Udp: NoPorts InErrors\nUdp: 3 {udp_errors}\n"
             ),
             snmp6: format!("Icmp6InMsgs 4\nIcmp6OutMsgs \t{icmp6}\n"),
             sockstat: format!("TCP: inuse 4 orphan 0\nUDP: inuse {} mem 9\n", sockets.len()),

@@ -3,8 +3,7 @@
 //! [`Local`] is the backend, and [`Capacity`] checks whether a cluster fits on this machine.
 //!
 //! Read [`LocalCluster`] first. The modules `real_time` and `stepped` drive the same nodes with the two clocks.
-//! `rumormill-net` manages the
-//! connections of a node, and creates the certificates.
+//! `rumormill-net` manages the connections of a node, and creates the certificates.
 
 mod backend;
 mod batch;

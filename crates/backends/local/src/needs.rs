@@ -10,20 +10,22 @@ use rumormill_scenario::{Boot, Clock, Scenario};
 
 use crate::{PacketCost, full_state, spec::stepped_threads, write_cost::WriteCost};
 
-/// Memory of a process without nodes, and of a node without connections.
+/// Memory of a process without nodes.
 const PROCESS_BYTES: f64 = 20e6;
+/// Memory of a node without connections.
 const NODE_BYTES: f64 = 35e3;
 
 /// Memory of an entry in addition to its value. The process stores each entry once.
 const ENTRY_BYTES: f64 = 120.0;
 /// Memory per node for each writer from which it received writes: an id and a reference.
 const LEARNED_BYTES: f64 = 16.0;
-/// Memory per node for each applied write in its log, and the maximum length of the log.
+/// Memory per node for each applied write in its log.
 const APPLIED_BYTES: f64 = 24.0;
+/// The maximum number of writes in this log.
 const APPLIED_MAX: f64 = 8_192.0;
 
-/// Nodes need this many times the CPU time of a small measured packet for each of their packets, at both ends together. They also wake
-/// up, run QUIC and the protocol, and miss the caches.
+/// The CPU time of a node's packet at both ends together, as a multiple of that of a small measured packet.
+/// Nodes also wake up, run QUIC and the protocol, and miss the caches.
 pub(crate) const PACKET_FACTOR: f64 = 6.0;
 
 /// CPU time of a handshake at both ends, on the reference machine.
@@ -36,14 +38,16 @@ const BOOT_FACTOR: f64 = 1.5;
 /// The minimum number of windows until traffic counts as steady. A window covers two protocol periods.
 const SETTLE_WINDOWS: u32 = 3;
 
-/// Packets per node for the news of one crash or join, and for the first write, which builds the tree.
+/// Packets per node for the news of one crash or join.
 const FLOOD_PACKETS: f64 = 12.0;
+/// Packets per node for the first write, which builds the tree.
 const FIRST_WRITE_PACKETS: f64 = 33.0;
-/// The news of more failures than this shares its packets.
+/// The most failures that count as separate floods. The news of further failures shares their packets.
 const FLOODS_MAX: usize = 30;
 
-/// The longest time in which the machine may deliver one write, and one flood, to all nodes. Longer ones are marked by the verdict.
+/// The longest time in which the machine may deliver one write to all nodes. The verdict marks longer times.
 const WRITE_SECONDS_MAX: f64 = 0.02;
+/// The same limit for the news of one crash or join.
 const FLOOD_SECONDS_MAX: f64 = 0.1;
 
 /// Packets per node and second of a protocol without an estimate, and for each write.

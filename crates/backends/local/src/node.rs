@@ -45,7 +45,8 @@ impl LocalNode {
         !self.lifecycle.is_paused() && !self.port.is_blocked()
     }
 
-    /// Sends the last packets of the node. The shard calls this after each other call. Returns the time at which the node must be woken.
+    /// Sends the last packets of the node. The shard calls this after each other call.
+    /// Returns the time at which the node must be woken.
     pub(crate) fn finish(&mut self, shard: &mut ShardState) -> Option<Time> {
         self.port.hand_over(&mut shard.train);
         self.lifecycle.poll_timeout().into_iter().chain(self.port.poll_timeout()).min()

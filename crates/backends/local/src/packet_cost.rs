@@ -39,8 +39,8 @@ impl PacketCost {
 
     /// The cost on this machine, or [`REFERENCE`](Self::REFERENCE) if it cannot be measured.
     ///
-    /// The first call in a process measures for 70 ms of CPU time, and other calls wait for it. A run calls this before it starts its
-    /// nodes, so the kernel never counts these packets during a run.
+    /// The first call in a process measures for 70 ms of CPU time, and other calls wait for it.
+    /// A run calls this before it starts its nodes, so the kernel never counts these packets during a run.
     pub fn here() -> Self {
         static MEASURED: OnceLock<PacketCost> = OnceLock::new();
         *MEASURED.get_or_init(|| {

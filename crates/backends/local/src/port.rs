@@ -13,8 +13,8 @@ use tokio::io::{Interest, unix::AsyncFd};
 
 use crate::batch::{Departure, Inbox, NodeSocket, SLOTS, Train};
 
-/// Maximum number of batches that a node reads before it acts. So one acknowledgement covers many packets, and a busy node does not block
-/// its shard.
+/// Maximum number of batches that a node reads before it acts.
+/// So one acknowledgement covers many packets, and a busy node does not block its shard.
 const BATCHES_MAX: usize = 64 / SLOTS;
 
 /// Maximum number of packets that wait in a socket. The largest buffer cannot hold more, because the kernel
@@ -117,7 +117,7 @@ impl Port {
                 self.egress.withdraw(1, bytes.len());
             }
         } else if self.egress.is_perfect() {
-            self.load(destination, bytes, train);
+            self.add_to_train(destination, bytes, train);
         } else {
             let to = self.numbers.get(&destination).copied();
             self.egress.send(now, to, bytes.len(), QueuedPacket { destination, bytes: bytes.into() });
@@ -128,25 +128,25 @@ impl Port {
     /// Sends the packets that leave the modelled network now.
     pub(crate) fn flush(&mut self, now: Time, train: &mut Train) {
         while let Some(packet) = self.egress.poll_due(now) {
-            self.load(packet.destination, &packet.bytes, train);
+            self.add_to_train(packet.destination, &packet.bytes, train);
         }
     }
 
-    /// Removes the next packet from the modelled network, before its time. Returns this time, the receiver and the bytes. Packets to
-    /// other addresses go directly into the train.
+    /// Removes the next packet from the modelled network, before its time. Returns this time, the receiver and the bytes.
+    /// Packets to other addresses go directly into the train.
     pub(crate) fn take_under_way(&mut self, train: &mut Train) -> Option<(Time, NodeId, Box<[u8]>)> {
         loop {
             let arrives_at = self.egress.poll_timeout()?;
             let QueuedPacket { destination, bytes } = self.egress.poll_due(arrives_at)?;
             match self.numbers.get(&destination) {
                 Some(&to) => return Some((arrives_at, to, bytes)),
-                None => self.load(destination, &bytes, train),
+                None => self.add_to_train(destination, &bytes, train),
             }
         }
     }
 
     /// Adds a packet to the train. If it does not fit, the earlier ones leave first.
-    fn load(&mut self, destination: SocketAddr, bytes: &[u8], train: &mut Train) {
+    fn add_to_train(&mut self, destination: SocketAddr, bytes: &[u8], train: &mut Train) {
         if !train.has_room(&self.socket, destination, bytes) {
             self.hand_over(train);
         }
@@ -185,7 +185,8 @@ impl Port {
         matches!(&self.reader, Reader::Fed(packets) if packets.len() >= WAITING_MAX)
     }
 
-    /// Passes on the waiting packets with their senders. The shard wakes the node again if more packets wait, or when the next one arrives.
+    /// Passes on the waiting packets with their senders.
+    /// The shard wakes the node again if more packets wait, or when the next one arrives.
     pub(crate) fn receive(&mut self, inbox: &mut Inbox, mut deliver: impl FnMut(SocketAddr, BytesMut)) {
         // QUIC would answer any sender, and the answers would count as bandwidth.
         let mut deliver = |source, packet| {

@@ -19,9 +19,10 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The threads of all shards.
 ///
-/// A shard handles requests before the work of its nodes, and loses writes that have waited for 1 s. So it answers after about 1 s at
-/// most, even in an overloaded cluster. A late shard also loses writes while many messages of its nodes wait, so that its memory stays
-/// bounded. Timers have a resolution of 1 ms, so a packet can arrive up to 1 ms later than the network model says.
+/// A shard handles requests before the work of its nodes, and loses writes that have waited for 1 s.
+/// So it answers after about 1 s at most, even in an overloaded cluster. A late shard also loses writes while many messages
+/// of its nodes wait, so that its memory stays bounded. Timers have a resolution of 1 ms, so a packet
+/// can arrive up to 1 ms later than the network model says.
 pub(crate) struct RealTimeShards {
     epoch: Instant,
     requests: Vec<UnboundedSender<ShardRequest>>,

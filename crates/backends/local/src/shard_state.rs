@@ -11,9 +11,9 @@ use crate::{
 /// Maximum number of events that a shard stores until they are drained. Each takes 24 B.
 pub(crate) const EVENTS_MAX: usize = 1 << 25;
 
-/// Maximum number of concurrent dials per shard. A handshake takes 0.5 ms of CPU time and times out after 3
-/// s. With thousands at the same time, all would time out and start again. Dials to dead nodes count, but
-/// take no CPU time.
+/// Maximum number of concurrent dials per shard. A handshake takes 0.5 ms of CPU time and times out
+/// after 3 s. With thousands at the same time, all would time out and start again.
+/// Dials to dead nodes count, but take no CPU time.
 const DIALS_MAX: usize = 128;
 
 /// If a shard handles timeouts later than this, it allows fewer dials. Otherwise its late nodes are
@@ -26,7 +26,7 @@ const DIALS_LATE_MAX: usize = 8;
 
 /// State that the nodes of a shard share. The node that currently acts can change it.
 pub(crate) struct ShardState {
-    /// Nodes note when they reach it.
+    /// Each node records the time at which it reaches this goal.
     pub(crate) boot_goal: Option<BootGoal>,
     /// Events in order, until they are drained.
     pub(crate) events: Vec<TimedEvent>,

@@ -65,7 +65,7 @@ pub(crate) struct ClusterContext {
     pub(crate) network: Arc<NetworkConfig>,
     /// All nodes by their addresses.
     pub(crate) numbers: Arc<Numbers>,
-    /// The number of shards. They get their nodes in turn, like cards.
+    /// The number of shards. Nodes are assigned to them round-robin.
     pub(crate) shards: usize,
     /// The first node of this process, and the sockets from this node on.
     pub(crate) first: NodeId,

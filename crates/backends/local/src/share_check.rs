@@ -41,8 +41,8 @@ impl ShareCheck {
         let subject = format!("its {} nodes need", units::count(nodes as u64));
         if let Some(limit) = machine.descriptors.filter(|&limit| limit < needs.descriptors) {
             return Some(format!(
-                "{subject} {} file descriptors (one per node and {SPARE_DESCRIPTORS} more), but it may open {}: raise the hard limit \
-                 of ulimit -n there, or use more agents",
+                "{subject} {} file descriptors (one per node and {SPARE_DESCRIPTORS} more), but it may open {}: \
+                 raise the hard limit of ulimit -n there, or use more agents",
                 units::count(needs.descriptors),
                 units::count(limit)
             ));
@@ -51,8 +51,8 @@ impl ShareCheck {
         let available = machine.memory_available_bytes.map(|bytes| bytes as f64);
         if let Some(available) = available.filter(|available| memory_bytes > available * MEMORY_SHARE) {
             return Some(format!(
-                "{subject} about {} of memory, but {} are available there: give it more memory (--pod-memory for pods), or use more \
-                 agents or fewer nodes",
+                "{subject} about {} of memory, but {} are available there: \
+                 give it more memory (--pod-memory for pods), or use more agents or fewer nodes",
                 units::bytes(memory_bytes),
                 units::bytes(available)
             ));
@@ -66,8 +66,8 @@ impl ShareCheck {
             .filter(|cores| *cores > machine.cores * BUSY_SATURATED_SHARE)
         {
             return Some(format!(
-                "{subject} about {} cores, but it has {}: give it more cores (--pod-cpu for pods), use more agents, fewer writes or \
-                 --nodes {}, or try it with --force",
+                "{subject} about {} cores, but it has {}: give it more cores (--pod-cpu for pods), \
+                 use more agents, fewer writes or --nodes {}, or try it with --force",
                 units::significant(cores),
                 machine.cores,
                 scale_down(scenario.cluster.nodes, machine.cores * BUSY_WARNING_SHARE / cores)

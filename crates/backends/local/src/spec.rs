@@ -20,7 +20,7 @@ pub fn threads(nodes: usize, cores: usize) -> usize {
     if nodes <= FEW_NODES * cores { 2 * cores } else { cores }
 }
 
-/// The number of threads with the stepped clock. They meet after each step, which only pays with many nodes.
+/// The number of threads with the stepped clock. The barrier after each step only pays off with many nodes.
 pub(crate) fn stepped_threads(nodes: usize, cores: usize) -> usize {
     (nodes / STEPPED_NODES_MIN).clamp(1, cores.max(1))
 }
@@ -53,7 +53,7 @@ pub struct LocalSpec {
     pub links: LinkConfig,
     /// Time without incoming packets after which a connection is closed.
     pub idle_timeout: Duration,
-    /// Nodes note when they reach it. `None` means that they note nothing.
+    /// Each node records the time at which it reaches this goal. With `None`, nodes record no boot times.
     pub boot_goal: Option<BootGoal>,
 }
 

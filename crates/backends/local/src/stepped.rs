@@ -1,7 +1,7 @@
 //! Nodes with the stepped clock, which waits for them. docs/design/clock.md explains the design.
 //!
-//! A step lasts at most the shortest latency. So all packets that arrive in a step were sent before it, and the shards need not hear
-//! of each other until its end.
+//! A step lasts at most the shortest latency. So all packets that arrive in a step were sent before the step,
+//! and the shards need to synchronise only at its end.
 
 mod barrier;
 mod crossing;

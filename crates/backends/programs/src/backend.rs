@@ -150,8 +150,8 @@ impl ProgramsBackend {
     }
 }
 
-/// The name of a program's recipe in a scenario. The extension distinguishes it from a protocol. A path distinguishes a file of the
-/// user from a built-in recipe with the same name.
+/// The name of a program's recipe in a scenario. The extension distinguishes it from a protocol.
+/// A path distinguishes a file of the user from a built-in recipe with the same name.
 pub fn protocol(program: &str) -> String {
     match program.strip_suffix(RECIPE_EXTENSION) {
         Some(name) if Recipe::built_in().any(|built_in| built_in == name) => format!("./{program}"),
@@ -190,7 +190,10 @@ pub fn variant(scenario: &Scenario) -> Result<Variant, Error> {
 
 /// Whether the scenario writes values that the recipe cannot give to its program.
 fn replaces_values(scenario: &Scenario, recipe: &Recipe) -> bool {
-    let Some(command) = recipe.write.as_ref().filter(|_| scenario.has_writes()) else { return false };
+    if !scenario.has_writes() {
+        return false;
+    }
+    let Some(command) = &recipe.write else { return false };
     match &scenario.values {
         Values::Random => true,
         Values::Json => !write_text::takes(command, b"{}"),

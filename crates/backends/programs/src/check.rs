@@ -23,8 +23,8 @@ const STEP_MAX: Duration = Duration::from_secs(60);
 const WRITE_MAX: Duration = Duration::from_secs(20);
 /// Time limit of the whole check, which has at most 14 steps.
 const TIME_LIMIT: Duration = Duration::from_secs(900);
-/// Time between two looks at the logs.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// Interval at which the logs are checked.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Length of a write in bytes, unless the recipe allows less.
 const WRITE_BYTES: usize = 64;
 
@@ -166,7 +166,7 @@ impl RecipeTrial<'_> {
         }
         let end = self.cluster.now() + limit;
         loop {
-            advance(&mut self.cluster, LOOK_EVERY, &self.interrupted)?;
+            advance(&mut self.cluster, POLL_INTERVAL, &self.interrupted)?;
             let Some((silent, problem)) =
                 awaited.iter().find_map(|line_kind| self.find_missing_line(node, *line_kind, &before))
             else {
@@ -203,7 +203,7 @@ impl RecipeTrial<'_> {
             return Some((witness, format!("no new line matched {key}")));
         }
         let (silent, about) = match line_kind {
-            LineKind::Alive => cluster.strangers(),
+            LineKind::Alive => cluster.find_unaware_pair(),
             LineKind::Left => cluster.find_disagreeing_node(node, Status::Left).map(|other| (other, node)),
             LineKind::Dead => cluster.find_disagreeing_node(node, Status::Dead).map(|other| (other, node)),
             LineKind::Value => cluster.lacks_write_of(node).map(|other| (other, node)),

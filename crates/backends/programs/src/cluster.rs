@@ -23,7 +23,7 @@ use crate::{
     leave::Leave,
     line_kind::LineKind,
     log::{LogLine, tail},
-    machine::Usage,
+    machine::ProgramTicks,
     node::{ProgramNode, RunContext},
     spec::{Endings, Spec},
     suspicions::Suspicions,
@@ -42,7 +42,7 @@ const LATE_PROBE: Duration = Duration::from_secs(1);
 pub const BOOT_MAX: Duration = Duration::from_secs(300);
 
 /// Time between two checks of the programs' output.
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Time between two checks for ended programs.
 const REAP_EVERY: Duration = Duration::from_millis(200);
 
@@ -69,7 +69,7 @@ pub fn launch(spec: Spec) -> Result<(Box<dyn Cluster>, Endings), ClusterError> {
 
 /// Unmodified programs, each in its own namespace. One [switch](crate::switch) connects them.
 pub(crate) struct ProgramCluster {
-    common: Arc<RunContext>,
+    context: Arc<RunContext>,
     nodes: Vec<ProgramNode>,
     /// The nodes by name, address and identity.
     nodes_by_name: BTreeMap<String, NodeId>,
@@ -85,11 +85,11 @@ pub(crate) struct ProgramCluster {
     /// The delays of this thread and of packets.
     lag: Histogram,
     pulse: Pulse,
-    reaped: Instant,
+    reaped_at: Instant,
     /// Whether the measured phase has begun. If a program ends before this phase, the run fails.
     has_booted: bool,
     endings: Endings,
-    usage: Usage,
+    ticks_at_start: ProgramTicks,
     memory_at_start_bytes: Option<u64>,
     watchdog: Watchdog,
 }
@@ -107,11 +107,11 @@ impl ProgramCluster {
 
     /// Whether all nodes that run know each other.
     pub(crate) fn all_know_all(&self) -> bool {
-        self.strangers().is_none()
+        self.find_unaware_pair().is_none()
     }
 
     /// A node that runs, and another one that it does not consider alive. `None` if all know each other.
-    pub(crate) fn strangers(&self) -> Option<(NodeId, NodeId)> {
+    pub(crate) fn find_unaware_pair(&self) -> Option<(NodeId, NodeId)> {
         self.running_nodes().find_map(|node| {
             let mut others = self.running_nodes().map(|other| other.id);
             Some((node.id, others.find(|other| node.view.status(*other) != Status::Alive)?))
@@ -136,12 +136,12 @@ impl ProgramCluster {
 
     /// The last lines of a node's log.
     pub(crate) fn log_end(&self, id: NodeId) -> String {
-        tail(&self.common.reader.file(&self.common.hosts[id.index()].name))
+        tail(&self.context.reader.file(&self.context.hosts[id.index()].name))
     }
 
     /// Whether the recipe has a pattern for this meaning.
     pub(crate) fn expects(&self, line_kind: LineKind) -> bool {
-        let recipe = &self.common.recipe;
+        let recipe = &self.context.recipe;
         match line_kind {
             LineKind::Alive => recipe.names_members(),
             line_kind => recipe.patterns().iter().any(|(known, _)| *known == line_kind),
@@ -150,14 +150,14 @@ impl ProgramCluster {
 
     /// Sets whether nodes get only requests that belong to the scenario.
     pub(crate) fn stop_requests(&self, stop: bool) {
-        self.common.is_measuring.store(stop, Ordering::Relaxed);
+        self.context.is_measuring.store(stop, Ordering::Relaxed);
     }
 
     /// Asks all nodes for their members, if the recipe has a command for that.
     pub(crate) fn ask_for_members(&self) {
         for node in self.running_nodes() {
             // If the request fails, the result shows that the node does not know its members.
-            let _ = node.ask_for_members(&self.common);
+            let _ = node.ask_for_members(&self.context);
         }
     }
 
@@ -166,7 +166,7 @@ impl ProgramCluster {
         if !self.switch.is_running() {
             return Err(ClusterError::Lost("the switch".to_owned()));
         }
-        if self.watchdog.has_struck() {
+        if self.watchdog.has_fired() {
             let problem =
                 "the programs did not finish within their time limit, so they were ended; run fewer nodes";
             return Err(ClusterError::Programs(problem.to_owned()));
@@ -175,8 +175,8 @@ impl ProgramCluster {
             self.handle_log_line(&line)?;
         }
         self.start_next()?;
-        if self.reaped.elapsed() >= REAP_EVERY {
-            self.reaped = Instant::now();
+        if self.reaped_at.elapsed() >= REAP_EVERY {
+            self.reaped_at = Instant::now();
             self.reap()?;
         }
         Ok(())
@@ -201,9 +201,9 @@ impl ProgramCluster {
             LineKind::Ready => {
                 if !std::mem::replace(&mut node.is_ready, true) {
                     debug!(node = %id, "a program accepts connections");
-                    node.greet(&self.common).map_err(|error| ClusterError::system("greet a node", error))?;
+                    node.greet(&self.context).map_err(|error| ClusterError::system("greet a node", error))?;
                     if generation > 0 {
-                        self.welcome_back(id, at);
+                        self.handle_restart(id, at);
                     }
                     self.presume_membership(id, at);
                 }
@@ -214,7 +214,7 @@ impl ProgramCluster {
                 None
             }
             LineKind::Refute => {
-                self.clear(id, at);
+                self.handle_refutation(id, at);
                 None
             }
             LineKind::Value => write_text::parse(about).and_then(|dot| node.record_write(dot)),
@@ -243,7 +243,7 @@ impl ProgramCluster {
             if member == id || back_at.is_some_and(|back| at < back + LATE_PROBE) {
                 return;
             }
-            if !has_ended && self.common.recipe.events.refute.is_some() {
+            if !has_ended && self.context.recipe.events.refute.is_some() {
                 if view.status(member) == Status::Alive {
                     self.suspicions.begin(at, id, member);
                 }
@@ -263,7 +263,7 @@ impl ProgramCluster {
     }
 
     /// Handles a restarted node that is ready.
-    fn welcome_back(&mut self, id: NodeId, at: Time) {
+    fn handle_restart(&mut self, id: NodeId, at: Time) {
         self.nodes[id.index()].back_at = Some(at);
         for node in self.nodes.iter().filter(|node| node.process.is_some()) {
             let event = node.view.apply_restart(id);
@@ -274,7 +274,7 @@ impl ProgramCluster {
     /// Handles a node that is ready. If its program does not report its members, all ready nodes are assumed
     /// to know each other.
     fn presume_membership(&mut self, id: NodeId, at: Time) {
-        if self.common.recipe.names_members() {
+        if self.context.recipe.names_members() {
             return;
         }
         let ready: Vec<NodeId> = self.nodes.iter().filter(|node| node.is_ready).map(|node| node.id).collect();
@@ -288,7 +288,7 @@ impl ProgramCluster {
 
     /// Handles a refutation. All nodes then consider the member alive, because programs do not log when they
     /// accept a refutation.
-    fn clear(&mut self, suspect: NodeId, at: Time) {
+    fn handle_refutation(&mut self, suspect: NodeId, at: Time) {
         let refuted = self.suspicions.record_refutation(at, suspect);
         let refuted = refuted.filter(|[began, _]| !self.nodes[began.node.index()].has_ended);
         self.events.extend(refuted.into_iter().flatten());
@@ -310,12 +310,12 @@ impl ProgramCluster {
             info!(node = %node.id, %status, is_leaving = node.leaves, "a program has ended");
             node.process = None;
             node.has_ended = true;
-            self.common.expected.fetch_sub(1, Ordering::Relaxed);
+            self.context.expected.fetch_sub(1, Ordering::Relaxed);
             if node.leaves {
                 continue;
             }
-            let name = &self.common.hosts[node.id.index()].name;
-            let log = tail(&self.common.reader.file(name));
+            let name = &self.context.hosts[node.id.index()].name;
+            let log = tail(&self.context.reader.file(name));
             let problem = Problem::ProgramEnded { node: name.clone(), exit: describe_exit(status), log };
             if !self.has_booted {
                 return Err(ClusterError::Programs(problem.to_string()));
@@ -340,7 +340,7 @@ impl ProgramCluster {
         let node = &mut self.nodes[id.index()];
         node.process = None;
         if !std::mem::replace(&mut node.has_ended, true) {
-            self.common.expected.fetch_sub(1, Ordering::Relaxed);
+            self.context.expected.fetch_sub(1, Ordering::Relaxed);
         }
     }
 
@@ -351,8 +351,8 @@ impl ProgramCluster {
             Command::Join { seeds } => seeds,
             Command::Leave => {
                 node.leaves = true;
-                return match &self.common.recipe.leave {
-                    Some(Leave::Command(command)) => node.spawn_command(&self.common, command, None),
+                return match &self.context.recipe.leave {
+                    Some(Leave::Command(command)) => node.spawn_command(&self.context, command, None),
                     Some(Leave::Signal(signal)) => {
                         if let Some(process) = &node.process {
                             process.send(*signal);
@@ -365,9 +365,9 @@ impl ProgramCluster {
             Command::Put { number, value, .. } => {
                 node.requested_writes.insert(number);
                 let dot = Dot { writer: id, counter: number };
-                let write = self.common.recipe.write.clone();
+                let write = self.context.recipe.write.clone();
                 return write.map_or(Ok(()), |write| {
-                    node.spawn_command(&self.common, &write, Some(WriteText::new(dot, &value, &write)))
+                    node.spawn_command(&self.context, &write, Some(WriteText::new(dot, &value, &write)))
                 });
             }
             Command::Propose { .. } | Command::Delete { .. } => return Ok(()),
@@ -389,7 +389,7 @@ impl ProgramCluster {
 
 impl Cluster for ProgramCluster {
     fn addresses(&self) -> Vec<SocketAddr> {
-        self.common.hosts.iter().map(|host| SocketAddr::new(IpAddr::V4(host.address), 0)).collect()
+        self.context.hosts.iter().map(|host| SocketAddr::new(IpAddr::V4(host.address), 0)).collect()
     }
 
     fn capabilities(&self) -> Capabilities {
@@ -397,7 +397,7 @@ impl Cluster for ProgramCluster {
     }
 
     fn now(&self) -> Time {
-        Time::ZERO + self.common.epoch.elapsed()
+        Time::ZERO + self.context.epoch.elapsed()
     }
 
     fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
@@ -407,7 +407,7 @@ impl Cluster for ProgramCluster {
             if left.is_zero() {
                 return Ok(());
             }
-            self.sleep(left.min(LOOK_EVERY));
+            self.sleep(left.min(POLL_INTERVAL));
         }
     }
 
@@ -424,7 +424,7 @@ impl Cluster for ProgramCluster {
             Action::Restart { .. } => {
                 self.crash(id);
                 self.nodes[id.index()] = self.nodes[id.index()].next_generation(self.nodes.len());
-                self.common.expected.fetch_add(1, Ordering::Relaxed);
+                self.context.expected.fetch_add(1, Ordering::Relaxed);
             }
             Action::Pause => {
                 if let Some(process) = &node.process {
@@ -450,14 +450,14 @@ impl Cluster for ProgramCluster {
         BOOT_MAX
     }
 
-    fn begin_load(&mut self) {
+    fn begin_usage(&mut self) {
         self.stop_requests(true);
         self.has_booted = true;
-        self.usage = Usage::now();
+        self.ticks_at_start = ProgramTicks::now();
     }
 
-    fn load(&mut self, own: MachineUsage) -> MachineUsage {
-        let report = self.usage.add_to(own);
+    fn end_usage(&mut self, own: MachineUsage) -> MachineUsage {
+        let report = self.ticks_at_start.add_to(own);
         self.stop_requests(false);
         self.ask_for_members();
         report
@@ -487,7 +487,7 @@ impl Cluster for ProgramCluster {
         }
         let mut interface = Interface { wire_bytes: 0, packets: 0, others: None };
         let mut kernel_drops = 0;
-        for host in &self.common.hosts {
+        for host in &self.context.hosts {
             let counters = host.counters();
             let counters =
                 counters.map_err(|error| ClusterError::system("read the kernel's counters", error))?;
@@ -526,7 +526,7 @@ impl Cluster for ProgramCluster {
 impl Drop for ProgramCluster {
     fn drop(&mut self) {
         // All programs are killed at the same time, so that none declares others dead.
-        self.common.groups.kill();
+        self.context.groups.kill();
         for node in &mut self.nodes {
             node.process = None;
         }

@@ -8,7 +8,7 @@ use rumormill_protocol::{Command, NodeId, WarmBoot};
 
 use crate::{
     cluster::{BOOT_MAX, ProgramCluster},
-    machine::{Usage, total_memory_bytes},
+    machine::{ProgramTicks, total_memory_bytes},
     recipe::Recipe,
     spec::{RENO, Spec},
 };
@@ -20,6 +20,9 @@ const NODES_LARGE: usize = 12;
 pub(crate) const SETTLE_TIME: Duration = Duration::from_secs(3);
 /// Length of each measurement. The kernel counts CPU time in steps of 10 ms.
 const MEASUREMENT_TIME: Duration = Duration::from_secs(10);
+
+/// Interval at which a wait checks the cluster, and whether the user has interrupted it.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The resources of an idle cluster of programs.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -80,18 +83,19 @@ pub fn measure(
             if cluster.now() >= end {
                 let log = cluster.log_end(NodeId(started - 1));
                 return Err(ClusterError::Programs(format!(
-                    "{nodes} nodes did not form a cluster within {} s; try rumormill check RECIPE. The last lines of a log:\n{log}",
+                    "{nodes} nodes did not form a cluster within {} s; try rumormill check RECIPE. \
+                     The last lines of a log:\n{log}",
                     BOOT_MAX.as_secs()
                 )));
             }
-            advance(&mut cluster, Duration::from_millis(100), &interrupted)?;
+            advance(&mut cluster, POLL_INTERVAL, &interrupted)?;
         }
         advance(&mut cluster, SETTLE_TIME, &interrupted)?;
         cluster.stop_requests(true);
-        let usage = Usage::now();
-        let load = UsageMeter::start();
+        let ticks_at_start = ProgramTicks::now();
+        let meter = UsageMeter::start();
         advance(&mut cluster, MEASUREMENT_TIME, &interrupted)?;
-        let report = usage.add_to(load.stop());
+        let report = ticks_at_start.add_to(meter.stop());
         cluster.stop_requests(false);
         memory_bytes = total_memory_bytes() as f64 / nodes as f64;
         *sample = CpuSample { nodes, cores: report.cpu_seconds / report.wall_seconds };
@@ -110,7 +114,7 @@ pub(crate) fn advance(
         if interrupted() {
             return Err(ClusterError::Interrupted);
         }
-        cluster.advance_to(end.min(cluster.now() + Duration::from_millis(100)))?;
+        cluster.advance_to(end.min(cluster.now() + POLL_INTERVAL))?;
     }
     Ok(())
 }

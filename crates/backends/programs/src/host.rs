@@ -168,9 +168,12 @@ mod tests {
     #[test]
     fn the_kernels_counters_are_read_by_their_columns() {
         let text = "Inter-|   Receive                                                |  Transmit\n \
-                    face |bytes    packets errs drop fifo frame compressed multicast|bytes    packets errs drop fifo colls carrier compressed\n    \
-                    lo:       1       2    3    4    5     6          7         8        9      10   11   12   13    14      15         16\n  \
-                    eth0:     101     102  103  104  105   106        107       108      109     110  111  112  113   114     115        116\n";
+                    face |bytes    packets errs drop fifo frame compressed multicast|\
+                    bytes    packets errs drop fifo colls carrier compressed\n    \
+                    lo:       1       2    3    4    5     6          7         8        \
+                    9      10   11   12   13    14      15         16\n  \
+                    eth0:     101     102  103  104  105   106        107       108      \
+                    109     110  111  112  113   114     115        116\n";
         let counters = Counters { received_bytes: 101, received_packets: 102, dropped: 112 };
         assert_eq!(Counters::parse(text), Some(counters));
     }

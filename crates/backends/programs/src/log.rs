@@ -93,7 +93,7 @@ impl LogReader {
         be_urgent();
         let mut buffer = vec![0; LINE_BYTES_MAX];
         let mut pending = Vec::new();
-        let mut kept = 0;
+        let mut stored_bytes = 0;
         loop {
             let length = output.read(&mut buffer).unwrap_or(0);
             let at = Time::ZERO + self.epoch.elapsed();
@@ -104,11 +104,11 @@ impl LogReader {
             let text = String::from_utf8_lossy(&pending[..end]).into_owned();
             pending.drain(..end);
             for line in text.lines() {
-                self.look(&LineOrigin { at, node, generation }, line);
+                self.match_line(&LineOrigin { at, node, generation }, line);
             }
-            if kept < LOG_BYTES_MAX {
+            if stored_bytes < LOG_BYTES_MAX {
                 let timed = with_timestamps(at, &text);
-                kept += timed.len() as u64;
+                stored_bytes += timed.len() as u64;
                 // If the disk is full, the log is incomplete, but the run continues.
                 let _ = log.write_all(timed.as_bytes());
             }
@@ -118,7 +118,7 @@ impl LogReader {
         }
     }
 
-    fn look(&self, &LineOrigin { at, node, generation }: &LineOrigin, line: &str) {
+    fn match_line(&self, &LineOrigin { at, node, generation }: &LineOrigin, line: &str) {
         for (line_kind, pattern) in &*self.patterns {
             if let Some(about) = pattern.find(line) {
                 // If the receiver does not exist, the cluster has ended.

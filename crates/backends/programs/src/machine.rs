@@ -9,18 +9,18 @@ const TICKS_PER_SECOND: f64 = 100.0;
 
 /// CPU time of each program since it started, in ticks.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Usage(BTreeMap<u32, u64>);
+pub(crate) struct ProgramTicks(BTreeMap<u32, u64>);
 
-impl Usage {
+impl ProgramTicks {
     pub(crate) fn now() -> Self {
-        Self(programs().filter_map(|number| Some((number, ticks(number)?))).collect())
+        Self(programs().filter_map(|pid| Some((pid, ticks(pid)?))).collect())
     }
 
-    /// Returns the load of the coordinator (`own`) plus that of the programs since `self` was measured.
+    /// Returns the usage of the coordinator (`own`) plus that of the programs since `self` was measured.
     pub(crate) fn add_to(&self, own: MachineUsage) -> MachineUsage {
         let mut ticks = 0;
-        for (number, now) in Self::now().0 {
-            ticks += now.saturating_sub(self.0.get(&number).copied().unwrap_or(0));
+        for (pid, now) in Self::now().0 {
+            ticks += now.saturating_sub(self.0.get(&pid).copied().unwrap_or(0));
         }
         let cpu_seconds = ticks as f64 / TICKS_PER_SECOND;
         // `foreign_share` includes the programs, so their share of the CPU time is subtracted.
@@ -39,13 +39,13 @@ impl Usage {
 /// All processes of the sandbox but the first and this one.
 fn programs() -> impl Iterator<Item = u32> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let numbers = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    numbers.filter(|&number| number != 1 && number != process::id())
+    let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    pids.filter(|&pid| pid != 1 && pid != process::id())
 }
 
 /// The CPU time of a process.
-fn ticks(number: u32) -> Option<u64> {
-    ticks_in(&fs::read_to_string(format!("/proc/{number}/stat")).ok()?)
+fn ticks(pid: u32) -> Option<u64> {
+    ticks_in(&fs::read_to_string(format!("/proc/{pid}/stat")).ok()?)
 }
 
 /// User and system time, the 14th and 15th field. The name before them may contain spaces.
@@ -60,8 +60,8 @@ pub(crate) fn total_memory_bytes() -> u64 {
 }
 
 /// The memory of a process. A page that several processes share counts partly for each.
-fn memory_bytes(number: u32) -> Option<u64> {
-    let text = fs::read_to_string(format!("/proc/{number}/smaps_rollup")).ok()?;
+fn memory_bytes(pid: u32) -> Option<u64> {
+    let text = fs::read_to_string(format!("/proc/{pid}/smaps_rollup")).ok()?;
     let line = text.lines().find_map(|line| line.strip_prefix("Pss:"))?;
     line.trim().strip_suffix(" kB")?.parse::<u64>().ok().map(|kib| kib * 1_024)
 }

@@ -20,7 +20,7 @@ use crate::{
     host::VirtualHost,
     line_kind::LineKind,
     log::{LogLine, LogReader},
-    process::{Groups, Process, ask},
+    process::{Groups, Process, run_command},
     recipe::Recipe,
     text::Text,
     view::MemberView,
@@ -29,6 +29,9 @@ use crate::{
 
 /// Time between two requests for a node's members.
 const ASK_EVERY: Duration = Duration::from_millis(250);
+
+/// The time between two requests grows by [`ASK_EVERY`] for each group of this many known members.
+const MEMBERS_PER_INTERVAL: u32 = 10;
 
 /// Data that all nodes share.
 pub(crate) struct RunContext {
@@ -56,7 +59,7 @@ impl RunContext {
     fn run(&self, id: NodeId, values: &Placeholders, command: &Text) -> io::Result<String> {
         let host = &self.hosts[id.index()];
         let line = values.fill(command);
-        let answer = ask(host, Path::new(&values.directory), &values.environment, &line);
+        let answer = run_command(host, Path::new(&values.directory), &values.environment, &line);
         if let Err(error) = &answer {
             // Both texts can be long, and error messages of rumormill show only the end of the log.
             let error = error.to_string();
@@ -89,7 +92,7 @@ pub(crate) struct ProgramNode {
     pub(crate) copies: u64,
     /// The numbers of the writes that the node was asked to make since it started. Other nodes can send earlier ones back.
     pub(crate) requested_writes: BTreeSet<u64>,
-    has: BTreeSet<Dot>,
+    known_writes: BTreeSet<Dot>,
     pub(crate) view: MemberView,
 }
 
@@ -106,7 +109,7 @@ impl ProgramNode {
             peers: Vec::new(),
             copies: 0,
             requested_writes: BTreeSet::new(),
-            has: BTreeSet::new(),
+            known_writes: BTreeSet::new(),
             view: MemberView::new(id, nodes),
         }
     }
@@ -120,19 +123,19 @@ impl ProgramNode {
     pub(crate) fn record_write(&mut self, dot: Dot) -> Option<Event> {
         let is_own = dot.writer == self.id && self.requested_writes.contains(&dot.counter);
         let event = if is_own { Event::Wrote { number: dot.counter, dot } } else { Event::Received(dot) };
-        self.has.insert(dot).then_some(event)
+        self.known_writes.insert(dot).then_some(event)
     }
 
     /// Whether the node has a write of this writer.
     pub(crate) fn has_write_of(&self, writer: NodeId) -> bool {
-        self.has.iter().any(|dot| dot.writer == writer)
+        self.known_writes.iter().any(|dot| dot.writer == writer)
     }
 
     /// Starts its program.
-    pub(crate) fn start(&mut self, common: &RunContext) -> io::Result<()> {
-        let recipe = &common.recipe;
-        let host = &common.hosts[self.id.index()];
-        let values = Placeholders::new(common, self.id, &self.peers);
+    pub(crate) fn start(&mut self, context: &RunContext) -> io::Result<()> {
+        let recipe = &context.recipe;
+        let host = &context.hosts[self.id.index()];
+        let values = Placeholders::new(context, self.id, &self.peers);
         fs::create_dir_all(&values.directory)?;
         for (name, text) in &recipe.files {
             write_new(&Path::new(&values.directory).join(name), &values.fill(text))?;
@@ -140,46 +143,46 @@ impl ProgramNode {
         let join = if self.peers.is_empty() { String::new() } else { values.fill(&recipe.join) };
         let line = format!("{} {join}", values.fill(&recipe.start).trim_end());
         let directory = Path::new(&values.directory);
-        let (process, output) = Process::start(host, directory, &values.environment, &line, &common.groups)?;
+        let (process, output) = Process::start(host, directory, &values.environment, &line, &context.groups)?;
         self.process = Some(process);
-        common.reader.follow(self.id, host, self.generation, output)
+        context.reader.follow(self.id, host, self.generation, output)
     }
 
     /// Runs the commands that the recipe has for the time after the start, and then
     /// [asks](Self::ask_for_members) for members.
-    pub(crate) fn greet(&self, common: &Arc<RunContext>) -> io::Result<()> {
-        let mut commands = common.recipe.then.clone();
+    pub(crate) fn greet(&self, context: &Arc<RunContext>) -> io::Result<()> {
+        let mut commands = context.recipe.then.clone();
         commands.retain(|command| !self.peers.is_empty() || !command.mentions_seed());
-        self.converse(common, commands)
+        self.converse(context, commands)
     }
 
     /// If the log does not report members, asks the node for its list of members until the list is complete.
-    pub(crate) fn ask_for_members(&self, common: &Arc<RunContext>) -> io::Result<()> {
-        self.converse(common, Vec::new())
+    pub(crate) fn ask_for_members(&self, context: &Arc<RunContext>) -> io::Result<()> {
+        self.converse(context, Vec::new())
     }
 
-    fn converse(&self, common: &Arc<RunContext>, commands: Vec<Text>) -> io::Result<()> {
-        if commands.is_empty() && common.recipe.view.is_none() {
+    fn converse(&self, context: &Arc<RunContext>, commands: Vec<Text>) -> io::Result<()> {
+        if commands.is_empty() && context.recipe.view.is_none() {
             return Ok(());
         }
-        let common = common.clone();
+        let context = context.clone();
         let id = self.id;
         let generation = self.generation;
         let peers = self.peers.clone();
         thread::Builder::new().name("converse".to_owned()).spawn(move || {
-            let values = Placeholders::new(&common, id, &peers);
+            let values = Placeholders::new(&context, id, &peers);
             for command in &commands {
                 // If a command fails, the node does not join the cluster.
-                let _ = common.run(id, &values, command);
+                let _ = context.run(id, &values, command);
             }
-            let Some(view) = &common.recipe.view else { return };
+            let Some(view) = &context.recipe.view else { return };
             let alive = view.alive.for_node(&values.name, &values.ip);
             let mut known = 0;
-            while !common.is_measuring.load(Ordering::Relaxed)
-                && known < common.expected.load(Ordering::Relaxed)
+            while !context.is_measuring.load(Ordering::Relaxed)
+                && known < context.expected.load(Ordering::Relaxed)
             {
-                let Ok(answer) = common.run(id, &values, &view.ask) else { return };
-                let at = Time::ZERO + common.epoch.elapsed();
+                let Ok(answer) = context.run(id, &values, &view.ask) else { return };
+                let at = Time::ZERO + context.epoch.elapsed();
                 let members: BTreeSet<&str> = alive.find_all(&answer).collect();
                 known = members.len();
                 for about in members {
@@ -190,10 +193,10 @@ impl ProgramNode {
                         line_kind: LineKind::Alive,
                         about: about.to_owned(),
                     };
-                    let _ = common.lines.send(line);
+                    let _ = context.lines.send(line);
                 }
                 // A request can start a process, so all nodes together make at most 40 requests per second.
-                thread::sleep(ASK_EVERY * (1 + known as u32 / 10));
+                thread::sleep(ASK_EVERY * (1 + known as u32 / MEMBERS_PER_INTERVAL));
             }
         })?;
         Ok(())
@@ -202,25 +205,25 @@ impl ProgramNode {
     /// Runs a command of the recipe in the background. If it fails, the write counts as refused.
     pub(crate) fn spawn_command(
         &self,
-        common: &Arc<RunContext>,
+        context: &Arc<RunContext>,
         command: &Text,
         write: Option<WriteText>,
     ) -> io::Result<()> {
-        let common = common.clone();
+        let context = context.clone();
         let id = self.id;
         let generation = self.generation;
         let peers = self.peers.clone();
         let command = command.clone();
         thread::Builder::new().name("command".to_owned()).spawn(move || {
-            let mut values = Placeholders::new(&common, id, &peers);
+            let mut values = Placeholders::new(&context, id, &peers);
             values.write = write;
-            if common.run(id, &values, &command).is_err()
+            if context.run(id, &values, &command).is_err()
                 && let Some(write) = values.write
             {
-                let at = Time::ZERO + common.epoch.elapsed();
+                let at = Time::ZERO + context.epoch.elapsed();
                 let line =
                     LogLine { at, node: id, generation, line_kind: LineKind::Refused, about: write.name };
-                let _ = common.lines.send(line);
+                let _ = context.lines.send(line);
             }
         })?;
         Ok(())
@@ -260,24 +263,24 @@ struct Placeholders {
 }
 
 impl Placeholders {
-    fn new(common: &RunContext, node: NodeId, peers: &[NodeId]) -> Self {
-        let HostContact { name, ip } = common.contact(node);
-        let peers: Vec<_> = peers.iter().map(|peer| common.contact(*peer)).collect();
+    fn new(context: &RunContext, node: NodeId, peers: &[NodeId]) -> Self {
+        let HostContact { name, ip } = context.contact(node);
+        let peers: Vec<_> = peers.iter().map(|peer| context.contact(*peer)).collect();
         let peer_ips: Vec<_> = peers.iter().map(|peer| peer.ip.as_str()).collect();
         let mut values = Self {
-            directory: common.home.path().join(&name).display().to_string(),
+            directory: context.home.path().join(&name).display().to_string(),
             name,
             ip,
             peer_ips: peer_ips.join(" "),
-            ips: common.hosts.iter().map(|host| host.address.to_string()).collect::<Vec<_>>().join(" "),
+            ips: context.hosts.iter().map(|host| host.address.to_string()).collect::<Vec<_>>().join(" "),
             peers,
             index: node.0.to_string(),
-            nodes: common.hosts.len().to_string(),
-            here: common.recipe.here.clone(),
+            nodes: context.hosts.len().to_string(),
+            here: context.recipe.here.clone(),
             environment: Vec::new(),
             write: None,
         };
-        for (name, text) in &common.recipe.env {
+        for (name, text) in &context.recipe.env {
             values.environment.push((name.clone(), values.fill(text)));
         }
         values

@@ -23,12 +23,19 @@ use tracing::{debug, trace};
 use crate::{host::VirtualHost, sandbox::ROLE};
 
 /// How long a program may take to answer on a TCP connection.
-const ANSWER_MAX: Duration = Duration::from_secs(5);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// The longest answer, in bytes.
 const ANSWER_BYTES_MAX: u64 = 16 << 20;
 
-/// How late the kernel may wake a program that sleeps. The runtime of Go programs wakes every 20 µs while it waits for a core. With the
-/// kernel's default of 50 µs, hundreds of programs then use most of the CPU time for these wake-ups.
+/// The size of the buffer for the first part of an answer.
+const FIRST_READ_BYTES: usize = 64 * 1_024;
+
+/// An answer is complete if the program sends nothing more for this time.
+const END_OF_ANSWER_PAUSE: Duration = Duration::from_millis(20);
+
+/// How late the kernel may wake a program that sleeps. The runtime of Go programs wakes every 20 µs while
+/// it waits for a core. With the kernel's default of 50 µs, hundreds of programs then use most of the CPU time
+/// for these wake-ups.
 const TIMER_SLACK: Duration = Duration::from_millis(2);
 
 /// The process groups of all nodes that run.
@@ -36,14 +43,14 @@ const TIMER_SLACK: Duration = Duration::from_millis(2);
 pub(crate) struct Groups(Arc<Mutex<BTreeSet<i32>>>);
 
 impl Groups {
-    fn all(&self) -> MutexGuard<'_, BTreeSet<i32>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeSet<i32>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Kills all processes of these groups.
     pub(crate) fn kill(&self) {
-        for &group in self.all().iter() {
-            signal(group, Signal::SIGKILL);
+        for &group in self.lock().iter() {
+            signal_group(group, Signal::SIGKILL);
         }
     }
 }
@@ -73,13 +80,13 @@ impl Process {
             command.spawn()
         })?;
         debug!(node = host.name, pid = child.id(), "started {line}");
-        groups.all().insert(child.id().cast_signed());
+        groups.lock().insert(child.id().cast_signed());
         Ok((Self { child, groups: groups.clone() }, output))
     }
 
     /// Sends a signal to the process and all its child processes.
-    pub(crate) fn send(&self, sent: Signal) {
-        signal(self.child.id().cast_signed(), sent);
+    pub(crate) fn send(&self, signal: Signal) {
+        signal_group(self.child.id().cast_signed(), signal);
     }
 
     /// The exit status. `None` if the process still runs.
@@ -92,21 +99,21 @@ impl Drop for Process {
     /// Kills the process and all its child processes.
     fn drop(&mut self) {
         let group = self.child.id().cast_signed();
-        signal(group, Signal::SIGKILL);
+        signal_group(group, Signal::SIGKILL);
         let _ = self.child.wait();
-        self.groups.all().remove(&group);
+        self.groups.lock().remove(&group);
     }
 }
 
 /// Sends a signal to a process group. A group that has already ended is no error.
-fn signal(group: i32, signal: Signal) {
-    let sent = killpg(Pid::from_raw(group), signal);
-    debug_assert!(matches!(sent, Ok(()) | Err(Errno::ESRCH)), "{sent:?}");
+fn signal_group(group: i32, signal: Signal) {
+    let result = killpg(Pid::from_raw(group), signal);
+    debug_assert!(matches!(result, Ok(()) | Err(Errno::ESRCH)), "{result:?}");
 }
 
 /// Runs a command in the namespaces of a node and returns its output. `tcp PORT TEXT` sends the text to this
 /// port of the node instead.
-pub(crate) fn ask(
+pub(crate) fn run_command(
     host: &VirtualHost,
     directory: &Path,
     environment: &[(String, String)],
@@ -115,7 +122,7 @@ pub(crate) fn ask(
     trace!(node = host.name, "running {line:.200}");
     if let Some((port, text)) = line.strip_prefix("tcp ").and_then(|rest| rest.split_once(' ')) {
         let port = port.parse().map_err(io::Error::other)?;
-        return host.run_inside(|| converse(port, text));
+        return host.run_inside(|| request_over_tcp(port, text));
     }
     let mut command = shell(line, directory, environment);
     let output = host.run_inside(|| command.output())?;
@@ -129,17 +136,19 @@ pub(crate) fn ask(
 
 /// Sends a line to a local port. The answer is complete when the node pauses or closes the connection. It is
 /// empty if the node sends nothing.
-fn converse(port: u16, text: &str) -> io::Result<String> {
+fn request_over_tcp(port: u16, text: &str) -> io::Result<String> {
     let mut connection = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
-    connection.set_read_timeout(Some(ANSWER_MAX))?;
+    connection.set_read_timeout(Some(ANSWER_TIMEOUT))?;
     connection.write_all(format!("{text}\r\n").as_bytes())?;
-    let mut answer = vec![0; 64 * 1_024];
+
+    let mut answer = vec![0; FIRST_READ_BYTES];
     let length = match connection.read(&mut answer) {
         Err(error) if error.kind() == io::ErrorKind::WouldBlock => 0,
         length => length?,
     };
     answer.truncate(length);
-    connection.set_read_timeout(Some(Duration::from_millis(20)))?;
+
+    connection.set_read_timeout(Some(END_OF_ANSWER_PAUSE))?;
     // Reading usually ends with a timeout.
     let _ = connection.take(ANSWER_BYTES_MAX).read_to_end(&mut answer);
     Ok(String::from_utf8_lossy(&answer).into_owned())
@@ -166,11 +175,11 @@ mod tests {
         assert_eq!(output.stdout, b"done\n");
     }
 
-    /// Takes as long as [`ANSWER_MAX`].
+    /// Takes as long as [`ANSWER_TIMEOUT`].
     #[test]
     fn a_node_that_sends_nothing_has_an_empty_answer() {
         let node = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port is free");
         let port = node.local_addr().expect("it is bound").port();
-        assert_eq!(converse(port, "write").expect("it accepts connections"), "");
+        assert_eq!(request_over_tcp(port, "write").expect("it accepts connections"), "");
     }
 }

@@ -80,7 +80,7 @@ pub fn enter() -> Result<Option<u8>, ProgramError> {
     }
     let program =
         env::current_exe().map_err(|source| ProgramError::System { what: "find this program", source })?;
-    separate()?;
+    unshare_namespaces()?;
     debug!("starting this program again in a sandbox");
     let status = supervise(&program);
     let status = status.map_err(|source| ProgramError::System { what: "start the sandbox", source })?;
@@ -98,7 +98,7 @@ fn supervise(program: &Path) -> io::Result<ExitStatus> {
     // The coordinator has its own process group. Otherwise Ctrl-C in a terminal would reach it twice.
     let mut coordinator = Command::new(program);
     coordinator.args(env::args_os().skip(1)).env(ROLE, COORDINATOR).process_group(0);
-    let status = guide(coordinator.spawn()?)?;
+    let status = wait_and_forward_signals(coordinator.spawn()?)?;
     drop(init.stdin.take());
     init.wait()?;
     Ok(status)
@@ -106,16 +106,16 @@ fn supervise(program: &Path) -> io::Result<ExitStatus> {
 
 /// Creates new PID and mount namespaces for the children of this process. Without root, this needs a user
 /// namespace.
-fn separate() -> Result<(), ProgramError> {
+fn unshare_namespaces() -> Result<(), ProgramError> {
     let own = CloneFlags::CLONE_NEWPID | CloneFlags::CLONE_NEWNS;
     let user = geteuid();
     let group = getegid();
-    let mut separated = unshare(own);
-    let needs_user = separated == Err(Errno::EPERM);
+    let mut result = unshare(own);
+    let needs_user = result == Err(Errno::EPERM);
     if needs_user {
-        separated = unshare(own | CloneFlags::CLONE_NEWUSER);
+        result = unshare(own | CloneFlags::CLONE_NEWUSER);
     }
-    separated.map_err(|errno| ProgramError::Refused { what: "make namespaces", source: errno.into() })?;
+    result.map_err(|errno| ProgramError::Refused { what: "make namespaces", source: errno.into() })?;
     if needs_user {
         fs::write("/proc/self/setgroups", "deny")
             .and_then(|()| fs::write("/proc/self/uid_map", format!("0 {user} 1")))
@@ -126,7 +126,7 @@ fn separate() -> Result<(), ProgramError> {
 }
 
 /// Waits for the coordinator, and passes signals on to it.
-fn guide(mut coordinator: Child) -> io::Result<ExitStatus> {
+fn wait_and_forward_signals(mut coordinator: Child) -> io::Result<ExitStatus> {
     let awaited = SigSet::from_iter([Signal::SIGCHLD, Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP]);
     awaited.thread_block()?;
     loop {

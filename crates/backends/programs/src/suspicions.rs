@@ -8,9 +8,10 @@ const OPEN_MAX: Duration = Duration::from_secs(60);
 
 /// Suspicions of running nodes that no later line has confirmed. Only the latest one of each suspect is kept.
 ///
-/// memberlist logs a suspicion before it compares incarnations. If the suspect has refuted in the meantime, memberlist ignores the
-/// suspicion, and logs nothing more. A real suspicion of a running node always has a consequence: the suspect refutes it, or another
-/// node declares the suspect dead. So a suspicion counts from its own time, but only if one of these lines follows.
+/// memberlist logs a suspicion before it compares incarnations. If the suspect has refuted in the meantime,
+/// memberlist ignores the suspicion, and logs nothing more. A real suspicion of a running node always has a
+/// consequence: the suspect refutes it, or another node declares the suspect dead. So a suspicion counts
+/// from its own time, but only if one of these lines follows.
 #[derive(Debug, Default)]
 pub(crate) struct Suspicions(BTreeMap<NodeId, TimedEvent>);
 

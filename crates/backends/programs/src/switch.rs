@@ -33,6 +33,9 @@ use crate::{
 
 /// The longest packet of IPv4.
 const PACKET_BYTES_MAX: usize = 65_535;
+
+/// The headers of IPv4 and UDP.
+const HEADER_BYTES: usize = 28;
 /// Maximum number of packets that are read from one node before the next node.
 const TURN_PACKETS: usize = 32;
 /// Maximum number of events per call of epoll.
@@ -45,7 +48,7 @@ const WAKE_TOKEN: u64 = u64::MAX - 1;
 /// The handle of the switch. Its thread ends with it.
 pub(crate) struct PacketSwitch {
     requests: Option<Sender<SwitchRequest>>,
-    bell: Arc<EventFd>,
+    waker: Arc<EventFd>,
     late_ns: Arc<AtomicU64>,
     thread: Option<JoinHandle<io::Result<()>>>,
 }
@@ -78,13 +81,13 @@ impl PacketSwitch {
         seed: u64,
     ) -> io::Result<Self> {
         let (requests, inbox) = channel();
-        let bell = Arc::new(EventFd::new()?);
+        let waker = Arc::new(EventFd::new()?);
         let late_ns = Arc::new(AtomicU64::new(0));
         let poll = Epoll::new(EpollCreateFlags::EPOLL_CLOEXEC)?;
         let timer =
             TimerFd::new(ClockId::CLOCK_MONOTONIC, TimerFlags::TFD_CLOEXEC | TimerFlags::TFD_NONBLOCK)?;
         poll.add(&timer, EpollEvent::new(EpollFlags::EPOLLIN, TIMER))?;
-        poll.add(&*bell, EpollEvent::new(EpollFlags::EPOLLIN, WAKE_TOKEN))?;
+        poll.add(&*waker, EpollEvent::new(EpollFlags::EPOLLIN, WAKE_TOKEN))?;
         let mut ports = Vec::with_capacity(devices.len());
         for (number, device) in devices.into_iter().enumerate() {
             poll.add(&device, EpollEvent::new(EpollFlags::EPOLLIN, number as u64))?;
@@ -102,14 +105,14 @@ impl PacketSwitch {
             epoch,
             ports,
             flights: BinaryHeap::new(),
-            launched: 0,
+            packet_count: 0,
             buffer: vec![0; PACKET_BYTES_MAX],
             late_ns: late_ns.clone(),
         };
-        let own_bell = bell.clone();
+        let thread_waker = waker.clone();
         let thread = thread::Builder::new().name("switch".to_owned());
-        let thread = thread.spawn(move || fabric.run(&poll, &timer, &own_bell, &inbox))?;
-        Ok(Self { requests: Some(requests), bell, late_ns, thread: Some(thread) })
+        let thread = thread.spawn(move || fabric.run(&poll, &timer, &thread_waker, &inbox))?;
+        Ok(Self { requests: Some(requests), waker, late_ns, thread: Some(thread) })
     }
 
     /// Whether the switch still runs.
@@ -149,20 +152,20 @@ impl PacketSwitch {
     /// reports.
     fn send_request(&self, request: SwitchRequest) {
         if self.requests.as_ref().is_some_and(|requests| requests.send(request).is_ok()) {
-            self.ring();
+            self.wake();
         }
     }
 
-    fn ring(&self) {
+    fn wake(&self) {
         // The write fails only if the counter is full. The switch then has a signal already.
-        let _ = self.bell.write(1);
+        let _ = self.waker.write(1);
     }
 }
 
 impl Drop for PacketSwitch {
     fn drop(&mut self) {
         self.requests = None;
-        self.ring();
+        self.wake();
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
         }
@@ -193,7 +196,7 @@ struct Fabric {
     epoch: Instant,
     ports: Vec<SwitchPort>,
     flights: BinaryHeap<Reverse<PacketInFlight>>,
-    launched: u64,
+    packet_count: u64,
     buffer: Vec<u8>,
     late_ns: Arc<AtomicU64>,
 }
@@ -203,7 +206,7 @@ impl Fabric {
         mut self,
         poll: &Epoll,
         timer: &TimerFd,
-        bell: &EventFd,
+        waker: &EventFd,
         requests: &Receiver<SwitchRequest>,
     ) -> io::Result<()> {
         // Programs that keep all cores busy must not make packets late.
@@ -213,7 +216,7 @@ impl Fabric {
         loop {
             let next = self.flights.peek().map(|Reverse(flight)| flight.due);
             if next != alarm {
-                self.set(timer, next)?;
+                self.set_timer(timer, next)?;
                 alarm = next;
             }
             let count = match poll.wait(&mut events, EpollTimeout::NONE) {
@@ -228,7 +231,7 @@ impl Fabric {
                         alarm = None;
                     }
                     WAKE_TOKEN => {
-                        let _ = bell.read();
+                        let _ = waker.read();
                         if !self.handle_requests(requests) {
                             return Ok(());
                         }
@@ -246,7 +249,7 @@ impl Fabric {
         Time::ZERO + self.epoch.elapsed()
     }
 
-    fn set(&self, timer: &TimerFd, next: Option<Time>) -> io::Result<()> {
+    fn set_timer(&self, timer: &TimerFd, next: Option<Time>) -> io::Result<()> {
         match next {
             None => timer.unset()?,
             Some(due) => {
@@ -296,7 +299,10 @@ impl Fabric {
             let now = Time::ZERO + self.epoch.elapsed();
             let nodes = self.ports.len();
             let port = &mut self.ports[from];
-            let Some(header) = Header::read(packet).filter(|_| port.is_plugged) else { continue };
+            if !port.is_plugged {
+                continue;
+            }
+            let Some(header) = Header::read(packet) else { continue };
             let bytes = payload_bytes(length);
             port.traffic_counters.packets += 1;
             port.traffic_counters.quic_bytes += bytes as u64;
@@ -312,15 +318,18 @@ impl Fabric {
                 _ => {}
             }
             for due in fate.arrival.into_iter().chain(fate.copy) {
-                // Packets to unknown addresses are lost.
-                let Some(to) = to.filter(|_| port.under_way < PACKETS_UNDER_WAY_MAX) else {
+                // A packet is lost if its address is unknown, or if its sender has too many packets in flight.
+                if let Some(to) = to
+                    && port.under_way < PACKETS_UNDER_WAY_MAX
+                {
+                    port.under_way += 1;
+                    self.packet_count += 1;
+                    let flight =
+                        PacketInFlight { due, number: self.packet_count, from, to, packet: packet.into() };
+                    self.flights.push(Reverse(flight));
+                } else {
                     port.uplink.lose(bytes);
-                    continue;
-                };
-                port.under_way += 1;
-                self.launched += 1;
-                let flight = PacketInFlight { due, number: self.launched, from, to, packet: packet.into() };
-                self.flights.push(Reverse(flight));
+                }
             }
         }
     }
@@ -349,5 +358,5 @@ impl Fabric {
 /// The length of a packet for the traffic counters, which add 28 bytes of headers to each packet. The sum is the
 /// length of the IP packet, also for TCP.
 const fn payload_bytes(packet_bytes: usize) -> usize {
-    packet_bytes.saturating_sub(28)
+    packet_bytes.saturating_sub(HEADER_BYTES)
 }

@@ -32,8 +32,8 @@ impl Text {
         self.names().any(|name| name == wanted)
     }
 
-    /// Whether a shell reads each placeholder of this command as a plain word. Quotes, comments, substitutions and here-documents can
-    /// change that.
+    /// Whether a shell reads each placeholder of this command as a plain word.
+    /// Quotes, comments, substitutions and here-documents can change that.
     pub(crate) fn has_plain_words(&self) -> bool {
         !self.0.contains(['\'', '"', '`', '\\', '#', '$', '<', '('])
     }

@@ -13,27 +13,27 @@ use crate::{process::Groups, urgent::be_urgent};
 
 /// Kills all programs after the time limit, even if they keep the machine completely busy.
 pub(crate) struct Watchdog {
-    has_struck: Arc<AtomicBool>,
+    has_fired: Arc<AtomicBool>,
     /// When this sender is dropped, the watchdog's thread ends.
-    _leash: Sender<()>,
+    _stop_sender: Sender<()>,
 }
 
 impl Watchdog {
     pub(crate) fn start(limit: Duration, groups: Groups) -> io::Result<Self> {
-        let (leash, end) = channel();
-        let has_struck = Arc::new(AtomicBool::new(false));
-        let strikes = has_struck.clone();
+        let (stop_sender, stop_receiver) = channel();
+        let has_fired = Arc::new(AtomicBool::new(false));
+        let fired_flag = has_fired.clone();
         thread::Builder::new().name("watchdog".to_owned()).spawn(move || {
             be_urgent();
-            if end.recv_timeout(limit) == Err(RecvTimeoutError::Timeout) {
-                strikes.store(true, Ordering::Relaxed);
+            if stop_receiver.recv_timeout(limit) == Err(RecvTimeoutError::Timeout) {
+                fired_flag.store(true, Ordering::Relaxed);
                 groups.kill();
             }
         })?;
-        Ok(Self { has_struck, _leash: leash })
+        Ok(Self { has_fired, _stop_sender: stop_sender })
     }
 
-    pub(crate) fn has_struck(&self) -> bool {
-        self.has_struck.load(Ordering::Relaxed)
+    pub(crate) fn has_fired(&self) -> bool {
+        self.has_fired.load(Ordering::Relaxed)
     }
 }

@@ -14,7 +14,8 @@ pub(crate) struct WriteText {
 }
 
 impl WriteText {
-    /// The payload is the value itself if the command [`takes`] it. Otherwise letters and digits fill the name up to the length of the value.
+    /// The payload is the value itself if the command [`takes`] it.
+    /// Otherwise letters and digits fill the name up to the length of the value.
     pub(crate) fn new(dot: Dot, value: &[u8], command: &Text) -> Self {
         let name = format!("w{}x{}", dot.writer.0, dot.counter);
         let payload = match str::from_utf8(value) {
@@ -26,8 +27,8 @@ impl WriteText {
     }
 }
 
-/// Whether a command can pass a value to its program unchanged. The value must be one line of text. A shell gets it in quotes, which are safe
-/// only among plain words.
+/// Whether a command can pass a value to its program unchanged. The value must be one line of text.
+/// A shell gets it in quotes, which are safe only among plain words.
 pub(crate) fn takes(command: &Text, value: &[u8]) -> bool {
     let is_line = str::from_utf8(value).is_ok_and(|text| !text.contains(['\0', '\r', '\n']));
     is_line && command.mentions("payload") && (is_tcp(command) || command.has_plain_words())

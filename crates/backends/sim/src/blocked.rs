@@ -48,7 +48,7 @@ impl<P> Blocked<P> {
     }
 
     /// Whether the node is still blocked.
-    pub(crate) const fn holds(&self) -> bool {
+    pub(crate) const fn is_blocked(&self) -> bool {
         self.outgoing.is_some()
     }
 
@@ -61,12 +61,12 @@ impl<P> Blocked<P> {
 
     /// Whether the node was released and has read all packets.
     pub(crate) fn is_over(&self) -> bool {
-        !self.holds() && self.arrived.is_empty()
+        !self.is_blocked() && self.arrived.is_empty()
     }
 
     /// When the node will have read the next packet.
     pub(crate) fn next_read(&self) -> Option<Time> {
-        (!self.holds() && !self.arrived.is_empty()).then_some(self.read_at)
+        (!self.is_blocked() && !self.arrived.is_empty()).then_some(self.read_at)
     }
 
     /// The next packet that the node has read by now. Packets are read one after the other.
@@ -88,7 +88,7 @@ impl<P> Outgoing<P> {
     }
 
     /// Sends all packets at `now`.
-    pub(crate) fn leave(self, now: Time) -> impl Iterator<Item = SentPacket<P>> {
+    pub(crate) fn send_all(self, now: Time) -> impl Iterator<Item = SentPacket<P>> {
         self.0.into_iter().map(move |(travel, sent)| SentPacket { arrival: now + travel, ..sent })
     }
 }

@@ -32,8 +32,9 @@ pub const NODES_MAX: usize = 1 << 24;
 /// The shortest network latency for several shards. With a shorter one, they would only wait for each other.
 const LOOKAHEAD_MIN: Duration = Duration::from_micros(1);
 
-/// Creates a cluster of nodes that are idle until they get commands. They have the transport of their protocol, with modelled packets. If
-/// the network's minimum latency is below 1 µs, there is only one shard, because several could not run in parallel.
+/// Creates a cluster of nodes that are idle until they get commands. They have the transport of their protocol, with
+/// modelled packets. If the network's minimum latency is below 1 µs, there is only one shard, because several could
+/// not run in parallel.
 pub fn cluster(nodes: usize, threads: Threads, template: Template) -> Box<dyn Cluster> {
     let seed = template.seed;
     let network = Arc::clone(&template.model.network);
@@ -114,14 +115,14 @@ impl<M: Simulated> SimCluster<M> {
     }
 
     /// Runs a function on all shards in parallel, and returns the results in order.
-    fn map_shards<T: Send>(&mut self, question: impl Fn(&mut Shard<M>) -> T + Sync) -> Vec<T> {
+    fn map_shards<T: Send>(&mut self, task: impl Fn(&mut Shard<M>) -> T + Sync) -> Vec<T> {
         if self.shards.len() == 1 {
-            return vec![question(&mut self.shards[0])];
+            return vec![task(&mut self.shards[0])];
         }
-        let question = &question;
+        let task = &task;
         thread::scope(|scope| {
             let threads: Vec<_> =
-                self.shards.iter_mut().map(|shard| scope.spawn(move || question(shard))).collect();
+                self.shards.iter_mut().map(|shard| scope.spawn(move || task(shard))).collect();
             let answers = threads.into_iter().map(thread::ScopedJoinHandle::join);
             answers.map(|answer| answer.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
         })
@@ -144,7 +145,7 @@ impl<M: Simulated> SimCluster<M> {
 pub fn address(ip: IpVersion, node: NodeId) -> SocketAddr {
     let ip = match ip {
         IpVersion::V4 => IpAddr::V4(Ipv4Addr::from_bits((10 << 24) | (node.0 & 0x00ff_ffff))),
-        IpVersion::V6 => IpAddr::V6(Ipv6Addr::from(PREFIX | u128::from(node.0))),
+        IpVersion::V6 => IpAddr::V6(Ipv6Addr::from(IPV6_PREFIX | u128::from(node.0))),
     };
     SocketAddr::new(ip, PORT)
 }
@@ -155,8 +156,8 @@ pub fn node_at(address: SocketAddr) -> Option<NodeId> {
         IpAddr::V4(ip) if ip.octets()[0] == 10 && address.port() >= PORT => {
             Some(NodeId(u32::from(ip) & 0x00ff_ffff))
         }
-        IpAddr::V6(ip) if u128::from(ip) & !NODES == PREFIX && address.port() >= PORT => {
-            Some(NodeId((u128::from(ip) & NODES) as u32))
+        IpAddr::V6(ip) if u128::from(ip) & !NODE_NUMBER_MASK == IPV6_PREFIX && address.port() >= PORT => {
+            Some(NodeId((u128::from(ip) & NODE_NUMBER_MASK) as u32))
         }
         _ => None,
     }
@@ -165,8 +166,8 @@ pub fn node_at(address: SocketAddr) -> Option<NodeId> {
 const PORT: u16 = 7_946;
 
 /// Prefix of the IPv6 addresses: fd00::, which is not routed. The last 24 bits are the node number.
-const PREFIX: u128 = 0xfd << 120;
-const NODES: u128 = NODES_MAX as u128 - 1;
+const IPV6_PREFIX: u128 = 0xfd << 120;
+const NODE_NUMBER_MASK: u128 = NODES_MAX as u128 - 1;
 
 impl<M: Simulated> Cluster for SimCluster<M> {
     fn addresses(&self) -> Vec<SocketAddr> {
@@ -187,10 +188,13 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         self.now
     }
 
-    /// Virtual time is cheap, so this limit is higher than that of real clusters. With memberlist, a node can miss the announcement of
-    /// a member. It learns of this member when it exchanges tables, which takes 5 minutes in a cluster of 10,000 nodes.
+    /// Virtual time is cheap, so this limit is higher than that of real clusters. With memberlist, a node can miss
+    /// the announcement of a member. It learns of this member when it exchanges tables, which takes 5 minutes in a
+    /// cluster of 10,000 nodes.
     fn boot_max(&self, nodes: usize) -> Duration {
-        Duration::from_secs(20 * 60).max(Duration::from_millis(60) * nodes as u32)
+        const BOOT_TIMEOUT_MIN: Duration = Duration::from_secs(20 * 60);
+        const BOOT_TIMEOUT_PER_NODE: Duration = Duration::from_millis(60);
+        BOOT_TIMEOUT_MIN.max(BOOT_TIMEOUT_PER_NODE * nodes as u32)
     }
 
     fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
@@ -202,10 +206,8 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         }
         let threads = self.shards.len();
         if threads > 1
-            && self
-                .contention
-                .as_mut()
-                .is_some_and(|contention| contention.add(threads, begun.elapsed(), waited))
+            && let Some(contention) = &mut self.contention
+            && contention.add(threads, begun.elapsed(), waited)
         {
             tracing::debug!(threads, "the threads mostly wait for each other, so one of them continues");
             self.continue_with_one_thread();
@@ -248,7 +250,7 @@ impl<M: Simulated> Cluster for SimCluster<M> {
                 })
                 .to_string(),
             ),
-            packet_hash: M::EVERY_PACKET
+            packet_hash: M::SIMULATES_EVERY_PACKET
                 .then(|| self.fingerprint(|shard| shard.packet_fingerprint).to_string()),
             ..CounterSnapshot::default()
         };

@@ -51,7 +51,7 @@ pub(crate) trait ConnectionModel: Sized + Send {
     );
 
     /// The client has confirmed a connection that this node accepted.
-    fn handle_confirmed(_node: &mut ConnectedNode<Self>, _now: Time, _from: NodeId, _name: ConnectionId) {}
+    fn handle_confirmed(_node: &mut ConnectedNode<Self>, _now: Time, _from: NodeId, _id: ConnectionId) {}
 
     /// A connection has ended.
     fn handle_ended(_node: &mut ConnectedNode<Self>, _now: Time, _end: &Self::End) {}

@@ -54,7 +54,7 @@ impl<P> Cpu<P> {
     /// # Errors
     /// Returns the packet if the queue is full.
     pub(crate) fn receive(&mut self, now: Time, mut incoming: Incoming<P>) -> Result<(), Incoming<P>> {
-        let Some(handled_at) = self.reserve(now, incoming.load.packets) else { return Err(incoming) };
+        let Some(handled_at) = self.reserve(now, incoming.volume.packets) else { return Err(incoming) };
         incoming.travelled += handled_at - now;
         self.received.push_back((handled_at, incoming));
         Ok(())
@@ -115,7 +115,7 @@ mod tests {
     use rumormill_protocol::NodeId;
 
     use super::*;
-    use crate::simulated::Load;
+    use crate::simulated::Volume;
 
     fn at_ms(ms: u64) -> Time {
         Time::ZERO + Duration::from_millis(ms)
@@ -126,7 +126,12 @@ mod tests {
     }
 
     fn incoming(packets: u32) -> Incoming<()> {
-        Incoming { from: NodeId(1), travelled: Duration::ZERO, load: Load { packets, bytes: 1 }, packet: () }
+        Incoming {
+            from: NodeId(1),
+            travelled: Duration::ZERO,
+            volume: Volume { packets, bytes: 1 },
+            packet: (),
+        }
     }
 
     #[test]

@@ -10,8 +10,8 @@ const UDP_HEADER_BYTES: usize = 8;
 /// The IP packets that carry a datagram.
 pub(crate) struct Fragments {
     pub(crate) packets: usize,
-    /// The total length of the UDP headers that the packets lack. Only the first fragment has a UDP header. With IPv6, each fragment has
-    /// a header of the same length, so the UDP header itself does not count.
+    /// The total length of the UDP headers that the packets lack. Only the first fragment has a UDP header. With
+    /// IPv6, each fragment has a header of the same length, so the UDP header itself does not count.
     pub(crate) missing_header_bytes: usize,
 }
 

@@ -15,7 +15,8 @@
 //! }
 //! ```
 //!
-//! To learn how the simulator works, read [`cluster()`] first. The trait `Simulated` describes a node together with its transport. There are four kinds:
+//! To learn how the simulator works, read [`cluster()`] first. The trait `Simulated` describes a node together with
+//! its transport. There are four kinds:
 //!
 //! - `MessageNode` transfers whole messages and models the packets of QUIC.
 //! - [`QuicNode`](rumormill_net::QuicNode) runs real nodes, here with simulated packets.

@@ -16,29 +16,32 @@ const BUSY_BYTES: f64 = 35e3;
 const DELIVERY_BYTES: f64 = 80.0;
 const DELIVERY_SECONDS: f64 = 16e-6;
 
-/// A delivery needs its memory for about this time. That of a writer's last write stays.
+/// A delivery needs its memory for about this time. The deliveries of a writer's last write stay in memory.
 const DELIVERY_KEPT_SECONDS: f64 = 10.0;
 
-/// The CPU time of a node for each simulated second, of a delivery in a small cluster, and of a byte of full state.
+/// The CPU time of a node for each simulated second.
 const IDLE_NODE_SHARE: f64 = 20e-6;
+/// The CPU time of a delivery in a small cluster.
 const TYPICAL_DELIVERY_SECONDS: f64 = 6e-6;
+/// The CPU time of a byte of full state.
 const STATE_BYTE_SECONDS: f64 = 3e-11;
 /// The usual length of boot, settling and cool-down.
 const OTHER_PHASES_SECONDS: f64 = 15.0;
 /// Single packets of QUIC need this many times the CPU time of messages.
 const QUIC_FACTOR: f64 = 4.0;
 
-/// A shorter time is not worth a sentence.
+/// A shorter simulation gets no notice.
 const ANNOUNCED_SECONDS_MIN: f64 = 120.0;
 
-/// The sentence for a scenario whose writes take long to simulate. With a rate for each node, their deliveries grow with the square of the
-/// nodes.
+/// The notice for a scenario whose writes take long to simulate. With a write rate per node, the number of deliveries
+/// grows with the square of the cluster size.
 pub(crate) fn long_simulation(scenario: &Scenario) -> Option<String> {
     let deliveries = scenario.random_writes() * scenario.cluster.nodes as f64 * scenario.workload.subscribers;
     let seconds = deliveries * DELIVERY_SECONDS;
     (seconds >= ANNOUNCED_SECONDS_MIN).then(|| {
         format!(
-            "the writes make {} deliveries, which can take {} CPU-minutes to simulate; lower --nodes, --rate or --duration if that is too long",
+            "the writes make {} deliveries, which can take {} CPU-minutes to simulate; \
+             lower --nodes, --rate or --duration if that is too long",
             units::count(deliveries as u64),
             units::count((seconds / 60.0).round() as u64)
         )
@@ -65,19 +68,19 @@ impl Sim {
     /// The memory that a cluster of `nodes` nodes needs, in bytes.
     fn memory_bytes_with(&self, scenario: &Scenario, factory: &NodeFactory, nodes: usize) -> f64 {
         let footprint = factory.footprint_among(scenario, nodes);
-        let mut own_bytes = match self.fidelity {
+        let mut bytes_per_node = match self.fidelity {
             Fidelity::Message => footprint.node_bytes,
             Fidelity::Quic => footprint.quic_node_bytes,
         };
         if scenario.has_writes() || !scenario.plan.faults.is_empty() {
-            own_bytes += BUSY_BYTES;
+            bytes_per_node += BUSY_BYTES;
         }
-        own_bytes += scenario.initial_data().bytes as f64 / scenario.nodes_ever() as f64;
+        bytes_per_node += scenario.initial_data().bytes as f64 / scenario.nodes_ever() as f64;
         let recent_writes = scenario.peak_writes_per_second() * DELIVERY_KEPT_SECONDS;
         let kept_writes =
             scenario.random_writes().min(recent_writes + scenario.writers.nodes().len().min(nodes) as f64);
-        own_bytes += kept_writes * scenario.workload.subscribers * DELIVERY_BYTES;
-        PROCESS_BYTES + nodes as f64 * (own_bytes + nodes as f64 * footprint.member_bytes)
+        bytes_per_node += kept_writes * scenario.workload.subscribers * DELIVERY_BYTES;
+        PROCESS_BYTES + nodes as f64 * (bytes_per_node + nodes as f64 * footprint.member_bytes)
     }
 
     /// The memory that a scenario needs, in bytes.

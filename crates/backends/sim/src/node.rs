@@ -9,11 +9,11 @@ use rumormill_protocol::{Event, NodeId, Purpose, Time, stream};
 use crate::{
     blocked::{Blocked, PACKETS_HELD_MAX},
     cpu::Cpu,
-    simulated::{Incoming, Load, Outbox, SendBuffers, SentPacket, Simulated, micros},
+    simulated::{Incoming, Outbox, SendBuffers, SentPacket, Simulated, Volume, micros},
     tcp,
 };
 
-/// A node with its packets. They pass the CPU and the uplink of their sender, and then the downlink and the CPU of their receiver.
+/// A node with its packets. A packet passes the sender's CPU and uplink, then the receiver's downlink and CPU.
 pub(crate) struct SimNode<M: Simulated> {
     pub(crate) lifecycle: Lifecycle<M>,
     /// Packets that arrived during a pause.
@@ -40,11 +40,11 @@ pub(crate) struct SimNode<M: Simulated> {
     /// Events of packets that came at the same time as the last one, or before a timeout or an action.
     caused: VecDeque<(Event, Option<Delivery>)>,
     /// The packet that causes the next events.
-    last: Option<Arrived>,
+    last: Option<ReadPacket>,
 }
 
 /// A packet that the node has read.
-struct Arrived {
+struct ReadPacket {
     from: NodeId,
     /// The time since it left its sender.
     travelled: Duration,
@@ -100,8 +100,13 @@ impl<M: Simulated> SimNode<M> {
         self.cpu.is_some()
     }
 
-    /// Packets arrive now. Returns when they have passed the downlink, or `None` if they need not pass one. See [`Downlink::pass`].
-    pub(crate) fn arrive(&mut self, now: Time, Load { packets, bytes }: Load) -> Option<Result<Time, Time>> {
+    /// Returns when packets that arrive now have passed the downlink, or `None` if they need not pass one. See
+    /// [`Downlink::pass`].
+    pub(crate) fn arrive(
+        &mut self,
+        now: Time,
+        Volume { packets, bytes }: Volume,
+    ) -> Option<Result<Time, Time>> {
         if packets == 0 {
             return None;
         }
@@ -116,8 +121,8 @@ impl<M: Simulated> SimNode<M> {
     }
 
     /// Tells the sender that a queue had no room for a packet. Later packets reveal the loss. They pass at `revealed`.
-    pub(crate) fn report_loss(&mut self, revealed: Time, from: NodeId, packet: M::Packet, load: Load) {
-        if let Some(packet) = M::notice_of_loss(packet, load) {
+    pub(crate) fn report_loss(&mut self, revealed: Time, from: NodeId, packet: M::Packet, volume: Volume) {
+        if let Some(packet) = M::notice_of_loss(packet, volume) {
             let arrival = revealed + self.uplink.latency_to(from);
             self.released.push(SentPacket { to: from, arrival, packets: 0, bytes: 0, packet });
         }
@@ -126,10 +131,10 @@ impl<M: Simulated> SimNode<M> {
     /// Takes a packet that has passed the downlink. It waits for the CPU, if the node has one.
     pub(crate) fn receive(&mut self, now: Time, incoming: Incoming<M::Packet>) {
         match &mut self.cpu {
-            Some(cpu) if incoming.load.packets > 0 && self.lifecycle.running_mut(now).is_some() => {
-                if let Err(Incoming { from, load, packet, .. }) = cpu.receive(now, incoming) {
+            Some(cpu) if incoming.volume.packets > 0 && self.lifecycle.running_mut(now).is_some() => {
+                if let Err(Incoming { from, volume, packet, .. }) = cpu.receive(now, incoming) {
                     let revealed = cpu.free_at();
-                    self.report_loss(revealed, from, packet, load);
+                    self.report_loss(revealed, from, packet, volume);
                 }
             }
             _ => self.handle_packet(now, incoming),
@@ -180,7 +185,7 @@ impl<M: Simulated> SimNode<M> {
         let Some((current, own_time)) = self.lifecycle.running_mut(now) else { return };
         let lost = M::delayed_by_losses(&packet);
         current.handle_packet(own_time, from, packet);
-        self.last = Some(Arrived { from, travelled, lost });
+        self.last = Some(ReadPacket { from, travelled, lost });
     }
 
     /// Collects the events that the last packet caused, because another input follows at the same time.
@@ -189,7 +194,7 @@ impl<M: Simulated> SimNode<M> {
             return;
         }
         if let Some((current, _)) = self.lifecycle.running_mut(now) {
-            current.collect();
+            current.buffer_outputs();
         }
         while let Some(event) = self.next_event(now) {
             self.caused.push_back(event);
@@ -268,8 +273,8 @@ impl<M: Simulated> SimNode<M> {
         Some((event, delivery))
     }
 
-    /// The parts of the time that a packet needed.
-    fn times(&self, &Arrived { from, travelled, lost }: &Arrived) -> TransitTimes {
+    /// The latency breakdown of a packet.
+    fn times(&self, &ReadPacket { from, travelled, lost }: &ReadPacket) -> TransitTimes {
         let path = self.uplink.network().path(from, self.lifecycle.node());
         let is_limited = self.downlink.is_some() || self.uplink.is_limited() || self.has_cpu();
         let distance = if is_limited { travelled.min(path.latency + path.jitter) } else { travelled };
@@ -348,7 +353,7 @@ impl<M: Simulated> SimNode<M> {
     }
 
     fn is_blocked(&self) -> bool {
-        self.blocked.as_ref().is_some_and(|blocked| blocked.holds())
+        self.blocked.as_ref().is_some_and(|blocked| blocked.is_blocked())
     }
 
     fn block(&mut self, now: Time, reading: Duration) {
@@ -364,7 +369,7 @@ impl<M: Simulated> SimNode<M> {
     /// Sends the queued packets immediately. The node then reads the incoming ones one by one.
     fn unblock(&mut self, now: Time) {
         let Some(outgoing) = self.blocked.as_mut().and_then(|blocked| blocked.release(now)) else { return };
-        self.released.extend(outgoing.leave(now));
+        self.released.extend(outgoing.send_all(now));
         self.blocked.take_if(|blocked| blocked.is_over());
         if let Some((current, own_time)) = self.lifecycle.running_mut(now) {
             current.handle_blocked(own_time, false);

@@ -24,7 +24,7 @@ pub(crate) struct Datagram {
 impl Simulated for QuicNode {
     type Packet = Datagram;
 
-    const EVERY_PACKET: bool = true;
+    const SIMULATES_EVERY_PACKET: bool = true;
 
     fn handle_packet(&mut self, now: Time, from: NodeId, packet: Datagram) {
         if packet.to_port == self.address().port() {

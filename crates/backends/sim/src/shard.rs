@@ -6,8 +6,8 @@ use rumormill_protocol::{ExternalDriver, NodeId, NodeSet, Time};
 use crate::{
     fingerprint::Fingerprint,
     node::{SimNode, Work},
-    simulated::{Incoming, Load, SendBuffers, SentPacket, Simulated},
-    wheel::{QueuedEvent, What, Wheel},
+    simulated::{Incoming, SendBuffers, SentPacket, Simulated, Volume},
+    wheel::{EventKind, QueuedEvent, Wheel},
 };
 
 const NEVER: Time = Time(u64::MAX);
@@ -165,12 +165,12 @@ impl<M: Simulated> Shard<M> {
 
     /// Handles an event. Returns whether it had an effect.
     fn handle_event(&mut self, index: usize, entry: QueuedEvent<M::Packet>) -> bool {
-        let QueuedEvent { at: now, from, sent, load, .. } = entry;
+        let QueuedEvent { at: now, from, sent, volume, .. } = entry;
         let node = &mut self.nodes[index];
-        match entry.what {
+        match entry.kind {
             // The timeout is outdated, because the node was woken earlier.
-            What::Timeout if self.armed[index] != now => return false,
-            What::Timeout => {
+            EventKind::Timeout if self.armed[index] != now => return false,
+            EventKind::Timeout => {
                 self.armed[index] = NEVER;
                 if self.due[index] > now {
                     self.arm(entry.to, index);
@@ -178,24 +178,24 @@ impl<M: Simulated> Shard<M> {
                 }
                 node.handle_timeout(now);
             }
-            What::Packet(packet) => match node.arrive(now, load) {
-                None => node.receive(now, Incoming { from, travelled: now - sent, load, packet }),
+            EventKind::Packet(packet) => match node.arrive(now, volume) {
+                None => node.receive(now, Incoming { from, travelled: now - sent, volume, packet }),
                 Some(Ok(at)) => {
                     let passed = if node.has_cpu() {
-                        QueuedEvent { at, what: What::PastDownlink(Box::new(packet)), ..entry }
+                        QueuedEvent { at, kind: EventKind::PastDownlink(Box::new(packet)), ..entry }
                     } else {
-                        QueuedEvent { at, load: Load::NONE, what: What::Packet(packet), ..entry }
+                        QueuedEvent { at, volume: Volume::NONE, kind: EventKind::Packet(packet), ..entry }
                     };
                     self.wheel.push(passed);
                     return false;
                 }
-                Some(Err(revealed)) => node.report_loss(revealed, from, packet, load),
+                Some(Err(revealed)) => node.report_loss(revealed, from, packet, volume),
             },
-            What::PastDownlink(packet) => {
-                node.receive(now, Incoming { from, travelled: now - sent, load, packet: *packet });
+            EventKind::PastDownlink(packet) => {
+                node.receive(now, Incoming { from, travelled: now - sent, volume, packet: *packet });
             }
-            What::Work => {
-                node.spend_cpu(now, load.packets);
+            EventKind::Work => {
+                node.spend_cpu(now, volume.packets);
                 return false;
             }
         }
@@ -226,21 +226,29 @@ impl<M: Simulated> Shard<M> {
             self.packet_fingerprint.packet(now, id, to, bytes);
             let sequence = node.take_sequence_number();
             // A duplicate has 0 packets.
-            let load = M::load(&packet).unwrap_or(Load::new(packets.max(1), bytes));
+            let volume = M::volume(&packet).unwrap_or(Volume::new(packets.max(1), bytes));
             send(QueuedEvent {
                 at: arrival,
                 to,
                 from: id,
                 sequence,
                 sent: now,
-                load,
-                what: What::Packet(packet),
+                volume,
+                kind: EventKind::Packet(packet),
             });
         }
         while let Some(Work { to, arrival, packets }) = node.poll_work(now) {
             let sequence = node.take_sequence_number();
-            let load = Load { packets, bytes: 0 };
-            send(QueuedEvent { at: arrival, to, from: id, sequence, sent: now, load, what: What::Work });
+            let volume = Volume { packets, bytes: 0 };
+            send(QueuedEvent {
+                at: arrival,
+                to,
+                from: id,
+                sequence,
+                sent: now,
+                volume,
+                kind: EventKind::Work,
+            });
         }
         self.due[index] = node.deadline().map_or(NEVER, |deadline| deadline.max(now));
         self.arm(id, index);
@@ -259,8 +267,8 @@ impl<M: Simulated> Shard<M> {
                 from: id,
                 sequence: 0,
                 sent: at,
-                load: Load::NONE,
-                what: What::Timeout,
+                volume: Volume::NONE,
+                kind: EventKind::Timeout,
             });
         }
     }

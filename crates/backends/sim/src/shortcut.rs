@@ -68,7 +68,10 @@ impl Shortcut {
 
     /// Counts packets only for their receiver, because the uplink of the sender has counted them.
     pub(crate) fn receive(&mut self, to: NodeId, packets: u64, bytes: u64) {
-        let Some(received) = self.shared.by_receiver.get(to.index()).filter(|_| packets > 0) else { return };
+        if packets == 0 {
+            return;
+        }
+        let Some(received) = self.shared.by_receiver.get(to.index()) else { return };
         received.packets.fetch_add(packets, Ordering::Relaxed);
         self.shared.add_bytes(to, packets, bytes);
         if !self.shared.network.cpu_per_packet.is_zero() {

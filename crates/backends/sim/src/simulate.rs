@@ -39,8 +39,8 @@ pub fn simulate(registry: &Registry, preset: &str, settings: &[&str]) -> Result<
     Ok(experiment.measure_variants(registry, &mut Silent)?.0)
 }
 
-/// Simulates many variants at the same time, each on one thread. Passes each result or failure with the number of its variant to `finish`, in
-/// any order. After an interruption, results are missing.
+/// Simulates many variants at the same time, each on one thread. Passes each result or failure with the number of its
+/// variant to `finish`, in any order. After an interruption, results are missing.
 pub fn simulate_each(
     variants: &[Variant],
     interrupted: &Interrupted,

@@ -21,17 +21,17 @@ pub(crate) trait Simulated: NodeGeneration<Template: Sync + Send> + Send {
 
     /// Whether each [`Self::Packet`] is a single network packet. Then a hash can cover the time, sender,
     /// receiver and size of all packets.
-    const EVERY_PACKET: bool;
+    const SIMULATES_EVERY_PACKET: bool;
 
-    /// The packets that pass the receiver's downlink and CPU, if they are more than the last ones that left. This is the case after a
-    /// retransmission.
-    fn load(_packet: &Self::Packet) -> Option<Load> {
+    /// The volume that passes the receiver's downlink and CPU. `None` means the volume that was just sent. They can
+    /// differ after a retransmission: the sender repeats only the lost packets, but the whole flight arrives.
+    fn volume(_packet: &Self::Packet) -> Option<Volume> {
         None
     }
 
-    /// Returns the notice that the sender receives if the receiver's downlink or CPU had no room for its packet. `None` if the sender
-    /// learns nothing, as with UDP.
-    fn notice_of_loss(_packet: Self::Packet, _load: Load) -> Option<Self::Packet> {
+    /// Returns the notice that the sender receives if the receiver's downlink or CPU had no room for its packet.
+    /// `None` if the sender learns nothing, as with UDP.
+    fn notice_of_loss(_packet: Self::Packet, _volume: Volume) -> Option<Self::Packet> {
         None
     }
 
@@ -40,8 +40,8 @@ pub(crate) trait Simulated: NodeGeneration<Template: Sync + Send> + Send {
         Duration::ZERO
     }
 
-    /// Whether the kernel handles this packet even if the process is blocked. The node then delivers the
-    /// content after the release.
+    /// Whether the kernel handles this packet even if the process is blocked. The protocol receives the
+    /// content when the block ends.
     fn is_for_kernel(_packet: &Self::Packet) -> bool {
         false
     }
@@ -74,10 +74,11 @@ pub(crate) trait Simulated: NodeGeneration<Template: Sync + Send> + Send {
     /// Handles an incoming packet.
     fn handle_packet(&mut self, now: Time, from: NodeId, packet: Self::Packet);
 
-    /// Takes the requests of the protocol, and keeps them for `transmit`. So the events until now are known before the next input.
-    fn collect(&mut self) {}
+    /// Buffers the outputs of the protocol: requests for `transmit`, and events for `poll_event`. The simulator calls
+    /// this between two inputs, to attribute each event to the packet that caused it.
+    fn buffer_outputs(&mut self) {}
 
-    /// The next event of the node, and where the time of its message went, if the node knows it better than the simulator.
+    /// The next event of the node, with the latency breakdown of its message if the transport records one.
     fn poll_event(&mut self) -> Option<(Event, Option<TransitTimes>)>;
 
     /// Finishes all work that is due at `now`, and sends packets.
@@ -98,16 +99,16 @@ impl FlightSize {
     }
 }
 
-/// A number of network packets, and their size. It is smaller than a [`FlightSize`], because each queued event has one.
+/// An amount of traffic. Like [`FlightSize`], but uses `u32` to save memory, because every queued event stores one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Load {
+pub(crate) struct Volume {
     pub(crate) packets: u32,
     /// The total UDP payload.
     pub(crate) bytes: u32,
 }
 
-impl Load {
-    /// The load of something that is no packet of the network, such as a notice of a loss.
+impl Volume {
+    /// The volume of something that is no packet of the network, such as a notice of a loss.
     pub(crate) const NONE: Self = Self { packets: 0, bytes: 0 };
 
     pub(crate) const fn new(packets: usize, bytes: usize) -> Self {
@@ -130,24 +131,12 @@ impl<P> Default for SendBuffers<P> {
     }
 }
 
-/// Sends the packets of a node. It applies the sender's CPU and network conditions, and computes the arrival time.
-pub(crate) struct Outbox<'a, P> {
-    now: Time,
-    cpu: Option<&'a mut Cpu<P>>,
-    uplink: &'a mut Uplink,
-    buffers: &'a mut SendBuffers<P>,
-    /// Index of the first packet whose share of the sender's rate is not final.
-    unshared: usize,
-    /// The queue for packets while the sender is blocked.
-    held: Option<&'a mut Outgoing<P>>,
-}
-
 /// A packet that has arrived.
 pub(crate) struct Incoming<P> {
     pub(crate) from: NodeId,
     /// The time since it left its sender.
     pub(crate) travelled: Duration,
-    pub(crate) load: Load,
+    pub(crate) volume: Volume,
     pub(crate) packet: P,
 }
 
@@ -162,6 +151,18 @@ pub(crate) struct SentPacket<P> {
     pub(crate) packet: P,
 }
 
+/// Sends the packets of a node. It applies the sender's CPU and network conditions, and computes the arrival time.
+pub(crate) struct Outbox<'a, P> {
+    now: Time,
+    cpu: Option<&'a mut Cpu<P>>,
+    uplink: &'a mut Uplink,
+    buffers: &'a mut SendBuffers<P>,
+    /// Index of the first packet whose share of the sender's rate is not final.
+    first_unshared_index: usize,
+    /// The queue for packets while the sender is blocked.
+    held: Option<&'a mut Outgoing<P>>,
+}
+
 impl<'a, P> Outbox<'a, P> {
     pub(crate) const fn new(
         now: Time,
@@ -170,8 +171,8 @@ impl<'a, P> Outbox<'a, P> {
         buffers: &'a mut SendBuffers<P>,
         held: Option<&'a mut Outgoing<P>>,
     ) -> Self {
-        let unshared = buffers.sent.len();
-        Self { now, cpu, uplink, buffers, unshared, held }
+        let first_unshared_index = buffers.sent.len();
+        Self { now, cpu, uplink, buffers, first_unshared_index, held }
     }
 
     /// A shared buffer to build packets.
@@ -223,30 +224,32 @@ impl<'a, P> Outbox<'a, P> {
             };
             self.uplink.delay_until(ready_at);
         }
-        let crowded_out = self.uplink.crowded_out();
+
+        let crowded_out_before = self.uplink.crowded_out();
         let (arrival, lost) = if packets == 1 {
             let fate = self.uplink.send(self.now, Some(to), carrier, bytes);
             if let Some(arrival) = fate.copy {
-                self.leave(SentPacket { to, arrival, packets: 0, bytes, packet: flight.clone() });
+                self.enqueue(SentPacket { to, arrival, packets: 0, bytes, packet: flight.clone() });
             }
             (fate.arrival, usize::from(fate.arrival.is_none()))
         } else {
             self.uplink.send_many(self.now, Some(to), carrier, packets, bytes)
         };
+
         match arrival {
             Some(arrival) if lost == 0 => {
-                self.leave(SentPacket { to, arrival, packets, bytes, packet: flight });
+                self.enqueue(SentPacket { to, arrival, packets, bytes, packet: flight });
                 Ok(())
             }
             _ => {
                 self.buffers.lost.push(to);
-                let crowded_out = (self.uplink.crowded_out() - crowded_out) as usize;
+                let crowded_out = (self.uplink.crowded_out() - crowded_out_before) as usize;
                 Err(Undelivered { lost, crowded_out, flight })
             }
         }
     }
 
-    /// Sends a TCP segment like [`send`](Self::send), even if the process is blocked.
+    /// Sends a flight of TCP segments like [`send`](Self::send), even if the process is blocked.
     ///
     /// # Errors
     /// The same as [`send`](Self::send).
@@ -280,7 +283,7 @@ impl<'a, P> Outbox<'a, P> {
     /// Lets all flights of the same time share the sender's rate packet by packet, instead of one after the
     /// other. Call this after all flights were sent.
     pub(crate) fn take_turns(&mut self) {
-        let first = std::mem::replace(&mut self.unshared, self.buffers.sent.len());
+        let first = std::mem::replace(&mut self.first_unshared_index, self.buffers.sent.len());
         let sent = &mut self.buffers.sent[first..];
         // Flights of a single packet keep their order.
         if !self.uplink.is_limited() || sent.iter().all(|flight| flight.packets <= 1) {
@@ -290,13 +293,14 @@ impl<'a, P> Outbox<'a, P> {
         let flights: Vec<_> = sent.iter_mut().filter(|flight| flight.packets > 0).collect();
         let turns = self.uplink.turns(flights.iter().map(|flight| (flight.to, flight.packets, flight.bytes)));
         for (flight, (in_turns, in_order)) in flights.into_iter().zip(turns) {
-            // The arrival time assumes that the flights were sent one after the other.
-            let arrival = flight.arrival + in_turns;
-            flight.arrival = Time::ZERO + arrival.since(Time::ZERO + in_order);
+            // The arrival time assumes that the flights were sent one after the other. So replace the sending time
+            // `in_order` with `in_turns`.
+            let since_start = (flight.arrival + in_turns).since(Time::ZERO);
+            flight.arrival = Time::ZERO + since_start.saturating_sub(in_order);
         }
     }
 
-    fn leave(&mut self, sent: SentPacket<P>) {
+    fn enqueue(&mut self, sent: SentPacket<P>) {
         match &mut self.held {
             Some(held) => held.hold(self.now, sent),
             None => self.buffers.sent.push(sent),

@@ -19,7 +19,7 @@ use crate::{
     connection_id::ConnectionId,
     fragments::{Fragments, fragments, full_fragment_bytes},
     shortcut::{Shortcut, ShortcutCounters},
-    simulated::{FlightSize, Load, Outbox, Simulated, Undelivered},
+    simulated::{FlightSize, Outbox, Simulated, Undelivered, Volume},
     tcp::{self, TcpTimeouts},
 };
 
@@ -118,7 +118,7 @@ enum FlightContent {
     /// Closes the connection, with or without a message.
     Answer(ConnectionId, Option<BoxedMessage>),
     /// The receiver's downlink or CPU had no room for these segments.
-    Lost(Box<FlightContent>, Load),
+    Lost(Box<FlightContent>, Volume),
 }
 
 struct Departure {
@@ -230,7 +230,7 @@ impl NodeGeneration for SocketNode {
 impl Simulated for SocketNode {
     type Packet = SocketFlight;
 
-    const EVERY_PACKET: bool = false;
+    const SIMULATES_EVERY_PACKET: bool = false;
 
     fn shortcut_counters(template: &Template) -> Option<&ShortcutCounters> {
         Some(&template.model.shortcut_counters)
@@ -240,18 +240,19 @@ impl Simulated for SocketNode {
         Some(&mut self.shortcut)
     }
 
-    fn load(flight: &Self::Packet) -> Option<Load> {
-        matches!(flight.content, FlightContent::Lost(..)).then_some(Load::NONE)
+    fn volume(flight: &Self::Packet) -> Option<Volume> {
+        matches!(flight.content, FlightContent::Lost(..)).then_some(Volume::NONE)
     }
 
     fn delayed_by_losses(flight: &Self::Packet) -> Duration {
         flight.delayed
     }
 
-    fn notice_of_loss(flight: Self::Packet, load: Load) -> Option<Self::Packet> {
-        let is_tcp = !matches!(flight.content, FlightContent::Datagram(_));
-        is_tcp
-            .then(|| SocketFlight { content: FlightContent::Lost(Box::new(flight.content), load), ..flight })
+    fn notice_of_loss(flight: Self::Packet, volume: Volume) -> Option<Self::Packet> {
+        if matches!(flight.content, FlightContent::Datagram(_)) {
+            return None;
+        }
+        Some(SocketFlight { content: FlightContent::Lost(Box::new(flight.content), volume), ..flight })
     }
 
     fn driver(template: &Self::Template) -> Option<Arc<dyn ExternalDriver>> {
@@ -285,8 +286,8 @@ impl Simulated for SocketNode {
     }
 
     fn handle_packet(&mut self, now: Time, from: NodeId, flight: Self::Packet) {
-        if let FlightContent::Lost(content, load) = flight.content {
-            self.repeat(now, from, SocketFlight { content: *content, ..flight }, load);
+        if let FlightContent::Lost(content, volume) = flight.content {
+            self.repeat(now, from, SocketFlight { content: *content, ..flight }, volume);
             return;
         }
         let has_address = matches!(flight.content, FlightContent::Datagram(_) | FlightContent::Hello(_));
@@ -296,7 +297,7 @@ impl Simulated for SocketNode {
         }
         // A duplicate is a single packet, even if its message has several.
         self.traffic_counters.packets_received += 1;
-        let is_news = match &flight.content {
+        let is_new = match &flight.content {
             FlightContent::Datagram(_) | FlightContent::Welcome(..) | FlightContent::Lost(..) => true,
             FlightContent::Hello(connection_id) => return self.accept(now, from, *connection_id),
             FlightContent::Reset => return self.protocol.handle_link(now, from, LinkEvent::Down),
@@ -316,7 +317,7 @@ impl Simulated for SocketNode {
             }
             FlightContent::Answer(connection_id, Some(_)) => self.dialled.remove(connection_id).is_some(),
         };
-        if !is_news {
+        if !is_new {
             return;
         }
         self.traffic_counters.packets_received += u64::from(flight.packets) - 1;
@@ -339,7 +340,7 @@ impl Simulated for SocketNode {
         }
     }
 
-    fn collect(&mut self) {
+    fn buffer_outputs(&mut self) {
         while let Some(output) = self.protocol.poll_output() {
             match output {
                 Output::Event(event) => self.events.push_back(event),
@@ -459,8 +460,7 @@ impl SocketNode {
             return;
         }
         let has_answer = channel != Channel::Connection;
-        let request_index = self.unanswered.iter().position(|(peer, _)| *peer == to);
-        if let Some(index) = request_index.filter(|_| has_answer) {
+        if has_answer && let Some(index) = self.unanswered.iter().position(|(peer, _)| *peer == to) {
             let (peer, connection_id) = self.unanswered.remove(index);
             self.answer(now, peer, connection_id, Some((cause, message)));
             return;
@@ -626,16 +626,16 @@ impl SocketNode {
             (Ok(()), None) => return,
         };
         if !is_datagram {
-            self.repeat(now, to, flight, Load::new(lost, lost * (bytes / packets)));
+            self.repeat(now, to, flight, Volume::new(lost, lost * (bytes / packets)));
         }
     }
 
     /// Sends lost segments of a flight again after TCP has noticed the loss, unless TCP gives up.
-    fn repeat(&mut self, now: Time, to: NodeId, flight: SocketFlight, load: Load) {
+    fn repeat(&mut self, now: Time, to: NodeId, flight: SocketFlight, volume: Volume) {
         let SocketFlight { packets: total_packets, moves, tries, delayed, content } = flight;
         let total_packets = total_packets as usize;
-        let mut packets = load.packets as usize;
-        let mut bytes = load.bytes as usize;
+        let mut packets = volume.packets as usize;
+        let mut bytes = volume.bytes as usize;
         let has_timed_out =
             self.is_current(to, &content).map_or(tries >= tcp::TRIES_MAX, |is_current| !is_current);
         if has_timed_out {

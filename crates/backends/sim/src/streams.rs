@@ -11,7 +11,7 @@ use crate::{
     connections::{ConnectedNode, ConnectionModel, Control, OutgoingMessage, Stage},
     message::Template,
     shortcut::{Shortcut, ShortcutCounters},
-    simulated::{FlightSize, Load, Outbox, Simulated},
+    simulated::{FlightSize, Outbox, Simulated, Volume},
     tcp::{self, TcpTimeouts},
 };
 
@@ -26,8 +26,9 @@ const SECURITY_ROUND_TRIPS: u32 = 3;
 /// Segments and bytes that each end sends in that time.
 const SECURITY_HANDSHAKE: FlightSize = FlightSize { packets: 5, bytes: 700 };
 
-/// Sends messages over permanent TCP connections, which Noise encrypts and Yamux multiplexes. It models handshakes, congestion control,
-/// acknowledgements and retransmissions. A message leaves in bursts, each as long as the window allows.
+/// Sends messages over permanent TCP connections, which Noise encrypts and Yamux multiplexes. It models
+/// handshakes, congestion control, acknowledgements and retransmissions. A message leaves in bursts, each as
+/// long as the window allows.
 pub(crate) type StreamNode = ConnectedNode<TcpStreams>;
 
 /// Connections and segments that wait for their time.
@@ -137,7 +138,7 @@ impl ConnectionModel for TcpStreams {
 impl Simulated for StreamNode {
     type Packet = StreamFlight;
 
-    const EVERY_PACKET: bool = false;
+    const SIMULATES_EVERY_PACKET: bool = false;
 
     fn shortcut_counters(template: &Template) -> Option<&ShortcutCounters> {
         Some(&template.model.shortcut_counters)
@@ -147,11 +148,11 @@ impl Simulated for StreamNode {
         Some(&mut self.shortcut)
     }
 
-    fn load(segments: &Self::Packet) -> Option<Load> {
-        Some(Load { packets: segments.packets, bytes: segments.bytes })
+    fn volume(segments: &Self::Packet) -> Option<Volume> {
+        Some(Volume { packets: segments.packets, bytes: segments.bytes })
     }
 
-    fn notice_of_loss(segments: Self::Packet, _load: Load) -> Option<Self::Packet> {
+    fn notice_of_loss(segments: Self::Packet, _volume: Volume) -> Option<Self::Packet> {
         let connection_id = segments.connection_id;
         Some(StreamFlight { connection_id, packets: 0, bytes: 0, content: Content::Lost(Box::new(segments)) })
     }
@@ -200,7 +201,7 @@ impl Simulated for StreamNode {
         self.serve_protocol(now);
     }
 
-    fn collect(&mut self) {
+    fn buffer_outputs(&mut self) {
         self.take_requests();
     }
 
@@ -282,11 +283,13 @@ impl StreamNode {
                 expired.push(*connection_id);
                 continue;
             }
-            if let Some(since) = end.unanswered_since.filter(|_| end.asks_at.is_some_and(|at| at <= now)) {
-                end.asks_at = Some(now + (now - since));
+            if let Some(since) = end.unanswered_since
+                && end.probe_at.is_some_and(|at| at <= now)
+            {
+                end.probe_at = Some(now + (now - since));
                 probed.push((end.peer, *connection_id));
             }
-            next = [next, until, end.asks_at].into_iter().flatten().min();
+            next = [next, until, end.probe_at].into_iter().flatten().min();
         }
         for (peer, connection_id) in probed {
             // A peer that does not know the connection closes it.

@@ -24,13 +24,20 @@ pub(crate) const HANDSHAKE_ACK: u32 = 1;
 /// The server's segments to close the connection, and to acknowledge the client's close.
 pub(crate) const CLOSE_ACCEPTOR: u32 = 2;
 
+/// Fast retransmit needs the lost segment and three duplicate acknowledgements (RFC 5681).
+const FAST_RETRANSMIT_SEGMENTS_MIN: usize = 4;
+/// The first retransmission timeout in a handshake (RFC 6298).
+const HANDSHAKE_RETRANSMISSION: Duration = Duration::from_secs(1);
+/// The retransmission timeout of Linux exceeds the round trip by at least this time.
+const RETRANSMISSION_MARGIN: Duration = Duration::from_millis(200);
 /// Longest time between two retransmissions (`TCP_RTO_MAX`).
 const RETRANSMISSION_MAX: Duration = Duration::from_secs(120);
 
 /// Maximum number of retransmissions.
 pub(crate) const TRIES_MAX: u32 = 5;
 
-/// Counts segments without payload, such as acknowledgements. They are not simulated as events, so they count as received immediately.
+/// Counts segments without payload, such as acknowledgements. They are not simulated as events, so they count as
+/// received immediately.
 pub(crate) fn count_segments(
     shortcut: &mut Shortcut,
     traffic_counters: &mut TrafficCounters,
@@ -64,7 +71,7 @@ impl TcpTimeouts {
 
     /// Whether later acknowledgements reveal the loss of one of these segments.
     pub(crate) const fn is_revealed(segments: usize) -> bool {
-        segments >= 4
+        segments >= FAST_RETRANSMIT_SEGMENTS_MIN
     }
 
     /// Time until lost segments are sent again. With many segments in flight, the acknowledgements reveal the
@@ -73,14 +80,13 @@ impl TcpTimeouts {
         if Self::is_revealed(segments) && tries == 0 {
             return self.round_trip;
         }
-        let first = if is_handshake { Duration::from_secs(1) } else { self.retransmission() };
+        let first = if is_handshake { HANDSHAKE_RETRANSMISSION } else { self.retransmission() };
         (first * (1 << tries.min(16))).min(RETRANSMISSION_MAX)
     }
 
-    /// Time after which a sender takes an unacknowledged segment for lost, and an idle connection halves its window. Linux adds at least
-    /// 200 ms to the round trip.
+    /// The retransmission timeout. An idle connection also halves its window after this time.
     pub(crate) fn retransmission(self) -> Duration {
-        self.round_trip + Duration::from_millis(200)
+        self.round_trip + RETRANSMISSION_MARGIN
     }
 }
 

@@ -5,7 +5,7 @@ use std::{
 
 use rumormill_protocol::{NodeId, Time};
 
-use crate::simulated::Load;
+use crate::simulated::Volume;
 
 /// A bucket covers 2¹⁹ ns, which is 0.5 ms. So buckets contain few events, and the next buckets stay in the
 /// CPU cache.
@@ -13,7 +13,7 @@ const BUCKET_BITS: u32 = 19;
 /// 2¹² buckets cover 2.1 s. This is longer than a protocol period, so nearly all timers are in buckets.
 const BUCKETS: usize = 1 << 12;
 /// The memory of a bucket is used again if it has room for up to this many events.
-const KEPT_MAX: usize = 1 << 10;
+const SPARE_CAPACITY_MAX: usize = 1 << 10;
 
 /// An event at a node: an incoming packet or a timeout.
 #[derive(Debug)]
@@ -28,13 +28,13 @@ pub(crate) struct QueuedEvent<P> {
     /// When the packet left its sender.
     pub(crate) sent: Time,
     /// The packets that must still pass the node's downlink or CPU.
-    pub(crate) load: Load,
-    pub(crate) what: What<P>,
+    pub(crate) volume: Volume,
+    pub(crate) kind: EventKind<P>,
 }
 
 /// The kind of event.
 #[derive(Debug)]
-pub(crate) enum What<P> {
+pub(crate) enum EventKind<P> {
     /// The node's timeout.
     Timeout,
     /// An incoming packet.
@@ -218,7 +218,7 @@ impl<P> Wheel<P> {
             self.in_buckets -= bucket.len();
             let emptied = std::mem::replace(&mut self.sorted, std::mem::take(bucket));
             // After a burst, thousands of buckets must not keep the memory for it.
-            if emptied.capacity() <= KEPT_MAX {
+            if emptied.capacity() <= SPARE_CAPACITY_MAX {
                 self.spare.push(emptied);
             }
             self.sorted.sort_unstable_by(|left, right| right.cmp(left));
@@ -257,8 +257,8 @@ mod tests {
             from: NodeId(to),
             sequence,
             sent: Time::ZERO,
-            load: Load::NONE,
-            what: What::Timeout,
+            volume: Volume::NONE,
+            kind: EventKind::Timeout,
         }
     }
 

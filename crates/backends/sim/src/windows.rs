@@ -92,7 +92,7 @@ impl<M: Simulated> ShardExchange<M> {
     fn run(&self, number: usize, shard: &mut Shard<M>, mut now: Time, end: Time) {
         // Releases the other shards if this one panics.
         let _guard = Guard { exchange: self };
-        self.reach(number, shard, now);
+        self.report_progress(number, shard, now);
         let mut waited = Duration::ZERO;
         while now < end {
             let others = self.wait_for_others(number, &mut waited, |last| last + self.lookahead > now);
@@ -103,7 +103,7 @@ impl<M: Simulated> ShardExchange<M> {
                 let next = shard.next_at_least().unwrap_or(bound).max(now);
                 now = bound.min(next + self.lookahead / STEPS);
                 shard.run_until(now);
-                self.reach(number, shard, now);
+                self.report_progress(number, shard, now);
             }
         }
         self.wait_for_others(number, &mut waited, |last| last >= end);
@@ -112,7 +112,7 @@ impl<M: Simulated> ShardExchange<M> {
     }
 
     /// Transfers the shard's packets to the others, and reports its progress.
-    fn reach(&self, number: usize, shard: &mut Shard<M>, time: Time) {
+    fn report_progress(&self, number: usize, shard: &mut Shard<M>, time: Time) {
         for (departures, mail) in shard.departures.iter_mut().zip(&self.mail[number]) {
             if !departures.is_empty() {
                 mail.lock().expect("no shard panics while it holds mail").append(departures);
@@ -139,7 +139,7 @@ impl<M: Simulated> ShardExchange<M> {
         is_enough: impl Fn(Time) -> bool,
     ) -> Time {
         let must_wait = || !is_enough(self.slowest_but(number)) && !self.broken.load(Ordering::SeqCst);
-        let begun = must_wait().then(Instant::now);
+        let waiting_since = if must_wait() { Some(Instant::now()) } else { None };
         let mut spins = 0;
         while must_wait() {
             spins += 1;
@@ -154,7 +154,7 @@ impl<M: Simulated> ShardExchange<M> {
             drop(self.wake.wait_while(sleep, |()| must_wait()));
             self.asleep.fetch_sub(1, Ordering::SeqCst);
         }
-        *waited += begun.map_or(Duration::ZERO, |begun| begun.elapsed());
+        *waited += waiting_since.map_or(Duration::ZERO, |waiting_since| waiting_since.elapsed());
         assert!(!self.broken.load(Ordering::SeqCst), "another shard panicked");
         self.slowest_but(number)
     }

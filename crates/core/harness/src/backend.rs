@@ -32,7 +32,7 @@ pub trait Backend: fmt::Display + Send + Sync {
         None
     }
 
-    /// Whether the command line needs the options of this backend to repeat a run, because the scenario file has no keys for them.
+    /// Whether a repeated run needs this backend's command-line options, because no scenario key holds them.
     fn has_own_options(&self) -> bool {
         false
     }
@@ -43,8 +43,8 @@ pub trait Backend: fmt::Display + Send + Sync {
         None
     }
 
-    /// The estimated memory of a variant's cluster in this process, in bytes. It limits how many variants run at the same time. Only
-    /// needed if [`on_one_thread`](Self::on_one_thread) returns a value.
+    /// The estimated memory of a variant's cluster in this process, in bytes. It limits how many variants run at
+    /// the same time. Only needed if [`on_one_thread`](Self::on_one_thread) returns a value.
     fn memory_needed(&self, _variant: &Variant) -> f64 {
         0.0
     }

@@ -21,13 +21,16 @@ const POLL_INTERVAL_MIN: Duration = Duration::from_millis(200);
 /// Nodes that start one after the other do so in steps of this time.
 const START_STEP: Duration = Duration::from_millis(20);
 
-/// Number of consecutive checks that must find all nodes up. A single check can succeed by chance during the
-/// boot.
+/// Number of consecutive checks that must find all nodes up.
+/// A single check can succeed by chance during the boot.
 const CONSECUTIVE_CHECKS: usize = 2;
 
-/// Time over which nodes with a discovery service start. A late node then joins nodes that already have enough peers, as in a real network.
-/// 50 real nodes on two cores need about as long.
+/// Time over which nodes with a discovery service start. A late node then joins nodes that
+/// already have enough peers, as in a real network. 50 real nodes on two cores need about as long.
 const START_SPREAD: Duration = Duration::from_secs(5);
+
+/// Limit of random draws for each wanted peer and topic.
+const DRAWS_PER_PEER_MAX: usize = 8;
 
 /// Boots the cluster, lets each node write its keys, and fills in the report. A node is up when it knows all
 /// members and has once had all the connections that it wants. It need not have them now, because large
@@ -35,8 +38,8 @@ const START_SPREAD: Duration = Duration::from_secs(5);
 /// other member.
 ///
 /// In a warm boot all nodes know everything from the start. Otherwise only the seeds know each other and
-/// their keys. All other nodes join through the seeds at the same time, then write their keys. Nodes with a discovery service always join, one
-/// after the other.
+/// their keys. All other nodes join through the seeds at the same time, then write their keys.
+/// Nodes with a discovery service always join, one after the other.
 pub(crate) fn boot(
     scenario: &Scenario,
     cluster: &mut ObservedCluster<'_>,
@@ -58,15 +61,15 @@ pub(crate) fn boot(
     let has_discovery = scenario.node.traits.has_discovery;
     let warm = if has_discovery { 0 } else { warm };
     let (seeds, others) = contacts.split_at(warm.min(contacts.len()));
-    let common = Arc::new(warm_boot(scenario, &contacts));
-    let mut looks = Looks::new(cluster.now(), contacts.len(), scenario, report);
+    let warm_state = Arc::new(warm_boot(scenario, &contacts));
+    let mut progress = BootProgress::new(cluster.now(), contacts.len(), scenario, report);
     // Remote nodes get their commands ahead, so that near and distant ones start together.
     cluster.await_connections();
     let first_at = cluster.earliest_action();
     let delay = first_at - cluster.now();
     for seed in seeds {
         ticker.check_interruption()?;
-        cluster.act_at(cluster.now() + delay, seed.id, Action::Command(Command::Warm(common.clone())))?;
+        cluster.act_at(cluster.now() + delay, seed.id, Action::Command(Command::Warm(warm_state.clone())))?;
     }
     let began = cluster.now();
     for (number, other) in (0..).zip(others) {
@@ -79,15 +82,15 @@ pub(crate) fn boot(
         join(scenario, cluster, cluster.now() + delay, other.id, chosen.as_deref().unwrap_or(seeds))?;
     }
     // Times count from the start of the last node.
-    looks.began_at = cluster.now() + delay;
+    progress.began_at = cluster.now() + delay;
     if ticker.is_remote {
         // The boot begins when the commands take effect, and not when they leave.
-        ticker.advance_cluster(&mut **cluster, looks.began_at)?;
+        ticker.advance_cluster(&mut **cluster, progress.began_at)?;
         ticker.begin(Phase::Boot, first_at, None);
     }
-    looks.wait(cluster, ticker, record)?;
+    progress.wait(cluster, ticker, record)?;
     let stamps = cluster.boot_stamps()?;
-    looks.record_stamps(if has_discovery { looks.began_at } else { first_at }, &stamps);
+    progress.record_stamps(if has_discovery { progress.began_at } else { first_at }, &stamps);
     Ok(())
 }
 
@@ -99,8 +102,8 @@ pub fn warm_boot(scenario: &Scenario, contacts: &[Contact]) -> WarmBoot {
         Boot::Join => scenario.cluster.seeds,
     };
     let seeds = &contacts[..warm.min(contacts.len())];
-    let all = seeds.iter().flat_map(|seed| warm_entries(scenario, seed.id)).collect();
-    let mut boot = WarmBoot::new(seeds.to_vec(), all);
+    let seed_entries = seeds.iter().flat_map(|seed| warm_entries(scenario, seed.id)).collect();
+    let mut boot = WarmBoot::new(seeds.to_vec(), seed_entries);
     if scenario.cluster.boot == Boot::Warm {
         boot.past = Some(ClusterPast { packet_loss: scenario.network.loss, run_seed: scenario.run.seed });
     }
@@ -137,7 +140,7 @@ pub(crate) fn random_members(
     let topics = scenario.topics();
     let wanted = scenario.connections_of(node);
     // Some draws name a node twice, or one without the wanted topic.
-    for turn in 0..8 * wanted * scenario.workload.topics {
+    for turn in 0..DRAWS_PER_PEER_MAX * wanted * scenario.workload.topics {
         if chosen.len() == wanted || members.is_empty() {
             break;
         }
@@ -152,7 +155,7 @@ pub(crate) fn random_members(
 }
 
 /// Progress of a booting cluster.
-struct Looks<'a> {
+struct BootProgress<'a> {
     began_at: Time,
     report: &'a mut BootReport,
     /// By node number, whether the node was ever seen to consider all members alive.
@@ -164,7 +167,7 @@ struct Looks<'a> {
     ip: IpVersion,
 }
 
-impl<'a> Looks<'a> {
+impl<'a> BootProgress<'a> {
     fn new(began: Time, nodes: usize, scenario: &Scenario, report: &'a mut BootReport) -> Self {
         let knew_all = vec![false; nodes];
         let was_linked = vec![false; nodes];
@@ -228,7 +231,7 @@ impl<'a> Looks<'a> {
         report.wire_bytes_per_node = if nodes > 0 { wire_bytes as f64 / nodes as f64 } else { 0.0 };
     }
 
-    /// Replaces the times of the looks by the exact ones of the nodes, if they have noted any.
+    /// Replaces the polled boot times by the exact times that the nodes have recorded, if there are any.
     fn record_stamps(&mut self, began: Time, stamps: &[BootStamps]) {
         let Some(stamps) = stamps.get(..self.knew_all.len()) else { return };
         let mut know_all = Histogram::default();
@@ -238,17 +241,17 @@ impl<'a> Looks<'a> {
         self.report.know_all_us = know_all.summary();
         let up_at: Option<Vec<Time>> = stamps.iter().map(|stamps| stamps.up_at).collect();
         let is_complete = self.report.nodes_up == stamps.len() as u64;
-        if let Some(last) = up_at.into_iter().flatten().max().filter(|_| is_complete) {
+        if is_complete && let Some(last) = up_at.into_iter().flatten().max() {
             self.report.seconds = (last - began).as_secs_f64();
         }
     }
 
     /// Marks the nodes that have all their links now, and returns the number of nodes that are up.
     fn update_nodes_up(&mut self, look: &Look) -> usize {
-        let all = self.knew_all.len();
+        let nodes = self.knew_all.len();
         let mut up = 0;
         for (node, was_linked) in look.nodes.iter().zip(&mut self.was_linked) {
-            let knows_all = is_member(&self.traits, node.alive, all) && !node.crashed;
+            let knows_all = is_member(&self.traits, node.alive, nodes) && !node.crashed;
             *was_linked |= knows_all && node.links_pending == 0;
             if knows_all && *was_linked {
                 up += 1;

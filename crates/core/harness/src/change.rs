@@ -7,8 +7,8 @@ use rumormill_scenario::Scenario;
 
 use crate::{Action, Cluster, Impairment, Observer, Variant};
 
-/// One thing that is different when a run is repeated with the same seed. Until it happens, both runs are the same. Later random choices
-/// can differ.
+/// One difference in a run that is repeated with the same seed. Both runs are equal until the change happens.
+/// Later random choices can differ.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
     /// The packets that `from` sends to `to` in this time arrive, or they are lost. The time counts from the start of the run.
@@ -45,37 +45,37 @@ impl Variant {
         let mut changed = self.clone();
         let plan = &mut changed.scenario.plan;
         let writes = &mut changed.scenario.writes;
-        let mut decided = Vec::new();
-        let mut never = Vec::new();
+        let mut overrides = Vec::new();
+        let mut removed_writes = Vec::new();
         for change in changes {
             match change {
                 Change::Packets { from, to, sent, arrive } => {
                     let toward = Some(Arc::new(NodeSet::from_iter([*to])));
                     let decides = Some((sent.clone(), *arrive));
-                    decided.push((*from, Impairment { toward, decides, ..Impairment::default() }));
+                    overrides.push((*from, Impairment { toward, decides, ..Impairment::default() }));
                 }
                 Change::Fault { number, spares: Some(node) } => plan.faults[*number].spare(*node),
                 Change::Fault { number, spares: None } => plan.faults[*number].nodes.clear(),
                 Change::Write { number, later: Some(later) } => writes[*number].at += *later,
-                Change::Write { number, later: None } => never.push(*number),
+                Change::Write { number, later: None } => removed_writes.push(*number),
             }
         }
         // Remove faults and writes only now, because the changes above refer to them by index.
         plan.faults.retain(|fault| !fault.nodes.is_empty());
         let mut numbers = 0..;
-        writes.retain(|_| numbers.next().is_some_and(|number| !never.contains(&number)));
+        writes.retain(|_| numbers.next().is_some_and(|number| !removed_writes.contains(&number)));
         writes.sort_by_key(|write| write.at);
-        if !decided.is_empty() {
-            changed.observers.push(Arc::new(Decided(decided)));
+        if !overrides.is_empty() {
+            changed.observers.push(Arc::new(PacketOverrides(overrides)));
         }
         changed
     }
 }
 
 /// Decides which packets of these senders arrive.
-struct Decided(Vec<(NodeId, Impairment)>);
+struct PacketOverrides(Vec<(NodeId, Impairment)>);
 
-impl Observer for Decided {
+impl Observer for PacketOverrides {
     fn launched(&self, _: &Scenario, cluster: &mut dyn Cluster) {
         // The faults of the scenario have the lowest numbers.
         for ((node, impairment), number) in self.0.iter().zip((0..u32::MAX).rev()) {

@@ -72,17 +72,17 @@ pub trait Cluster {
         Duration::from_secs(60).max(Duration::from_millis(60) * nodes as u32)
     }
 
-    /// Starts to measure the load that the cluster puts on its machines, until [`load`](Self::load).
-    fn begin_load(&mut self) {}
+    /// Starts to measure the usage of the cluster's machines, until [`end_usage`](Self::end_usage).
+    fn begin_usage(&mut self) {}
 
-    /// The load that the cluster put on its machines since [`begin_load`](Self::begin_load). `own` is the
-    /// load of this process.
-    fn load(&mut self, own: MachineUsage) -> MachineUsage {
+    /// Returns the usage of the cluster's machines since [`begin_usage`](Self::begin_usage).
+    /// `own` is the usage of this process.
+    fn end_usage(&mut self, own: MachineUsage) -> MachineUsage {
         own
     }
 
-    /// Whether later events decide if a suspicion was real. The cool-down waits for them. Only logs of programs are unclear about
-    /// suspicions.
+    /// Whether later events decide if a suspicion was real. The cool-down waits for them.
+    /// Only logs of programs are unclear about suspicions.
     fn has_open_suspicions(&self) -> bool {
         false
     }
@@ -90,7 +90,8 @@ pub trait Cluster {
     /// Passes on all events since the last call. The events of one node come in order.
     fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent));
 
-    /// Records all packets from and to these nodes, until [`drain_transfers`](Self::drain_transfers). Only simulated clusters can do this.
+    /// Records all packets from and to these nodes, until [`drain_transfers`](Self::drain_transfers).
+    /// Only simulated clusters can do this.
     fn follow(&mut self, _nodes: Arc<NodeSet>) {}
 
     /// Passes on the packets of followed nodes since the last call, in any order.
@@ -118,8 +119,8 @@ pub trait Cluster {
         Ok(Histogram::default())
     }
 
-    /// Reads the bytes that each node has sent since the run began, with the headers of this IP version. The runner calls it once per
-    /// second, so it must not delay the nodes.
+    /// Reads the bytes that each node has sent since the run began, with the headers of this IP version.
+    /// The runner calls it once per second, so it must not delay the nodes.
     ///
     /// # Errors
     /// If the cluster cannot continue.

@@ -1,5 +1,5 @@
-//! Turns the schedule into actions for nodes, and into notes for the recorder. A remote cluster gets the actions seconds before the recorder
-//! gets the notes, so nothing here depends on the recorder.
+//! Turns the schedule into actions for nodes, and into notes for the recorder.
+//! A remote cluster gets the actions seconds before the recorder gets the notes, so nothing here depends on the recorder.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -206,22 +206,22 @@ impl<'a> Dispatcher<'a> {
         let faults = &self.scenario.plan.faults;
         match kind {
             TransitionKind::Begin(fault) if faults[fault].kind == FaultKind::JoinStorm => {
-                self.set_up(&faults[fault].nodes, true);
+                self.set_liveness(&faults[fault].nodes, true);
             }
             TransitionKind::Begin(fault) if faults[fault].kind.stops_nodes() => {
-                self.set_up(&faults[fault].nodes, false);
+                self.set_liveness(&faults[fault].nodes, false);
             }
             TransitionKind::End(fault) if faults[fault].kind.stops_nodes() => {
-                self.set_up(&faults[fault].nodes, true);
+                self.set_liveness(&faults[fault].nodes, true);
             }
-            TransitionKind::Join(node) | TransitionKind::Restart(node) => self.set_up(&[node], true),
-            TransitionKind::Leave(node) | TransitionKind::Crash(node) => self.set_up(&[node], false),
+            TransitionKind::Join(node) | TransitionKind::Restart(node) => self.set_liveness(&[node], true),
+            TransitionKind::Leave(node) | TransitionKind::Crash(node) => self.set_liveness(&[node], false),
             TransitionKind::Begin(_) | TransitionKind::End(_) | TransitionKind::Period => {}
         }
         (actions, Note::Transition(Transition { kind, paused }))
     }
 
-    fn set_up(&mut self, nodes: &[NodeId], is_up: bool) {
+    fn set_liveness(&mut self, nodes: &[NodeId], is_up: bool) {
         for &node in nodes {
             if is_up {
                 self.up.insert(node);

@@ -37,7 +37,8 @@ impl Experiment {
         if proposals > 0.0 && !variants.iter().any(|variant| variant.scenario.node.traits.has_consensus) {
             let protocols: Vec<_> = variants.iter().map(|variant| variant.protocol.to_owned()).collect();
             let problem = format!(
-                "workload.proposals_per_second is {proposals}, but nodes cannot propose values with {}: use --protocol {RUMORMILL}, or leave it out",
+                "workload.proposals_per_second is {proposals}, but nodes cannot propose values with {}: \
+                 use --protocol {RUMORMILL}, or leave it out",
                 list(&protocols)
             );
             return Err(Error::BadInput(problem));
@@ -48,7 +49,7 @@ impl Experiment {
     /// The same experiment with the random numbers of another repetition, counted from 0.
     ///
     /// # Errors
-    /// If these make more nodes leave than are available.
+    /// If the new random numbers make more nodes leave than are available.
     pub fn repetition(&self, number: u64) -> Result<Self, Error> {
         let mut repeated = self.clone();
         repeated.scenario = repeated.scenario.repetition(number)?;
@@ -143,7 +144,8 @@ impl Experiment {
         } else if first.replication.is_some() {
             let names: Vec<_> = self.variants.iter().map(|variant| variant.name).collect();
             head += &format!(
-                "# What the variants have in common. Each sets node.state and node.dissemination, and can lengthen phases.warm_up.\n\
+                "# What the variants have in common. Each sets node.state and node.dissemination, and can \
+                 lengthen phases.warm_up.\n\
                  # This command measures them all again:\n\
                  # rumormill compare scenario.toml --variants {}\n",
                 names.join(",")

@@ -44,7 +44,8 @@ impl NodeFactory {
         let follows_moves = transport == Transport::Quic || scenario.node.traits.follows_moves;
         if moves && !(backend.has_virtual_time() && follows_moves) {
             return Err(Error::BadInput(format!(
-                "fault.address is \"new\", but {protocol} on {backend} cannot change an address: use --on sim with --protocol {RUMORMILL} or memberlist"
+                "fault.address is \"new\", but {protocol} on {backend} cannot change an address: \
+                 use --on sim with --protocol {RUMORMILL} or memberlist"
             )));
         }
         let filters = scenario.faults.iter().any(|fault| fault.kind == FaultKind::Filter);
@@ -87,7 +88,7 @@ impl NodeFactory {
     /// Keys that the user set but that do not affect this protocol.
     pub(crate) fn settings_without_effect(&self, scenario: &Scenario, protocols: &Protocols) -> Vec<String> {
         let original = setup(scenario, scenario.run.on);
-        let mut idle = without_effect(scenario, protocols, |node| {
+        let mut keys = without_effect(scenario, protocols, |node| {
             let other = NodeSetup {
                 values: node.values().to_vec(),
                 texts: node.texts(),
@@ -97,9 +98,9 @@ impl NodeFactory {
         });
         let has_own_sockets = matches!(self.spec.transport(), Transport::Sockets | Transport::Tcp);
         if scenario.run.fidelity == Fidelity::Quic && has_own_sockets {
-            idle.push("fidelity".to_owned());
+            keys.push("fidelity".to_owned());
         }
-        idle
+        keys
     }
 }
 

@@ -19,13 +19,13 @@ impl<'a> FaultInjector<'a> {
         Self { scenario, contacts }
     }
 
-    fn all(&self) -> &'a [PlannedFault] {
+    fn faults(&self) -> &'a [PlannedFault] {
         &self.scenario.plan.faults
     }
 
     /// The actions at the start of a fault.
     pub(crate) fn begin(&self, number: usize) -> Vec<(NodeId, Action)> {
-        let fault = &self.all()[number];
+        let fault = &self.faults()[number];
         if fault.recurrence.is_some() {
             return Vec::new();
         }
@@ -77,7 +77,7 @@ impl<'a> FaultInjector<'a> {
         contacts
     }
 
-    /// The discovery service names other members to all members.
+    /// Gives each member new random peers, as a discovery service does.
     pub(crate) fn discover(&self, at: Duration) -> Vec<(NodeId, Action)> {
         let members = self.members(at);
         let mut actions = Vec::new();
@@ -97,7 +97,8 @@ impl<'a> FaultInjector<'a> {
         for (_, node) in plan.joins.iter().filter(|(joined, _)| head_start + *joined <= at) {
             is_up[node.index()] = true;
         }
-        for fault in self.all().iter().filter(|fault| fault.kind == FaultKind::JoinStorm && fault.at <= at) {
+        for fault in self.faults().iter().filter(|fault| fault.kind == FaultKind::JoinStorm && fault.at <= at)
+        {
             for node in &fault.nodes {
                 is_up[node.index()] = true;
             }
@@ -105,7 +106,7 @@ impl<'a> FaultInjector<'a> {
         for (_, node) in plan.leaves.iter().filter(|(left, _)| head_start + *left <= at) {
             is_up[node.index()] = false;
         }
-        for fault in self.all().iter().filter(|fault| fault.kind.stops_nodes()) {
+        for fault in self.faults().iter().filter(|fault| fault.kind.stops_nodes()) {
             for node in fault.nodes.iter().filter(|node| fault.is_down(**node, at)) {
                 is_up[node.index()] = false;
             }
@@ -116,7 +117,7 @@ impl<'a> FaultInjector<'a> {
     /// How often the address of a node has changed, up to a time after the beginning of the measured phase.
     fn address_changes(&self, node: NodeId, until: Duration) -> u16 {
         let mut moves = 0u16;
-        for fault in self.all().iter().filter(|fault| fault.moves() && fault.nodes.contains(&node)) {
+        for fault in self.faults().iter().filter(|fault| fault.moves() && fault.nodes.contains(&node)) {
             let end = fault.at + fault.lasts.unwrap_or_default();
             moves = moves.saturating_add(u16::from(end <= until));
         }
@@ -129,7 +130,7 @@ impl<'a> FaultInjector<'a> {
         let mut actions = Vec::new();
         for &node in &fault.nodes {
             let mut pace = 1.0;
-            for other in self.all() {
+            for other in self.faults() {
                 // Faults other than a clock skew have a drift of 0, so they leave the pace unchanged.
                 if is_active(other, node, at) {
                     pace *= 1.0 + other.settings.drift;
@@ -142,8 +143,11 @@ impl<'a> FaultInjector<'a> {
 
     /// The actions at the end of a fault.
     pub(crate) fn end(&self, number: usize) -> Vec<(NodeId, Action)> {
-        let fault = &self.all()[number];
-        let Some(lasts) = fault.lasts.filter(|_| fault.recurrence.is_none()) else { return Vec::new() };
+        let fault = &self.faults()[number];
+        if fault.recurrence.is_some() {
+            return Vec::new();
+        }
+        let Some(lasts) = fault.lasts else { return Vec::new() };
         let at = fault.at + lasts;
         match fault.kind {
             FaultKind::Crash | FaultKind::JoinStorm => Vec::new(),
@@ -172,27 +176,27 @@ impl<'a> FaultInjector<'a> {
 
     /// The action when a recurring fault begins at one of its nodes, given by the index of the node.
     pub(crate) fn begin_period(&self, number: usize, index: usize) -> (NodeId, Action) {
-        let fault = &self.all()[number];
+        let fault = &self.faults()[number];
         (fault.nodes[index], hold_action(fault))
     }
 
     /// The action when one period of a recurring fault ends at one of its nodes, at a time after the start
     /// of the measured phase.
     pub(crate) fn end_period(&self, number: usize, index: usize, at: Duration) -> Option<(NodeId, Action)> {
-        let fault = &self.all()[number];
+        let fault = &self.faults()[number];
         self.release(fault.kind, fault.nodes[index], at)
     }
 
     /// Ends a pause or block of a node, unless another fault of this kind still affects the node.
     fn release(&self, kind: FaultKind, node: NodeId, at: Duration) -> Option<(NodeId, Action)> {
-        let mut others = self.all().iter().filter(|fault| fault.kind == kind);
+        let mut others = self.faults().iter().filter(|fault| fault.kind == kind);
         let action = if kind == FaultKind::Block { Action::Unblock } else { Action::Resume };
         (!others.any(|fault| is_active(fault, node, at))).then_some((node, action))
     }
 
     /// Disturbs the packets between the two groups of a fault.
     fn impair(&self, number: usize) -> Vec<(NodeId, Action)> {
-        let fault = &self.all()[number];
+        let fault = &self.faults()[number];
         let loss = if fault.kind.cuts_off() { 1.0 } else { fault.settings.loss };
         let udp_bytes_max = (fault.kind == FaultKind::Filter).then_some(fault.settings.longest);
         let sides = self.sides(fault);

@@ -1,8 +1,9 @@
 //! Drives a run: it turns a scenario into a result. It knows no protocol and no backend, and prints nothing.
 //!
-//! Read [`Experiment`] first. It has one [`Variant`] for each cluster of a run. A variant has a [`NodeFactory`] from the [`Registry`] of
-//! protocols, and a [`Backend`]. The backend starts the nodes as a [`Cluster`]. [`BootedCluster`] then drives the cluster through the phases,
-//! writes and faults of the scenario. A [`Progress`] receives the progress.
+//! Read [`Experiment`] first. It has one [`Variant`] for each cluster of a run. A variant has a [`NodeFactory`]
+//! from the [`Registry`] of protocols, and a [`Backend`]. The backend starts the nodes as a [`Cluster`].
+//! [`BootedCluster`] then drives the cluster through the phases, writes and faults of the scenario.
+//! A [`Progress`] receives the progress.
 
 mod backend;
 mod boot;

@@ -1,4 +1,4 @@
-//! Properties, limits and load of the machine. Unavailable values are `None` or 0.
+//! Properties, limits and usage of the machine. Unavailable values are `None` or 0.
 
 mod contention;
 mod environment;

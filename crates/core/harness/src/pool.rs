@@ -17,8 +17,8 @@ use crate::{Progress, cores};
 /// The longest time between two calls of `on_event`.
 const EVENT_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// Calls `job` with each index below `count`, on this many threads. A job can send events at any time. The calling thread passes them to
-/// `on_event`, and calls it with `None` if there were none for a while.
+/// Calls `job` with each index below `count`, on this many threads. A job can send events at any time.
+/// The calling thread passes them to `on_event`, and calls it with `None` if there were none for a while.
 pub fn pool<E: Send>(
     threads: usize,
     count: usize,
@@ -70,17 +70,19 @@ pub fn parallel_map<T: Send>(threads: usize, count: usize, job: impl Fn(usize) -
     done.into_iter().map(|(_, result)| result).collect()
 }
 
-/// Runs `count` repetitions of a calculation on all cores, and reports their progress. Returns the results in the order of the indexes.
+/// Runs `count` repetitions of a calculation on all cores, and reports their progress.
+/// Returns the results in the order of the indexes.
 ///
-/// `job` gets the index of a repetition, and a function that tells whether the user has interrupted the run. It can then return `None`.
+/// `job` gets the index of a repetition, and a function that tells whether the user has interrupted the run.
+/// It can then return `None`.
 pub fn repeat<T: Send>(
     count: u64,
     progress: &mut dyn Progress,
     job: impl Fn(u64, &dyn Fn() -> bool) -> Option<T> + Sync,
 ) -> Vec<T> {
     let interrupted = progress.interruption();
-    let begun = Instant::now();
-    let mut reported = begun;
+    let began_at = Instant::now();
+    let mut reported_at = began_at;
     let mut done = Vec::new();
     let run = |index: usize, send: &dyn Fn((usize, T))| {
         if !interrupted()
@@ -91,9 +93,9 @@ pub fn repeat<T: Send>(
     };
     pool(cores(), count as usize, run, |result| {
         done.extend(result);
-        if reported.elapsed() >= EVENT_TIMEOUT {
-            reported = Instant::now();
-            progress.repetitions(done.len() as u64, count, begun.elapsed());
+        if reported_at.elapsed() >= EVENT_TIMEOUT {
+            reported_at = Instant::now();
+            progress.repetitions(done.len() as u64, count, began_at.elapsed());
         }
     });
     done.sort_unstable_by_key(|(index, _)| *index);

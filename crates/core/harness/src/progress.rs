@@ -91,17 +91,18 @@ pub struct LiveStatus {
     pub lag_p99_us: u64,
     /// Live nodes that consider exactly as many members alive as there are.
     pub nodes_agreed: usize,
-    /// The maximum remaining time of this and the later phases. `None` before the warm-up. The cool-down counts only in real time.
+    /// The maximum remaining time of this and the later phases. `None` before the warm-up.
+    /// The cool-down counts only in real time.
     pub left: Option<Duration>,
     /// The writes since the last status. `None` before the warm-up.
     pub writes: Option<LiveWrites>,
-    /// The load of the machine. `None` in virtual time.
+    /// The usage of the machine. `None` in virtual time.
     pub strain: Option<Strain>,
     /// The host whose CPU and memory `strain` shows. `None` for this machine.
     pub busiest_host: Option<String>,
 }
 
-/// The writes between two looks at a run.
+/// The writes between two status reports.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct LiveWrites {
     /// Writes per second that nodes were asked to make.
@@ -125,7 +126,7 @@ impl LiveWrites {
     }
 }
 
-/// The load of the machine since the last status, rated by the limits of the verdict.
+/// The usage of the machine since the last status, rated by the limits of the verdict.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Strain {
     /// The share of the time in which the cores were busy, from 0 to 1. `None` if it cannot be read.
@@ -162,15 +163,15 @@ impl Light {
 }
 
 impl Strain {
-    fn from_load(lag_p99_us: u64, load: &MachineUsage, dropped_share: f64) -> Self {
-        let swapped_in = load.swapped_in_pages.is_some_and(|pages| pages > 0);
-        let stalled = load.memory_stalled_share.unwrap_or(0.0);
+    fn from_usage(lag_p99_us: u64, usage: &MachineUsage, dropped_share: f64) -> Self {
+        let swapped_in = usage.swapped_in_pages.is_some_and(|pages| pages > 0);
+        let stalled = usage.memory_stalled_share.unwrap_or(0.0);
         Self {
-            busy_share: load.machine_busy_share,
+            busy_share: usage.machine_busy_share,
             lag: Light::from_thresholds(lag_p99_us as f64, LAG_WARNING_US as f64, LAG_SATURATED_US as f64),
             // Busy cores alone spoil no metric.
             cpu: Light::from_thresholds(
-                load.machine_busy_share.unwrap_or(0.0),
+                usage.machine_busy_share.unwrap_or(0.0),
                 BUSY_WARNING_SHARE,
                 f64::INFINITY,
             ),
@@ -198,7 +199,7 @@ pub(crate) struct Ticker<'a> {
     last_packets: u64,
     last_drops: u64,
     last_lag: Histogram,
-    /// How much cluster time the last look took.
+    /// The cluster time that the last reading of all nodes took.
     look_took: Duration,
     /// Nodes that have not joined yet or have left. They count as down.
     absent_nodes: NodeSet,
@@ -207,7 +208,7 @@ pub(crate) struct Ticker<'a> {
     wall: Instant,
     /// The step of cluster time between two checks for interruption.
     step: Duration,
-    /// Measures the load of the machine. `None` in virtual time.
+    /// Measures the usage of the machine. `None` in virtual time.
     gauge: Option<Gauge>,
     /// Whether the cluster is remote. Its looks have fixed times, and one of them is at each whole second.
     pub(crate) is_remote: bool,
@@ -256,9 +257,9 @@ impl<'a> Ticker<'a> {
     }
 
     /// Notes that nodes joined or left.
-    pub(crate) fn set_presence(&mut self, nodes: impl IntoIterator<Item = NodeId>, there: bool) {
+    pub(crate) fn set_presence(&mut self, nodes: impl IntoIterator<Item = NodeId>, is_present: bool) {
         for node in nodes {
-            if there {
+            if is_present {
                 self.absent_nodes.remove(node);
             } else {
                 self.absent_nodes.insert(node);
@@ -359,8 +360,8 @@ impl<'a> Ticker<'a> {
             delivered_writes: recent.map_or(0.0, |recent| recent.delivered_writes),
             convergence_p99_us: recent.and_then(|recent| recent.convergence_p99_us),
         });
-        let (busiest_host, load) = look.busiest_host.clone().unzip();
-        let load = load.or_else(|| self.gauge.as_mut().map(Gauge::take_report));
+        let (busiest_host, usage) = look.busiest_host.clone().unzip();
+        let usage = usage.or_else(|| self.gauge.as_mut().map(Gauge::take_report));
         self.progress.tick(&LiveStatus {
             at: now,
             phase: self.phase,
@@ -373,7 +374,7 @@ impl<'a> Ticker<'a> {
             nodes_agreed,
             left: self.time_left(now),
             writes: recent.map(|recent| LiveWrites::new(&recent, now - self.last)),
-            strain: load.map(|load| Strain::from_load(lag_p99_us, &load, dropped_share)),
+            strain: usage.map(|usage| Strain::from_usage(lag_p99_us, &usage, dropped_share)),
             busiest_host,
         });
         self.last = now;
@@ -476,7 +477,7 @@ mod tests {
 
     #[test]
     fn ratings_follow_the_limits_of_the_verdict() {
-        let load = |busy| MachineUsage { machine_busy_share: Some(busy), ..MachineUsage::default() };
+        let usage = |busy| MachineUsage { machine_busy_share: Some(busy), ..MachineUsage::default() };
         let good = Strain {
             busy_share: Some(0.65),
             lag: Light::Good,
@@ -484,7 +485,7 @@ mod tests {
             drops: Light::Good,
             memory: Light::Good,
         };
-        assert_eq!(Strain::from_load(25_000, &load(0.65), 0.0), good);
+        assert_eq!(Strain::from_usage(25_000, &usage(0.65), 0.0), good);
         let warned = Strain {
             busy_share: Some(0.9),
             lag: Light::Warning,
@@ -492,11 +493,11 @@ mod tests {
             drops: Light::Warning,
             ..good
         };
-        assert_eq!(Strain::from_load(100_000, &load(0.9), 0.001), warned);
-        let swapping = MachineUsage { swapped_in_pages: Some(1), ..load(0.91) };
+        assert_eq!(Strain::from_usage(100_000, &usage(0.9), 0.001), warned);
+        let swapping = MachineUsage { swapped_in_pages: Some(1), ..usage(0.91) };
         let all = Light::Saturated;
         assert_eq!(
-            Strain::from_load(100_001, &swapping, 0.002),
+            Strain::from_usage(100_001, &swapping, 0.002),
             Strain { busy_share: Some(0.91), lag: all, cpu: Light::Warning, drops: all, memory: all }
         );
     }

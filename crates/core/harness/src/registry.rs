@@ -101,7 +101,7 @@ impl Registry {
         })
     }
 
-    /// The nodes with a task that most others do not have: the server or a primary of the protocol, and the seed nodes of the scenario.
+    /// The nodes with a special task: the protocol's server or primary, and the scenario's seed nodes.
     pub fn special_nodes(&self, scenario: &Scenario) -> Vec<SpecialNodes> {
         let factory = self.named("protocol", &scenario.protocol).ok();
         let task = factory.and_then(|factory| factory.spec.task_of_first());

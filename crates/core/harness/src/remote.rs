@@ -1,11 +1,11 @@
-//! Clusters whose nodes are at a distance.
+//! Clusters whose nodes run in other processes.
 
 use std::{ops::Range, time::Duration};
 
 use rumormill_protocol::{IpVersion, Time};
 
-/// A connection may be silent for this time, and the nodes get their schedule this far ahead. TCP doubles its pauses, so it can need 60 s to
-/// get over an outage of 30 s.
+/// The longest tolerated silence of a connection. The nodes get their schedule this far ahead.
+/// TCP doubles its retransmission timeout, so it can need 60 s to recover from an outage of 30 s.
 pub const OUTAGE_MAX: Duration = Duration::from_secs(90);
 
 /// The additions of a [`Cluster`](crate::Cluster) whose nodes run in other processes. The distance must not show in the result.
@@ -19,7 +19,8 @@ pub trait RemoteCluster {
     /// How long an action needs to reach any node, with a reserve.
     fn latency(&self) -> Duration;
 
-    /// Orders the readings of a measurement. The nodes take them on time, and the cluster returns them when it has advanced to that time.
+    /// Schedules the readings of a measurement. The nodes take each reading on time.
+    /// The cluster returns a reading when it has advanced to that time.
     fn order(&mut self, timetable: &Timetable);
 
     /// Sends the waiting actions, and waits for a moment for the reports until this time. Returns whether all have arrived.
@@ -28,7 +29,7 @@ pub trait RemoteCluster {
     /// Waits until each connection has carried a message in both directions. Call it before actions that cannot leave far ahead.
     fn await_connections(&mut self);
 
-    /// Whether some nodes are out of reach for good. The time of the cluster stands still from then on, and the run must end.
+    /// Whether an agent is permanently lost. The cluster's time then stops, and the run must end.
     fn has_lost_agent(&self) -> bool;
 
     /// The time of the state that [`Cluster::look`](crate::Cluster::look) returns. The nodes report it at regular times.
@@ -40,7 +41,8 @@ pub trait RemoteCluster {
 pub struct Timetable {
     /// The start of the warm-up.
     pub start: Time,
-    /// The measured phase. It begins with a snapshot. The load is measured for its whole length, and the sent bytes are read after each second.
+    /// The measured phase. It begins with a snapshot. The machine's usage is measured for the whole phase,
+    /// and the sent bytes are read after each second.
     pub measured: Range<Time>,
     /// The end of each part of the measured phase, at which there is a snapshot.
     pub part_ends: Vec<Time>,

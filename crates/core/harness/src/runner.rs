@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Interval at which events are collected.
-const SLICE: Duration = Duration::from_millis(200);
+const COLLECT_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Interval at which the cool-down compares the content of the nodes, if it waits for nothing else.
 const CONTENT_INTERVAL: Duration = Duration::from_secs(1);
@@ -92,10 +92,11 @@ impl<'a> BootedCluster<'a> {
         })
     }
 
-    /// Runs the warm-up, the measured phase and the cool-down of a scenario. Returns the result with the recorded data behind it. An
-    /// interrupted run keeps what it has measured until then.
+    /// Runs the warm-up, the measured phase and the cool-down of a scenario. Returns the result with
+    /// the recorded data behind it. An interrupted run keeps what it has measured until then.
     ///
-    /// The scenario can differ from that of the boot in its load, faults and phases. After a scenario with faults, no other one can follow.
+    /// The scenario can differ from that of the boot in its workload, faults and phases.
+    /// A scenario with faults must be the last one.
     ///
     /// # Errors
     /// If the cluster cannot continue.
@@ -111,7 +112,7 @@ impl<'a> BootedCluster<'a> {
         self.state.at = self.cluster.earliest_action();
         self.ticker.plan(&scenario.phases);
         let mut recorder = Recorder::new(scenario, &self.state);
-        // The recorder must know which leader each node follows when it starts, the shard that it serves, and its last initial write.
+        // The recorder must start with the leader, the shard and the last initial write of each node.
         for event in std::mem::take(&mut self.formed.events) {
             recorder.event(event);
         }
@@ -128,7 +129,7 @@ impl<'a> BootedCluster<'a> {
                 self.state = run.recorder.continued_state(run.cluster.now());
                 return self.measure(scenario, name, protocol);
             }
-            is_interrupted = was_interrupted(warm_up.and_then(|_| run.pass_phases()))?;
+            is_interrupted = was_interrupted(warm_up.and_then(|_| run.run_phases()))?;
         }
         let ending =
             Ending { name: name.to_owned(), protocol: protocol.to_owned(), ..run.end(is_interrupted)? };
@@ -153,15 +154,15 @@ impl<'a> BootedCluster<'a> {
             values: &mut self.values,
             formed: &self.formed,
             recorder,
-            load: None,
+            usage_meter: None,
             machine_usage: MachineUsage::default(),
             sent_requests: VecDeque::new(),
             sent_transitions: VecDeque::new(),
         }
     }
 
-    /// For each writer that will restart, its latest write at a node that never goes down, with this node. The events of the boot are not
-    /// recorded, so only the nodes can tell which initial keys must survive a restart.
+    /// For each writer that will restart, its latest write at a node that never goes down, with this node.
+    /// The events of the boot are not recorded, so only the nodes can tell which initial keys must survive a restart.
     fn surviving_initial_writes(&mut self, scenario: &Scenario) -> Result<Vec<(NodeId, Dot)>, ClusterError> {
         let stopped: NodeSet = scenario.plan.stops().collect();
         let restarts =
@@ -217,10 +218,10 @@ struct Run<'run, 'a> {
     dispatcher: Dispatcher<'run>,
     timetable: Timetable,
     recorder: Recorder<'run>,
-    /// Measures the load of the machine during the measured phase.
-    load: Option<UsageMeter>,
+    /// Measures the usage of the machine during the measured phase.
+    usage_meter: Option<UsageMeter>,
     machine_usage: MachineUsage,
-    /// The steps that a remote cluster has got ahead and that the recorder lacks, with their times.
+    /// Steps that were sent ahead to a remote cluster but are not recorded yet, with their times.
     sent_requests: VecDeque<(Time, Request)>,
     sent_transitions: VecDeque<(Time, Transition)>,
 }
@@ -236,8 +237,9 @@ enum WarmUp {
 impl Run<'_, '_> {
     /// Runs the warm-up.
     ///
-    /// The first write of a cluster can cost 15 times as much as later ones, because it builds the tree. In real time, this can last
-    /// longer than the warm-up. A remote cluster cannot wait for it, because its agents already have their timetable.
+    /// The first write of a cluster can cost 15 times as much as later ones, because it builds the tree.
+    /// In real time, this can last longer than the warm-up. A remote cluster cannot wait for it,
+    /// because its agents already have their timetable.
     fn warm_up(&mut self, is_first: bool) -> Result<WarmUp, Abort> {
         let phases = &self.scenario.phases;
         if let Some(remote) = self.cluster.remote() {
@@ -281,7 +283,7 @@ impl Run<'_, '_> {
     }
 
     /// Runs the measured phase, the cool-down and the final inspection.
-    fn pass_phases(&mut self) -> Result<(), Abort> {
+    fn run_phases(&mut self) -> Result<(), Abort> {
         let phases = &self.scenario.phases;
         let time = self.timetable.measured.clone();
         self.ticker.begin(Phase::Measure, time.start, Some(phases.measure));
@@ -296,7 +298,7 @@ impl Run<'_, '_> {
     fn measure(&mut self) -> Result<(), Abort> {
         let snapshot = self.take_snapshot()?;
         self.recorder.begin_measured(snapshot);
-        self.start_load();
+        self.begin_usage();
         for part_end in self.timetable.part_ends.clone() {
             let began = self.cluster.now();
             while let Some(second_end) = self.recorder.end_of_second().filter(|&end| end <= part_end) {
@@ -307,14 +309,14 @@ impl Run<'_, '_> {
             let snapshot = self.take_snapshot()?;
             self.recorder.end_part(&(began..self.cluster.now()), snapshot);
         }
-        self.stop_load();
+        self.end_usage();
         Ok(())
     }
 
     /// Runs the cluster until `end` and carries out the scheduled actions before it.
     fn advance(&mut self, end: Time) -> Result<(), Abort> {
         loop {
-            let stop = (self.cluster.now() + SLICE).min(end);
+            let stop = (self.cluster.now() + COLLECT_INTERVAL).min(end);
             if self.cluster.remote().is_some() {
                 self.send_ahead_until_reported(stop)?;
             } else {
@@ -382,7 +384,7 @@ impl Run<'_, '_> {
                 next_comparison = self.cluster.now() + CONTENT_INTERVAL;
             }
             self.ticker.check_interruption()?;
-            self.advance((self.cluster.now() + SLICE).min(end))?;
+            self.advance((self.cluster.now() + COLLECT_INTERVAL).min(end))?;
         }
         Ok(())
     }
@@ -455,7 +457,7 @@ impl Run<'_, '_> {
     /// Takes the last readings. The names in the result are empty.
     fn end(&mut self, is_interrupted: bool) -> Result<Ending, ClusterError> {
         self.drain();
-        self.stop_load();
+        self.end_usage();
         Ok(Ending {
             boot: self.formed.boot.clone(),
             is_steady: self.formed.is_steady,
@@ -463,21 +465,21 @@ impl Run<'_, '_> {
             snapshot: self.take_snapshot()?,
             fleet: self.cluster.fleet(),
             capabilities: self.cluster.capabilities(),
-            load: self.machine_usage,
+            usage: self.machine_usage,
             timeline: self.ticker.take_timeline(),
             ..Ending::default()
         })
     }
 
-    fn start_load(&mut self) {
-        self.cluster.begin_load();
-        let is_alone = self.cluster.capabilities().uses_one_thread;
-        self.load = Some(if is_alone { UsageMeter::for_thread() } else { UsageMeter::start() });
+    fn begin_usage(&mut self) {
+        self.cluster.begin_usage();
+        let has_one_thread = self.cluster.capabilities().uses_one_thread;
+        self.usage_meter = Some(if has_one_thread { UsageMeter::for_thread() } else { UsageMeter::start() });
     }
 
-    fn stop_load(&mut self) {
-        if let Some(load) = self.load.take() {
-            self.machine_usage = self.cluster.load(load.stop());
+    fn end_usage(&mut self) {
+        if let Some(meter) = self.usage_meter.take() {
+            self.machine_usage = self.cluster.end_usage(meter.stop());
             if !self.cluster.capabilities().is_real_time() {
                 self.machine_usage.cpu_quota = None;
             }

@@ -15,13 +15,13 @@ const DISCOVERS_EVERY: Duration = Duration::from_secs(2);
 /// ones.
 ///
 /// Writes come at random times, from the start of the warm-up to the end of the measured phase. Each write
-/// comes from a writer of the scenario that is up. It sets or deletes a random
-/// key of this node, or a shared key. The scenario can add writes at fixed times. Nodes join and leave during the
-/// measured phase. Faults begin in the measured phase or its head start, and may end after it.
+/// comes from a writer of the scenario that is up. It sets or deletes a random key of this node, or a shared key.
+/// The scenario can add writes at fixed times. Nodes join and leave during the measured phase.
+/// Faults begin in the measured phase or its head start, and may end after it.
 pub(crate) struct Schedule {
     /// Starts and ends of faults, joins and leaves, in the order of time.
     events: VecDeque<(Time, ScheduledStep)>,
-    loads: Vec<Box<dyn StepGenerator>>,
+    generators: Vec<Box<dyn StepGenerator>>,
     writers: Writers,
 }
 
@@ -42,13 +42,13 @@ pub(crate) enum ScheduledStep {
     End(usize),
     /// A recurring fault begins at one of its nodes, given by the index of the node.
     BeginPeriod(usize, usize),
-    /// One period of a recurring fault ends at one of its nodes. The duration counts as those of faults do.
+    /// One period of a recurring fault ends at one of its nodes. The duration counts like `PlannedFault::at`.
     EndPeriod(usize, usize, Duration),
-    /// A new node joins. The duration counts as those of faults do.
+    /// A new node joins. The duration counts like `PlannedFault::at`.
     Join(NodeId, Duration),
     /// A node leaves.
     Leave(NodeId),
-    /// Nodes find other members. The duration counts as those of faults do.
+    /// Nodes find other members. The duration counts like `PlannedFault::at`.
     Discover(Duration),
 }
 
@@ -97,13 +97,17 @@ impl Schedule {
         }
         events.sort_by_key(|(at, _)| *at);
         let writers = Writers::new(scenario, down);
-        Self { events: events.into(), loads: workload::from_scenario(scenario, start, &writers), writers }
+        Self {
+            events: events.into(),
+            generators: workload::from_scenario(scenario, start, &writers),
+            writers,
+        }
     }
 
     /// The time of the next action.
     pub(crate) fn next_at(&self) -> Option<Time> {
         let event = self.events.front().map(|&(at, _)| at);
-        self.loads.iter().filter_map(|load| load.next_at()).chain(event).min()
+        self.generators.iter().filter_map(|generator| generator.next_at()).chain(event).min()
     }
 
     /// Removes the next action that is due by `now` and returns it with its scheduled time. Call it until it
@@ -113,8 +117,8 @@ impl Schedule {
         if self.events.front().is_some_and(|&(event_at, _)| event_at == at) {
             return self.events.pop_front();
         }
-        let load = self.loads.iter_mut().find(|load| load.next_at() == Some(at))?;
-        let step = load.next(&mut self.writers, values)?;
+        let generator = self.generators.iter_mut().find(|generator| generator.next_at() == Some(at))?;
+        let step = generator.next(&mut self.writers, values)?;
         if let ScheduledStep::Write { writer, key, value } = &step {
             values.record(*writer, key, value.as_ref());
         }

@@ -18,7 +18,7 @@ const CHANGE_MAX: f64 = 0.1;
 const TINY_BYTES_PER_NODE: usize = 60;
 
 /// Interval at which interruption is checked.
-const SLICE: Duration = Duration::from_millis(200);
+const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Waits until the cluster's total traffic is about the same in two consecutive windows. Returns whether that
 /// happened. A window covers two protocol periods, so that each contains the same number of probes.
@@ -51,7 +51,8 @@ pub(crate) fn wait_until_steady(
     Ok(false)
 }
 
-/// Runs the cluster without actions until a look is at least `time` newer, and passes its events to `record`. Returns the time between both looks.
+/// Runs the cluster without actions until its reported state is at least `time` newer.
+/// Passes the events to `record`, and returns the time between both states.
 fn run_idle(
     cluster: &mut ObservedCluster<'_>,
     ticker: &mut Ticker<'_>,
@@ -64,8 +65,11 @@ fn run_idle(
         ticker.check_interruption()?;
         let now = cluster.now();
         // The next look of a remote cluster can come after the end.
-        let until =
-            if now < end || cluster.remote().is_none() { (now + SLICE).min(end) } else { now + SLICE };
+        let until = if now < end || cluster.remote().is_none() {
+            (now + CHECK_INTERVAL).min(end)
+        } else {
+            now + CHECK_INTERVAL
+        };
         ticker.advance_cluster(&mut **cluster, until)?;
         cluster.drain_events(record);
         let now = cluster.look_time();

@@ -32,14 +32,14 @@ pub struct Variant {
     pub reduction: Option<Reduction>,
     /// Problems that are known before the run. They become a part of the verdict.
     pub warnings: Vec<Problem>,
-    /// They see everything that happens in the cluster.
+    /// Observers of all actions and events of the cluster.
     pub observers: Vec<Arc<dyn Observer>>,
     /// If set, these steps are measured after the boot, instead of the phases of the scenario.
     pub steps: Option<Arc<Mutex<dyn Steps>>>,
 }
 
 impl Variant {
-    /// Creates a variant whose nodes come from a factory. It has the name of the product or the protocol that the scenario asks for.
+    /// Creates a variant whose nodes come from a factory. It is named after the scenario's product or protocol.
     pub fn new(scenario: Scenario, factory: &NodeFactory, backend: Arc<dyn Backend>) -> Self {
         Self { factory: Some(factory.clone()), ..Self::without_factory(scenario, factory.name(), backend) }
     }
@@ -124,8 +124,8 @@ impl Variant {
         }
     }
 
-    /// Boots a cluster, measures it, and ends it, also after an error. A backend calls this with the cluster that it has started. With
-    /// [`steps`](Self::steps), the result is that of the last step.
+    /// Boots a cluster, measures it, and ends it, also after an error. A backend calls this with the cluster
+    /// that it has started. With [`steps`](Self::steps), the result is that of the last step.
     ///
     /// # Errors
     /// If the cluster cannot continue.

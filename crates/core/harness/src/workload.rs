@@ -1,4 +1,4 @@
-//! The load of a scenario. Each kind has its own file, its own random numbers, and one line in [`from_scenario`].
+//! The workload of a scenario. Each part has its own file, its own random numbers, and a line in [`from_scenario`].
 
 mod fixed_writes;
 mod initial;
@@ -21,7 +21,7 @@ pub(crate) use self::{
 };
 use crate::schedule::ScheduledStep;
 
-/// One kind of load: steps at times that are fixed before the run.
+/// One part of the workload: steps at times that are fixed before the run.
 pub(crate) trait StepGenerator {
     /// The time of the next step.
     fn next_at(&self) -> Option<Time>;
@@ -30,8 +30,8 @@ pub(crate) trait StepGenerator {
     fn next(&mut self, writers: &mut Writers, values: &mut WrittenValues<'_>) -> Option<ScheduledStep>;
 }
 
-/// All loads of a scenario, from the start of the warm-up to the end of the measured phase. If steps have the same time, those of earlier
-/// loads come first.
+/// All generators of a scenario, from the start of the warm-up to the end of the measured phase.
+/// If steps have the same time, those of earlier generators come first.
 pub(crate) fn from_scenario(
     scenario: &Scenario,
     start: Time,

@@ -36,14 +36,15 @@ pub(crate) use collector::{finish, seed_differences, wire_parts};
 pub struct Bandwidth {
     /// Bytes on the wire.
     pub wire_bytes_per_node_per_second: SpreadResult,
-    /// The histogram of bandwidth. One sample is the number of bytes on the wire that one node sent in one second of the phase. A node
-    /// has a sample for each second in which it was up. If the phase ends within a second, the last samples cover less time.
+    /// The histogram of bandwidth. One sample is the number of bytes on the wire that one node sent in one second
+    /// of the phase. A node has a sample for each second in which it was up. If the phase ends within a second,
+    /// the last samples cover less time.
     pub sent_bytes_per_second: Summary,
     /// Bytes on the wire of the whole cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_wire_bytes_per_second: Option<f64>,
-    /// The share by which zstd reduced the bytes on the wire, from 0 to 1. It leaves out the headers of saved packets. Missing if zstd
-    /// is not in use.
+    /// The share by which zstd reduced the bytes on the wire, from 0 to 1.
+    /// It leaves out the headers of saved packets. Missing if zstd is not in use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zstd_saved_share: Option<f64>,
     /// The mean bytes on the wire in the measured phase without its faults and the recovery from them. Missing if there are
@@ -55,8 +56,8 @@ pub struct Bandwidth {
     /// The bytes on the wire by cause. Causes of the protocol count bytes as given to the transport, and the
     /// others are added by the transport. The values add up to the bytes on the wire.
     ///
-    /// `quic-overhead` is the remainder: headers, authentication tags and retransmissions. If packets wait for `network.rate`, the
-    /// bytes that have left are divided like all bytes that the nodes tried to send.
+    /// `quic-overhead` is the remainder: headers, authentication tags and retransmissions.
+    /// If packets wait for `network.rate`, the bytes that have left are divided like all bytes that the nodes tried to send.
     pub by_cause_bytes_per_node_per_second: BTreeMap<String, f64>,
     /// The bytes on the wire that TCP carried. Missing for protocols on QUIC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -65,8 +66,8 @@ pub struct Bandwidth {
     pub packets_per_node_per_second: f64,
     /// Messages of the protocol.
     pub messages_per_node_per_second: f64,
-    /// Bytes that the kernel counted in the measured phase, for the whole cluster. The headers that segmentation offload hides from it are
-    /// added.
+    /// Bytes that the kernel counted in the measured phase, for the whole cluster.
+    /// The headers that segmentation offload hides from it are added.
     pub kernel_wire_bytes: Option<u64>,
     /// The reason why the kernel's count is missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -82,11 +83,13 @@ pub struct Bandwidth {
     /// The reported bytes between nodes of different zones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub across_zones_wire_bytes: Option<u64>,
-    /// The monthly cost of the traffic between zones, in the unit of `price_per_gb`. A month has 730 hours. The rate is that of the
-    /// measured phase without its faults and the recovery from them. Missing if faults disturb the whole phase.
+    /// The monthly cost of the traffic between zones, in the unit of `price_per_gb`. A month has 730 hours.
+    /// The rate is that of the measured phase without its faults and the recovery from them.
+    /// Missing if faults disturb the whole phase.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub across_zones_cost_per_month: Option<f64>,
-    /// The cost of the traffic between zones in the measured phase, in the unit of `price_per_gb`. Only if the scenario has faults.
+    /// The cost of the traffic between zones in the measured phase, in the unit of `price_per_gb`.
+    /// Only if the scenario has faults.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub across_zones_cost: Option<f64>,
     /// Applied writes, counted once per node. The bytes for writes depend on this number.
@@ -95,17 +98,20 @@ pub struct Bandwidth {
     /// several writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copies_per_write: Option<f64>,
-    /// Peers in the mesh of a node at the end of the phase, as a mean over all nodes and topics. Missing for protocols without meshes.
+    /// Peers in the mesh of a node at the end of the phase, as a mean over all nodes and topics.
+    /// Missing for protocols without meshes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mesh_peers: Option<f64>,
-    /// Copies of a write beyond the first, per node that applied it. If a message can carry several writes, these are received copies,
-    /// and otherwise sent ones. Missing if nodes exchange only whole states, and for external programs.
+    /// Copies of a write beyond the first, per node that applied it. If a message can carry several writes,
+    /// these are received copies, and otherwise sent ones. Missing if nodes exchange only whole states,
+    /// and for external programs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duplicates_per_write: Option<f64>,
     /// Messages per write that spread writes without carrying them: announcements, requests and digests. Missing without writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub control_messages_per_write: Option<f64>,
-    /// All bytes that were sent, per node that applied a write and per byte of the write. Missing if a message can carry several writes.
+    /// All bytes that were sent, per node that applied a write and per byte of the write.
+    /// Missing if a message can carry several writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wire_bytes_per_write_byte: Option<f64>,
     /// Set if nodes exchanged state less often than the scenario asks, because the machine could not keep up.
@@ -146,8 +152,8 @@ impl Bandwidth {
 
         let mut total = TrafficCounters::default();
         // Includes nodes that left at the beginning of the phase, because their leave messages count.
-        for traffic_counters in per_node {
-            total.add(traffic_counters);
+        for counters in per_node {
+            total.add(counters);
         }
         let node_seconds: f64 = lived().map(|(_, seconds)| seconds).sum();
         let rate = |count: f64| if node_seconds > 0.0 { count / node_seconds } else { 0.0 };
@@ -164,9 +170,7 @@ impl Bandwidth {
         let longest = lived().map(|(_, seconds)| seconds).fold(0.0, f64::max);
         let stayed = lived().filter(|&(_, seconds)| seconds >= longest * SHORTEST_SHARE);
         let over_nodes = SpreadResult::over(
-            stayed
-                .map(|(traffic_counters, seconds)| traffic_counters.wire_bytes(ip) as f64 / seconds)
-                .collect(),
+            stayed.map(|(counters, seconds)| counters.wire_bytes(ip) as f64 / seconds).collect(),
         );
         Self {
             wire_bytes_per_node_per_second: SpreadResult { mean: layers.wire, ..over_nodes },
@@ -203,9 +207,9 @@ impl Bandwidth {
         let row = || zones.iter().map(|to| (to.clone(), 0)).collect::<BTreeMap<_, _>>();
         self.between_zones = zones.iter().map(|from| (from.clone(), row())).collect();
         let mut across = 0;
-        for (from, traffic_counters) in nodes {
+        for (from, counters) in nodes {
             let Some(row) = self.between_zones.get_mut(from) else { continue };
-            for (to, bytes) in zones.iter().zip(&traffic_counters.wire_bytes_to_zones) {
+            for (to, bytes) in zones.iter().zip(&counters.wire_bytes_to_zones) {
                 *row.entry(to.clone()).or_default() += bytes;
                 across += if to == from { 0 } else { *bytes };
             }
@@ -217,17 +221,20 @@ impl Bandwidth {
     /// the length of that time in seconds.
     pub fn add_cost(&mut self, price_per_gb: f64, undisturbed: (u64, f64), has_faults: bool) {
         const SECONDS_PER_MONTH: f64 = 730.0 * 3_600.0;
-        let Some(across) = self.across_zones_wire_bytes.filter(|_| price_per_gb > 0.0) else { return };
-        let (bytes, seconds) = undisturbed;
-        self.across_zones_cost_per_month =
-            (seconds > 0.0).then(|| bytes as f64 / 1e9 * price_per_gb * SECONDS_PER_MONTH / seconds);
-        self.across_zones_cost = has_faults.then(|| across as f64 / 1e9 * price_per_gb);
+        if let Some(across) = self.across_zones_wire_bytes
+            && price_per_gb > 0.0
+        {
+            let (bytes, seconds) = undisturbed;
+            self.across_zones_cost_per_month =
+                (seconds > 0.0).then(|| bytes as f64 / 1e9 * price_per_gb * SECONDS_PER_MONTH / seconds);
+            self.across_zones_cost = has_faults.then(|| across as f64 / 1e9 * price_per_gb);
+        }
     }
 }
 
 /// The bytes on the wire by cause, without causes that sent nothing.
-pub fn bytes_by_cause(traffic_counters: &TrafficCounters, ip: IpVersion) -> BTreeMap<String, u64> {
-    let all = wire_bytes_by_cause(traffic_counters, ip)
+pub fn bytes_by_cause(counters: &TrafficCounters, ip: IpVersion) -> BTreeMap<String, u64> {
+    let all = wire_bytes_by_cause(counters, ip)
         .filter_map(|(cause, bytes)| Some((cause.to_owned(), u64::try_from(bytes).ok()?)));
     all.filter(|(_, bytes)| *bytes > 0).collect()
 }
@@ -246,32 +253,31 @@ pub(crate) fn is_cause(name: &str) -> bool {
 /// The bytes on the wire for each cause, or for each transport protocol if external programs sent them. The
 /// sum is exactly [`TrafficCounters::wire_bytes`].
 pub fn wire_bytes_by_cause(
-    traffic_counters: &TrafficCounters,
+    counters: &TrafficCounters,
     ip: IpVersion,
 ) -> impl Iterator<Item = (&'static str, i128)> {
     let header = i128::from(ip.header_bytes());
-    let traffic_counters = traffic_counters.departed();
-    if traffic_counters.is_external {
-        let tcp = i128::from(traffic_counters.tcp_bytes) + i128::from(traffic_counters.tcp_packets) * header;
-        let rest = i128::from(traffic_counters.wire_bytes(ip)) - tcp;
-        let udp = i128::from(traffic_counters.udp_wire_bytes).min(rest);
+    let counters = counters.departed();
+    if counters.is_external {
+        let tcp = i128::from(counters.tcp_bytes) + i128::from(counters.tcp_packets) * header;
+        let rest = i128::from(counters.wire_bytes(ip)) - tcp;
+        let udp = i128::from(counters.udp_wire_bytes).min(rest);
         let other = rest - udp;
         return PROGRAM_CAUSES.into_iter().zip([udp, tcp, other]).collect::<Vec<_>>().into_iter();
     }
-    let messages =
-        Cause::ALL.map(|cause| (cause.name(), i128::from(traffic_counters.compressed[cause.index()])));
+    let messages = Cause::ALL.map(|cause| (cause.name(), i128::from(counters.compressed[cause.index()])));
     let transport = [
-        (HANDSHAKE, i128::from(traffic_counters.handshake_bytes)),
-        ("quic-ack", i128::from(traffic_counters.ack_bytes)),
-        ("quic-close", i128::from(traffic_counters.close_bytes)),
+        (HANDSHAKE, i128::from(counters.handshake_bytes)),
+        ("quic-ack", i128::from(counters.ack_bytes)),
+        ("quic-close", i128::from(counters.close_bytes)),
     ];
-    let tcp_overhead = i128::from(traffic_counters.tcp_overhead_bytes);
+    let tcp_overhead = i128::from(counters.tcp_overhead_bytes);
     let known: i128 = messages.iter().chain(&transport).map(|&(_, bytes)| bytes).sum::<i128>() + tcp_overhead;
-    let packets = i128::from(traffic_counters.packets);
-    let segments = i128::from(traffic_counters.tcp_packets);
-    let missing_headers = i128::from(traffic_counters.missing_header_bytes);
+    let packets = i128::from(counters.packets);
+    let segments = i128::from(counters.tcp_packets);
+    let missing_headers = i128::from(counters.missing_header_bytes);
     let remainder = [
-        ("quic-overhead", i128::from(traffic_counters.quic_bytes) + missing_headers - known),
+        ("quic-overhead", i128::from(counters.quic_bytes) + missing_headers - known),
         ("tcp-overhead", tcp_overhead + segments * header),
         ("ip-udp-headers", (packets - segments) * header - missing_headers),
     ];
@@ -282,52 +288,90 @@ const ROW: MetricGroup = MetricGroup::new(Family::Bandwidth, Basis::Bytes, Cases
 
 /// The row of `bandwidth.wire_bytes_per_node_per_second.mean`.
 #[rustfmt::skip]
-pub const WIRE: MetricSpec = ROW.one(field!(bandwidth.wire_bytes_per_node_per_second).at(Mean), "bandwidth", "Bandwidth (sent per node), mean", Rate, Lower, Matrix);
+pub const WIRE: MetricSpec = ROW
+    .named("bandwidth", "Bandwidth (sent per node), mean")
+    .one(field!(bandwidth.wire_bytes_per_node_per_second).at(Mean), Rate, Lower, Matrix);
+
 /// The row of `bandwidth.tcp_bytes_per_node_per_second`.
 #[rustfmt::skip]
-pub const TCP: MetricSpec = ROW.one(field!(bandwidth.tcp_bytes_per_node_per_second), "tcp", "Sent over TCP, the rest over UDP", Rate, Lower, Main);
+pub const TCP: MetricSpec = ROW
+    .named("tcp", "Sent over TCP, the rest over UDP")
+    .one(field!(bandwidth.tcp_bytes_per_node_per_second), Rate, Lower, Main);
+
 /// The row of `bandwidth.wire_bytes_per_node_per_second.max`.
-#[rustfmt::skip]
-pub const BUSIEST_NODE: MetricSpec = ROW.one(field!(bandwidth.wire_bytes_per_node_per_second).at(Max), "bandwidth-node-max", "Bandwidth (sent per node), max of nodes", Rate, Lower, Full);
+pub const BUSIEST_NODE: MetricSpec = ROW
+    .named("bandwidth-node-max", "Bandwidth (sent per node), max of nodes")
+    .one(field!(bandwidth.wire_bytes_per_node_per_second).at(Max), Rate, Lower, Full);
+
 /// The row of the 99th percentile of `bandwidth.wire_bytes_per_node_per_second`.
-#[rustfmt::skip]
-pub const BUSY_NODES: MetricSpec = ROW.one(field!(bandwidth.wire_bytes_per_node_per_second).at(P99), "bandwidth-node-p99", "Bandwidth (sent per node), p99 of nodes", Rate, Lower, Main);
+pub const BUSY_NODES: MetricSpec = ROW
+    .named("bandwidth-node-p99", "Bandwidth (sent per node), p99 of nodes")
+    .one(field!(bandwidth.wire_bytes_per_node_per_second).at(P99), Rate, Lower, Main);
+
 /// The row of `bandwidth.sent_bytes_per_second`.
-#[rustfmt::skip]
-pub const PER_SECOND: Percentiles = ROW.times(field!(bandwidth.sent_bytes_per_second), "bandwidth", "Bandwidth of a node in one second", Listed, Listed).measuring_rates().with_histogram();
+pub const PER_SECOND: Percentiles = ROW
+    .named("bandwidth", "Bandwidth of a node in one second")
+    .times(field!(bandwidth.sent_bytes_per_second), Listed, Listed)
+    .measuring_rates()
+    .with_histogram();
+
 /// The row of `bandwidth.cluster_wire_bytes_per_second`.
 #[rustfmt::skip]
-pub const CLUSTER: MetricSpec = ROW.one(field!(bandwidth.cluster_wire_bytes_per_second), "bandwidth-cluster", "Bandwidth of the whole cluster", Rate, Lower, Full);
+pub const CLUSTER: MetricSpec = ROW
+    .named("bandwidth-cluster", "Bandwidth of the whole cluster")
+    .one(field!(bandwidth.cluster_wire_bytes_per_second), Rate, Lower, Full);
+
 /// The row of `bandwidth.zstd_saved_share`.
 #[rustfmt::skip]
-pub const ZSTD_SAVED: MetricSpec = ROW.one(field!(bandwidth.zstd_saved_share), "zstd-saved", "Bandwidth that zstd saves", Share, Higher, Full);
+pub const ZSTD_SAVED: MetricSpec = ROW
+    .named("zstd-saved", "Bandwidth that zstd saves")
+    .one(field!(bandwidth.zstd_saved_share), Share, Higher, Full);
+
 /// The row of `bandwidth.packets_per_node_per_second`.
 #[rustfmt::skip]
-pub const PACKETS: MetricSpec = ROW.one(field!(bandwidth.packets_per_node_per_second), "packets", "IP packets per node and second", Plain, Lower, Matrix);
+pub const PACKETS: MetricSpec = ROW
+    .named("packets", "IP packets per node and second")
+    .one(field!(bandwidth.packets_per_node_per_second), Plain, Lower, Matrix);
+
 /// The row of `bandwidth.messages_per_node_per_second`.
 #[rustfmt::skip]
-pub const MESSAGES: MetricSpec = ROW.one(field!(bandwidth.messages_per_node_per_second), "messages", "Messages per node and second", Plain, Lower, Listed);
+pub const MESSAGES: MetricSpec = ROW
+    .named("messages", "Messages per node and second")
+    .one(field!(bandwidth.messages_per_node_per_second), Plain, Lower, Listed);
+
 /// The row of `bandwidth.control_messages_per_write`.
 #[rustfmt::skip]
-pub const CONTROL_MESSAGES: MetricSpec = ROW.one(field!(bandwidth.control_messages_per_write), "control", "Messages per write that carry no write", Plain, Lower, Listed);
+pub const CONTROL_MESSAGES: MetricSpec = ROW
+    .named("control", "Messages per write that carry no write")
+    .one(field!(bandwidth.control_messages_per_write), Plain, Lower, Listed);
+
 /// The row of `transport.messages_dropped`.
-#[rustfmt::skip]
-pub const DROPPED: MetricSpec = MetricGroup { family: Family::Transport, ..ROW }.one(field!(transport.messages_dropped), "dropped", "Messages dropped", Count, Lower, Full);
+pub const DROPPED: MetricSpec = MetricGroup { family: Family::Transport, ..ROW }
+    .named("dropped", "Messages dropped")
+    .one(field!(transport.messages_dropped), Count, Lower, Full);
+
 /// The row of `checks_per_period`.
 #[rustfmt::skip]
-pub const CHECKS: MetricSpec = ROW.one(field!(checks_per_period), "checks", "Liveness checks per period, whole cluster", Plain, Neither, Full);
+pub const CHECKS: MetricSpec = ROW
+    .named("checks", "Liveness checks per period, whole cluster")
+    .one(field!(checks_per_period), Plain, Neither, Full);
+
 /// The row of `bandwidth.layers_bytes_per_node_per_second.payload`.
 #[rustfmt::skip]
-pub const PAYLOAD: MetricSpec = ROW.one(field!(bandwidth.layers_bytes_per_node_per_second.payload), "payload", "Messages", Rate, Lower, Full);
+pub const PAYLOAD: MetricSpec = ROW
+    .named("payload", "Messages")
+    .one(field!(bandwidth.layers_bytes_per_node_per_second.payload), Rate, Lower, Full);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Bandwidth, sent per node and second")
         .with(WIRE)
-        .with(ROW.one(field!(bandwidth.undisturbed_wire_bytes_per_node_per_second), "bandwidth-undisturbed", "Bandwidth without faults, mean", Rate, Lower, Subject))
+        .with(ROW.named("bandwidth-undisturbed", "Bandwidth without faults, mean")
+            .one(field!(bandwidth.undisturbed_wire_bytes_per_node_per_second), Rate, Lower, Subject))
         .with(TCP)
-        .with(ROW.one(field!(bandwidth.wire_bytes_per_node_per_second).at(P50), "bandwidth-node-p50", "Bandwidth (sent per node), p50 of nodes", Rate, Lower, Full))
+        .with(ROW.named("bandwidth-node-p50", "Bandwidth (sent per node), p50 of nodes")
+            .one(field!(bandwidth.wire_bytes_per_node_per_second).at(P50), Rate, Lower, Full))
         .with(BUSY_NODES)
         .with(BUSIEST_NODE)
         .with(PER_SECOND)
@@ -335,16 +379,25 @@ pub(crate) fn section() -> Section {
         .with(ZSTD_SAVED)
         .with(PACKETS)
         .with(MESSAGES)
-        .with(ROW.one(field!(bandwidth.copies_per_write), "write-copies", "Copies of a write for each node", Precise, Lower, Main))
-        .with(ROW.one(field!(bandwidth.mesh_peers), "mesh", "Peers in the mesh of a node, mean", Precise, Neither, Matrix))
-        .with(ROW.one(field!(bandwidth.duplicates_per_write), "duplicates", "Copies of a write for each node, beyond the first", Precise, Lower, Listed))
+        .with(ROW.named("write-copies", "Copies of a write for each node")
+            .one(field!(bandwidth.copies_per_write), Precise, Lower, Main))
+        .with(ROW.named("mesh", "Peers in the mesh of a node, mean")
+            .one(field!(bandwidth.mesh_peers), Precise, Neither, Matrix))
+        .with(ROW.named("duplicates", "Copies of a write for each node, beyond the first")
+            .one(field!(bandwidth.duplicates_per_write), Precise, Lower, Listed))
         .with(CONTROL_MESSAGES)
-        .with(ROW.one(field!(bandwidth.wire_bytes_per_write_byte), "write-multiple", "Sent per node for a write, as a multiple of its size", Precise, Lower, Main))
-        .with(ROW.one(field!(bandwidth.reported_wire_bytes), "bandwidth-total", "Sent by all nodes in the measured phase", Bytes, Lower, Full))
-        .with(ROW.one(field!(bandwidth.across_zones_wire_bytes), "bandwidth-across", "Sent to other zones in the measured phase, all nodes", Bytes, Lower, Main))
-        .with(ROW.one(field!(bandwidth.across_zones_cost_per_month), "cost-across", "Monthly cost between zones, in your currency", Precise, Lower, Matrix))
-        .with(ROW.one(field!(bandwidth.across_zones_cost), "cost-across-phase", "Cost between zones in the measured phase, in your currency", Precise, Lower, Subject))
-        .with(ROW.one(field!(bandwidth.kernel_wire_bytes), "kernel-total", "Sent by all nodes in the measured phase, as the kernel counted", Bytes, Neither, Full))
+        .with(ROW.named("write-multiple", "Sent per node for a write, as a multiple of its size")
+            .one(field!(bandwidth.wire_bytes_per_write_byte), Precise, Lower, Main))
+        .with(ROW.named("bandwidth-total", "Sent by all nodes in the measured phase")
+            .one(field!(bandwidth.reported_wire_bytes), Bytes, Lower, Full))
+        .with(ROW.named("bandwidth-across", "Sent to other zones in the measured phase, all nodes")
+            .one(field!(bandwidth.across_zones_wire_bytes), Bytes, Lower, Main))
+        .with(ROW.named("cost-across", "Monthly cost between zones, in your currency")
+            .one(field!(bandwidth.across_zones_cost_per_month), Precise, Lower, Matrix))
+        .with(ROW.named("cost-across-phase", "Cost between zones in the measured phase, in your currency")
+            .one(field!(bandwidth.across_zones_cost), Precise, Lower, Subject))
+        .with(ROW.named("kernel-total", "Sent by all nodes in the measured phase, as the kernel counted")
+            .one(field!(bandwidth.kernel_wire_bytes), Bytes, Neither, Full))
         .with(DROPPED)
         .with(CHECKS)
 }
@@ -354,15 +407,15 @@ pub(crate) fn section() -> Section {
 pub(crate) fn by_layer() -> Section {
     Section::new("The same bytes by layer")
         .with(PAYLOAD)
-        .with(ROW.one(field!(bandwidth.layers_bytes_per_node_per_second.quic), "quic", "With headers of QUIC or TCP", Rate, Lower, Full))
-        .with(ROW.one(field!(bandwidth.layers_bytes_per_node_per_second.wire), "layer-wire", "With UDP and IP headers", Rate, Lower, Full))
+        .with(ROW.named("quic", "With headers of QUIC or TCP")
+            .one(field!(bandwidth.layers_bytes_per_node_per_second.quic), Rate, Lower, Full))
+        .with(ROW.named("layer-wire", "With UDP and IP headers")
+            .one(field!(bandwidth.layers_bytes_per_node_per_second.wire), Rate, Lower, Full))
 }
 
 /// The rows of the causes that these variants have.
-#[rustfmt::skip]
 pub(crate) fn by_cause(variants: &[VariantResult]) -> Section {
-    Section::new("The same bytes by cause")
-        .with(each_cause(variants))
+    Section::new("The same bytes by cause").with(each_cause(variants))
 }
 
 /// The path of the bytes by cause.
@@ -434,24 +487,24 @@ mod tests {
 
     /// Traffic counters with messages of two causes, each 100 B before compression and 80 B after it.
     fn sent(probes: usize, deltas: usize) -> TrafficCounters {
-        let mut traffic_counters = TrafficCounters::default();
+        let mut counters = TrafficCounters::default();
         for _ in 0..probes {
-            traffic_counters.message(Cause::Probe, Sizes { payload: 100, compressed: 80 });
+            counters.message(Cause::Probe, Sizes { payload: 100, compressed: 80 });
         }
         for _ in 0..deltas {
-            traffic_counters.message(Cause::Delta, Sizes { payload: 100, compressed: 80 });
+            counters.message(Cause::Delta, Sizes { payload: 100, compressed: 80 });
         }
-        traffic_counters.packets = (probes + deltas) as u64 + 3;
-        traffic_counters.handshake_bytes = 1_200;
-        traffic_counters.ack_bytes = 33;
-        traffic_counters.close_bytes = 41;
-        traffic_counters.quic_bytes = (probes + deltas) as u64 * 110 + 1_200 + 33 + 41;
-        traffic_counters
+        counters.packets = (probes + deltas) as u64 + 3;
+        counters.handshake_bytes = 1_200;
+        counters.ack_bytes = 33;
+        counters.close_bytes = 41;
+        counters.quic_bytes = (probes + deltas) as u64 * 110 + 1_200 + 33 + 41;
+        counters
     }
 
     #[test]
     fn bytes_of_programs_are_split_by_protocol() {
-        let traffic_counters = TrafficCounters {
+        let counters = TrafficCounters {
             quic_bytes: 1_000,
             packets: 10,
             udp_wire_bytes: 800,
@@ -460,9 +513,9 @@ mod tests {
             is_external: true,
             ..TrafficCounters::default()
         };
-        let split: Vec<_> = wire_bytes_by_cause(&traffic_counters, IpVersion::V4).collect();
+        let split: Vec<_> = wire_bytes_by_cause(&counters, IpVersion::V4).collect();
         assert_eq!(split, [("udp", 800), ("tcp", 396), ("other-ip", 84)]);
-        let only_tcp = TrafficCounters { quic_bytes: 284, packets: 4, udp_wire_bytes: 0, ..traffic_counters };
+        let only_tcp = TrafficCounters { quic_bytes: 284, packets: 4, udp_wire_bytes: 0, ..counters };
         let bandwidth = Bandwidth::from_counters_by_node(&[only_tcp], &[1.0], IpVersion::V4);
         let causes = bandwidth.by_cause_bytes_per_node_per_second;
         assert_eq!(PROGRAM_CAUSES.map(|cause| causes[cause]), [0.0, 396.0, 0.0]);
@@ -487,10 +540,10 @@ mod tests {
 
     #[test]
     fn causes_sum_to_the_wire() {
-        let traffic_counters = sent(7, 13);
-        let sum: i128 = wire_bytes_by_cause(&traffic_counters, IpVersion::V4).map(|(_, bytes)| bytes).sum();
-        assert_eq!(sum, i128::from(traffic_counters.wire_bytes(IpVersion::V4)));
-        let bandwidth = Bandwidth::from_counters_by_node(&[traffic_counters], &[1.0], IpVersion::V4);
+        let counters = sent(7, 13);
+        let sum: i128 = wire_bytes_by_cause(&counters, IpVersion::V4).map(|(_, bytes)| bytes).sum();
+        assert_eq!(sum, i128::from(counters.wire_bytes(IpVersion::V4)));
+        let bandwidth = Bandwidth::from_counters_by_node(&[counters], &[1.0], IpVersion::V4);
         let causes = &bandwidth.by_cause_bytes_per_node_per_second;
         assert_eq!(causes.values().sum::<f64>(), bandwidth.layers_bytes_per_node_per_second.wire);
         assert_eq!(causes["probe"], 7.0 * 80.0);
@@ -501,14 +554,14 @@ mod tests {
 
     #[test]
     fn packets_that_wait_for_the_uplink_count_in_no_part() {
-        let traffic_counters = sent(7, 13);
+        let counters = sent(7, 13);
         // Three quarters of the packets still wait.
-        let packets = traffic_counters.packets / 4;
-        let quic_bytes = traffic_counters.quic_bytes / 4;
-        let offered_packets = traffic_counters.packets;
-        let offered_quic_bytes = traffic_counters.quic_bytes;
+        let packets = counters.packets / 4;
+        let quic_bytes = counters.quic_bytes / 4;
+        let offered_packets = counters.packets;
+        let offered_quic_bytes = counters.quic_bytes;
         let waiting =
-            TrafficCounters { packets, quic_bytes, offered_packets, offered_quic_bytes, ..traffic_counters };
+            TrafficCounters { packets, quic_bytes, offered_packets, offered_quic_bytes, ..counters };
         let parts: BTreeMap<_, _> = wire_bytes_by_cause(&waiting, IpVersion::V4).collect();
         assert!(parts.values().all(|bytes| *bytes >= 0), "{parts:?}");
         assert_eq!(parts.values().sum::<i128>(), i128::from(waiting.wire_bytes(IpVersion::V4)));

@@ -55,14 +55,20 @@ const ROW: MetricGroup = MetricGroup {
 };
 
 /// The row of `boot.seconds`.
-#[rustfmt::skip]
-pub const ALL_UP: MetricSpec = ROW.one(field!(boot.seconds), "boot", "All nodes are up after their start", Seconds, Lower, Full);
+pub const ALL_UP: MetricSpec =
+    ROW.named("boot", "All nodes are up after their start").one(field!(boot.seconds), Seconds, Lower, Full);
+
 /// The row of `boot.know_all_us`.
 #[rustfmt::skip]
-pub const KNOW_ALL: Percentiles = ROW.times(field!(boot.know_all_us), "boot-known", "A node knows all nodes after its start", Full, Full);
+pub const KNOW_ALL: Percentiles = ROW
+    .named("boot-known", "A node knows all nodes after its start")
+    .times(field!(boot.know_all_us), Full, Full);
+
 /// The row of `boot.wire_bytes_per_node`.
 #[rustfmt::skip]
-pub const WIRE_BYTES: MetricSpec = ROW.one(field!(boot.wire_bytes_per_node), "boot-bytes", "Sent per node until all are up", Bytes, Lower, Full);
+pub const WIRE_BYTES: MetricSpec = ROW
+    .named("boot-bytes", "Sent per node until all are up")
+    .one(field!(boot.wire_bytes_per_node), Bytes, Lower, Full);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
@@ -72,12 +78,15 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
     Section::new("Boot")
         .with(ALL_UP.level(joins))
         .with(KNOW_ALL.level(joins))
-        .with(ROW.one(field!(boot.nodes_up), "boot-nodes", "Nodes up", Count, Higher, Full))
+        .with(ROW.named("boot-nodes", "Nodes up")
+            .one(field!(boot.nodes_up), Count, Higher, Full))
         .with(WIRE_BYTES.level(joins))
-        .with(ROW.one(field!(boot.settle_seconds), "settle", "Traffic is steady", Seconds, Lower, Full))
+        .with(ROW.named("settle", "Traffic is steady")
+            .one(field!(boot.settle_seconds), Seconds, Lower, Full))
 }
 
-/// Whether a node has joined the cluster. `alive` is the number of live members that it knows, and `nodes` the size of the cluster.
+/// Whether a node has joined the cluster.
+/// `alive` is the number of live members that it knows, and `nodes` the size of the cluster.
 pub const fn is_member(traits: &ProtocolTraits, alive: usize, nodes: usize) -> bool {
     if traits.has_partial_view { alive > 1 || nodes == 1 } else { alive == nodes }
 }

@@ -1,6 +1,7 @@
 //! The catalogue of metrics. Each number that people compare has one row, and all tables and files read it from there.
 //!
-//! The rows are in the module of their family, such as [`detection`]. This module lists the families, and finds metrics by their texts.
+//! The rows are in the module of their family, such as [`detection`].
+//! This module lists the families, and finds metrics by their texts.
 
 use std::sync::LazyLock;
 
@@ -66,8 +67,8 @@ pub fn sections(variants: &[VariantResult]) -> Vec<Section> {
 }
 
 impl Metric {
-    /// The metric with this short name or path, for texts from users and files. The name of a median can end in `-p50`. The path of a cause
-    /// is also valid if only another version has the cause.
+    /// The metric with this short name or path, for texts from users and files. The name of a median can end in `-p50`.
+    /// The path of a cause is also valid if only another version has the cause.
     pub fn find(name_or_path: &str) -> Option<Self> {
         let is_meant = |metric: &&Self| {
             let is_median = metric.statistic == Some(Statistic::P50)
@@ -85,8 +86,10 @@ impl Metric {
 
     /// The maximum of the samples whose median this metric is. `None` for other metrics.
     pub fn maximum(&self) -> Option<&'static Self> {
-        let mut all = metrics().iter().filter(|_| self.statistic == Some(Statistic::P50));
-        all.find(|other| other.field == self.field && other.statistic == Some(Statistic::Max))
+        if self.statistic != Some(Statistic::P50) {
+            return None;
+        }
+        metrics().iter().find(|other| other.field == self.field && other.statistic == Some(Statistic::Max))
     }
 }
 

@@ -47,7 +47,7 @@ impl CensoredHistogram {
         let at_least = (missing > 0).then(|| {
             let all = self.at_least();
             let Summary { p50, p90, p99, p999, max, .. } = all.summary();
-            let from = PERCENTILES.into_iter().find(|share| self.is_open(&all, *share));
+            let from = PERCENTILES.into_iter().find(|share| self.is_lower_bound(&all, *share));
             let from = from.map_or(max, |share| all.counts().value_at_quantile(share));
             AtLeast { missing, from: from.min(MAX_US), p50, p90, p99, p999, max }
         });
@@ -56,11 +56,12 @@ impl CensoredHistogram {
     }
 
     /// Whether the missing events decide this percentile, so that its true value could be longer.
-    fn is_open(&self, all: &Histogram, share: f64) -> bool {
+    fn is_lower_bound(&self, all: &Histogram, share: f64) -> bool {
         let rank = share * all.count() as f64;
-        let share_of_came = rank / self.observed.count() as f64;
+        let share_of_observed = rank / self.observed.count() as f64;
         rank > self.observed.count() as f64
-            || self.observed.quantile(share_of_came) as f64 > all.quantile(share) as f64 * (1.0 + PRECISION)
+            || self.observed.quantile(share_of_observed) as f64
+                > all.quantile(share) as f64 * (1.0 + PRECISION)
     }
 
     /// The times of the events that happened.
@@ -70,8 +71,8 @@ impl CensoredHistogram {
 }
 
 impl From<Histogram> for CensoredHistogram {
-    fn from(came: Histogram) -> Self {
-        Self { observed: came, censored: Histogram::default() }
+    fn from(observed: Histogram) -> Self {
+        Self { observed, censored: Histogram::default() }
     }
 }
 

@@ -34,13 +34,13 @@ pub struct Churn {
     pub knows_us: Summary,
     /// For each node that left, the time from its leave message until all nodes that were up for the whole run knew of it.
     pub missed_us: Summary,
-    /// For each node that joined or restarted, the time from its start until it had all data that the cluster had then. Empty if there were
-    /// no data, or if the protocol does not store writes as state.
+    /// For each node that joined or restarted, the time from its start until it had all data that the cluster had then.
+    /// Empty if there were no data, or if the protocol does not store writes as state.
     pub data_us: Summary,
     /// How often a node stopped and was to start again: by a fault of kind `restart`, or `leave` with `for`.
     pub restarts: u64,
-    /// Part of `restarts`: a live node declared the stopped node dead. If a node stops again while others still miss it, both stops
-    /// count as one.
+    /// Part of `restarts`: a live node declared the stopped node dead.
+    /// If a node stops again while others still miss it, both stops count as one.
     pub restarts_declared_dead: u64,
     /// For each of these, the time from the stop until the first live node declared the stopped node dead.
     pub restart_dead_us: Summary,
@@ -67,34 +67,48 @@ const JOIN_OR_LEAVE_ROW: MetricGroup = MetricGroup {
 const RESTART_ROW: MetricGroup = MetricGroup { is_measured: |variant| variant.churn.restarts > 0, ..ROW };
 
 /// The row of `churn.restarts_declared_dead`.
-#[rustfmt::skip]
-pub const RESTARTS_DECLARED_DEAD: MetricSpec = RESTART_ROW.one(field!(churn.restarts_declared_dead), "restarts-dead", "Restarted nodes that were declared dead", Count, Neither, Main);
+pub const RESTARTS_DECLARED_DEAD: MetricSpec = RESTART_ROW
+    .named("restarts-dead", "Restarted nodes that were declared dead")
+    .one(field!(churn.restarts_declared_dead), Count, Neither, Main);
+
 /// The row of `churn.restart_dead_us`.
-#[rustfmt::skip]
-pub const RESTART_DEAD: Percentiles = ROW.times(field!(churn.restart_dead_us), "restart-dead", "A restarted node was declared dead after", Main, Main);
+pub const RESTART_DEAD: Percentiles = ROW
+    .named("restart-dead", "A restarted node was declared dead after")
+    .times(field!(churn.restart_dead_us), Main, Main);
+
 /// The row of `churn.restart_missing_us`.
-#[rustfmt::skip]
-pub const RESTART_MISSING: Percentiles = ROW.times(field!(churn.restart_missing_us), "restart-missing", "A restarted node was missing for", Matrix, Main).measuring_outages().not_compared();
+pub const RESTART_MISSING: Percentiles = ROW
+    .named("restart-missing", "A restarted node was missing for")
+    .times(field!(churn.restart_missing_us), Matrix, Main)
+    .measuring_outages()
+    .not_compared();
+
 /// The row of `churn.known_us`.
-#[rustfmt::skip]
-pub const KNOWN: Percentiles = ROW.times(field!(churn.known_us), "join-known", "All nodes know a new node", Main, Full);
+pub const KNOWN: Percentiles =
+    ROW.named("join-known", "All nodes know a new node").times(field!(churn.known_us), Main, Full);
+
 /// The row of `churn.knows_us`.
-#[rustfmt::skip]
-pub const KNOWS: Percentiles = ROW.times(field!(churn.knows_us), "join-knows", "A new node knows all nodes", Main, Full);
+pub const KNOWS: Percentiles =
+    ROW.named("join-knows", "A new node knows all nodes").times(field!(churn.knows_us), Main, Full);
+
 /// The row of `churn.data_us`.
-#[rustfmt::skip]
-pub const DATA: Percentiles = ROW.times(field!(churn.data_us), "data", "A new or restarted node has all data", Main, Main);
+pub const DATA: Percentiles =
+    ROW.named("data", "A new or restarted node has all data").times(field!(churn.data_us), Main, Main);
+
 /// The row of `churn.missed_us`.
-#[rustfmt::skip]
-pub const MISSED: Percentiles = ROW.times(field!(churn.missed_us), "leave-known", "All nodes know that a node left", Main, Full);
+pub const MISSED: Percentiles =
+    ROW.named("leave-known", "All nodes know that a node left").times(field!(churn.missed_us), Main, Full);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Nodes that came and went")
-        .with(JOIN_OR_LEAVE_ROW.one(field!(churn.joined), "joined", "Nodes that joined", Count, Neither, Subject))
-        .with(JOIN_OR_LEAVE_ROW.one(field!(churn.left), "left", "Nodes that left", Count, Neither, Subject))
-        .with(RESTART_ROW.one(field!(churn.restarts), "restarts", "Restarts", Count, Neither, Full))
+        .with(JOIN_OR_LEAVE_ROW.named("joined", "Nodes that joined")
+            .one(field!(churn.joined), Count, Neither, Subject))
+        .with(JOIN_OR_LEAVE_ROW.named("left", "Nodes that left")
+            .one(field!(churn.left), Count, Neither, Subject))
+        .with(RESTART_ROW.named("restarts", "Restarts")
+            .one(field!(churn.restarts), Count, Neither, Full))
         .with(RESTARTS_DECLARED_DEAD)
         .with(RESTART_DEAD)
         .with(RESTART_MISSING)

@@ -17,8 +17,8 @@ pub(crate) trait Collector {
     /// The block of `result.json`.
     type Block;
 
-    /// Takes an observation. Unless its kind states otherwise, the truth already contains it. Every write at every node passes through this
-    /// method, so implementations are `#[inline]`.
+    /// Takes an observation. Unless its kind states otherwise, the truth already contains it.
+    /// Every write at every node passes through this method, so implementations are `#[inline]`.
     #[inline]
     fn observe(&mut self, _at: Time, _observation: &Observation<'_>, _truth: &GroundTruth) {}
 
@@ -34,8 +34,8 @@ pub(crate) trait Collector {
 /// Something that happened in a run. Observations begin with the warm-up, so compare their time with [`GroundTruth::measured`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Observation<'a> {
-    /// A live node reported an event. The truth does not contain it yet. Events that a node made, applied or received a write come as
-    /// [`Wrote`](Self::Wrote) and [`Applied`](Self::Applied) instead.
+    /// A live node reported an event. The truth does not contain it yet.
+    /// Made, applied and received writes come as [`Wrote`](Self::Wrote) and [`Applied`](Self::Applied) instead.
     Reported { node: NodeId, event: Event },
     /// A node made a write other than its initial ones. `request` is missing if the run did not ask for it.
     Wrote { node: NodeId, dot: Dot, request: Option<&'a WriteRequest> },
@@ -43,8 +43,8 @@ pub(crate) enum Observation<'a> {
     Applied { node: NodeId, dot: Dot },
     /// The generator gave up a write after the warm-up.
     WriteDropped,
-    /// The truth is about to forget a write of the warm-up or the measured phase. The last write of each writer comes first. Writes that are
-    /// still open at the end never come, so a collector adds them in [`Collector::finish`].
+    /// The truth is about to forget a write of the warm-up or the measured phase. The last write of each writer comes first.
+    /// Writes that are still open at the end never come, so a collector adds them in [`Collector::finish`].
     WriteFinished(&'a Reach<'a>),
     /// Nodes were asked to propose values for a slot. The time is the scheduled one.
     Proposed { slot: u64, proposers: &'a [NodeId] },
@@ -54,8 +54,9 @@ pub(crate) enum Observation<'a> {
     DetectedLate(Pair),
     /// An observer declared a live member dead that it did not consider dead before. It comes in all phases.
     WronglyDeclaredDead(Pair),
-    /// A false death counts. An observer declared a live member dead after the warm-up, or considers it dead when the warm-up or the run
-    /// ends. All metrics and stories about false deaths begin here, so that they have the same cases.
+    /// A false death counts. An observer declared a live member dead after the warm-up, or considers it dead
+    /// when the warm-up or the run ends. All metrics and stories about false deaths begin here,
+    /// so that they have the same cases.
     FalseDeath(Pair),
     /// An observer gave up a false death, or one of both nodes went down.
     FalseDeathEnded(Pair),
@@ -118,8 +119,8 @@ pub(crate) struct End<'a> {
     pub(crate) truth: &'a GroundTruth,
     /// The counters of the measured phase.
     pub(crate) traffic: &'a Traffic<'a>,
-    /// The load of the machine in the measured phase.
-    pub(crate) load: &'a MachineUsage,
+    /// The usage of the machine in the measured phase.
+    pub(crate) usage: &'a MachineUsage,
 }
 
 /// The parts of a result to which all families add.

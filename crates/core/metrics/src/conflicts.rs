@@ -45,9 +45,14 @@ const ROW: MetricGroup = MetricGroup::new(Family::Conflicts, Basis::Times, Cases
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Conflicts on shared keys")
-        .with(ROW.one(field!(conflicts?.writes), "shared-writes", "Writes to shared keys", Count, Neither, Full))
-        .with(ROW.one(field!(conflicts?.concurrent_pairs), "conflicts", "Pairs of concurrent writes to a shared key", Count, Neither, Subject))
-        .with(ROW.one(field!(conflicts?.reported_pairs), "conflicts-reported", "Pairs reported as a conflict", Count, Neither, Full))
-        .with(ROW.one(field!(conflicts?.missed_pairs), "conflicts-missed", "Pairs that no node reported as a conflict", Count, Lower, Subject))
-        .with(ROW.one(field!(conflicts?.invented_pairs), "conflicts-invented", "Conflicts reported between writes in sequence", Count, Lower, Full))
+        .with(ROW.named("shared-writes", "Writes to shared keys")
+            .one(field!(conflicts?.writes), Count, Neither, Full))
+        .with(ROW.named("conflicts", "Pairs of concurrent writes to a shared key")
+            .one(field!(conflicts?.concurrent_pairs), Count, Neither, Subject))
+        .with(ROW.named("conflicts-reported", "Pairs reported as a conflict")
+            .one(field!(conflicts?.reported_pairs), Count, Neither, Full))
+        .with(ROW.named("conflicts-missed", "Pairs that no node reported as a conflict")
+            .one(field!(conflicts?.missed_pairs), Count, Lower, Subject))
+        .with(ROW.named("conflicts-invented", "Conflicts reported between writes in sequence")
+            .one(field!(conflicts?.invented_pairs), Count, Lower, Full))
 }

@@ -69,19 +69,23 @@ const ROW: MetricGroup = MetricGroup::new(
 );
 
 /// The row of `consensus.agreement_us`.
-#[rustfmt::skip]
-pub const AGREEMENT: Percentiles = ROW.times(field!(consensus?.agreement_us), "agree", "All nodes act on a value", Subject, Full);
+pub const AGREEMENT: Percentiles =
+    ROW.named("agree", "All nodes act on a value").times(field!(consensus?.agreement_us), Subject, Full);
+
 /// The row of `consensus.first_us`.
-#[rustfmt::skip]
-pub const FIRST: Percentiles = ROW.times(field!(consensus?.first_us), "agree-first", "First node acts on a value", Full, Full);
+pub const FIRST: Percentiles =
+    ROW.named("agree-first", "First node acts on a value").times(field!(consensus?.first_us), Full, Full);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Consensus")
-        .with(ROW.one(field!(consensus?.proposals), "proposals", "Slots (numbered decisions) with proposals", Count, Neither, Subject))
-        .with(ROW.one(field!(consensus?.settled), "settled", "Slots that all nodes settled", Count, Higher, Main))
+        .with(ROW.named("proposals", "Slots (numbered decisions) with proposals")
+            .one(field!(consensus?.proposals), Count, Neither, Subject))
+        .with(ROW.named("settled", "Slots that all nodes settled")
+            .one(field!(consensus?.settled), Count, Higher, Main))
         .with(AGREEMENT)
         .with(FIRST)
-        .with(ROW.one(field!(consensus?.acted_on_two), "acted-on-two", "Slots in which nodes acted on different values", Count, Lower, Full))
+        .with(ROW.named("acted-on-two", "Slots in which nodes acted on different values")
+            .one(field!(consensus?.acted_on_two), Count, Lower, Full))
 }

@@ -1,4 +1,4 @@
-//! Metrics about the keys and values of live nodes at the end of a run: their block of `result.json` and their rows of the catalogue.
+//! Metrics about the final keys and values of live nodes: their block of `result.json` and their rows of the catalogue.
 
 mod collector;
 
@@ -17,9 +17,11 @@ pub(crate) use collector::{ContentCollector, nodes_differ};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct ContentResult {
-    /// Live nodes whose content differs from the most common one, or that lack the last write of a live writer. `null` if not checked.
+    /// Live nodes whose content differs from the most common one, or that lack the last write of a live writer.
+    /// `null` if not checked.
     pub diverged: Option<u64>,
-    /// Keys of live writers that no live node has, although a node once had them and has been up ever since. `null` if not checked.
+    /// Keys of live writers that no live node has, although a node once had them and has been up ever since.
+    /// `null` if not checked.
     pub lost_keys: Option<u64>,
     /// The reason why the content was not checked. Missing if it was, or if the run ended early.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -52,12 +54,12 @@ impl ContentResult {
 const ROW: MetricGroup = MetricGroup::new(Family::Content, Basis::Times, Cases::None);
 
 /// The row of `content.diverged`.
-#[rustfmt::skip]
-pub const DIVERGED: MetricSpec = ROW.one(field!(content.diverged), "diverged", "Nodes with diverged content", Count, Lower, Listed);
+pub const DIVERGED: MetricSpec =
+    ROW.named("diverged", "Nodes with diverged content").one(field!(content.diverged), Count, Lower, Listed);
 
 /// The row of `content.lost_keys`.
-#[rustfmt::skip]
-pub const LOST_KEYS: MetricSpec = ROW.one(field!(content.lost_keys), "lost-keys", "Lost keys", Count, Lower, Listed);
+pub const LOST_KEYS: MetricSpec =
+    ROW.named("lost-keys", "Lost keys").one(field!(content.lost_keys), Count, Lower, Listed);
 
 /// The rows of the family in the order of the tables.
 pub(crate) fn section() -> Section {

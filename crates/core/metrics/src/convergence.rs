@@ -68,11 +68,13 @@ pub struct Convergence {
     pub over_time: Vec<WritesAt>,
     /// Writes that a live node lacked at the end.
     pub unconverged_writes: u64,
-    /// Pairs of a write and a node that joined or restarted before it, but lacked it at the end. `unconverged_writes` leaves out such a node
-    /// until it has received its first write. Missing if no node joined or restarted.
+    /// Pairs of a write and a node that joined or restarted before it, but lacked it at the end.
+    /// `unconverged_writes` leaves out such a node until it has received its first write.
+    /// Missing if no node joined or restarted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub missed_by_new_nodes: Option<u64>,
-    /// Pairs of a write and a live node that had it and lost it again in the measured phase or later. Missing if nodes do not report this.
+    /// Pairs of a write and a live node that had it and lost it again in the measured phase or later.
+    /// Missing if nodes do not report this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disappeared: Option<u64>,
     /// The part of `disappeared` in which no fault hit the writer or the node.
@@ -88,8 +90,8 @@ pub struct Convergence {
     pub by_zone: BTreeMap<String, ZoneConvergence>,
 }
 
-/// Where the time of a write went on its way to the last node, added up over the hops. Means over the writes that reached all nodes, in
-/// microseconds.
+/// Where the time of a write went on its way to the last node, added up over the hops.
+/// Means over the writes that reached all nodes, in microseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct LastTimes {
@@ -139,38 +141,66 @@ pub struct WritesAt {
 const ROW: MetricGroup = MetricGroup::new(Family::Convergence, Basis::Times, Cases::Counted(made_writes));
 
 /// The row of `convergence.writes`.
-#[rustfmt::skip]
-pub const WRITES: MetricSpec = ROW.one(field!(convergence.writes), "writes", "Writes", Count, Neither, Main).basis(Basis::Facts);
+pub const WRITES: MetricSpec =
+    ROW.named("writes", "Writes").one(field!(convergence.writes), Count, Neither, Main).basis(Basis::Facts);
+
 /// The row of `convergence.pairs_us`.
-#[rustfmt::skip]
-pub const DELIVERY: Percentiles = ROW.times(field!(convergence.pairs_us), "delivery", "Delivery (one node has a write)", Main, Main).with_histogram();
+pub const DELIVERY: Percentiles = ROW
+    .named("delivery", "Delivery (one node has a write)")
+    .times(field!(convergence.pairs_us), Main, Main)
+    .with_histogram();
+
 /// The row of `convergence.lowest_reliability`.
-#[rustfmt::skip]
-pub const LOWEST_RELIABILITY: MetricSpec = ROW.one(field!(convergence.lowest_reliability), "reliability-lowest", "Share of live nodes that a write reaches, lowest in any fiftieth", Share, Higher, Subject);
+pub const LOWEST_RELIABILITY: MetricSpec = ROW
+    .named("reliability-lowest", "Share of live nodes that a write reaches, lowest in any fiftieth")
+    .one(field!(convergence.lowest_reliability), Share, Higher, Subject);
+
 /// The row of `convergence.t50_us`.
-#[rustfmt::skip]
-pub const T50: Percentiles = ROW.times(field!(convergence.t50_us), "convergence-50", "A write reaches 50 % of the nodes", Compared, Full).with_histogram();
+pub const T50: Percentiles = ROW
+    .named("convergence-50", "A write reaches 50 % of the nodes")
+    .times(field!(convergence.t50_us), Compared, Full)
+    .with_histogram();
+
 /// The row of `convergence.t90_us`.
-#[rustfmt::skip]
-pub const T90: Percentiles = ROW.times(field!(convergence.t90_us), "convergence-90", "A write reaches 90 % of the nodes", Full, Full).with_histogram();
+pub const T90: Percentiles = ROW
+    .named("convergence-90", "A write reaches 90 % of the nodes")
+    .times(field!(convergence.t90_us), Full, Full)
+    .with_histogram();
+
 /// The row of `convergence.t95_us`.
-#[rustfmt::skip]
-pub const T95: Percentiles = ROW.times(field!(convergence.t95_us), "convergence-95", "A write reaches 95 % of the nodes", Listed, Listed).with_histogram();
+pub const T95: Percentiles = ROW
+    .named("convergence-95", "A write reaches 95 % of the nodes")
+    .times(field!(convergence.t95_us), Listed, Listed)
+    .with_histogram();
+
 /// The row of `convergence.t99_us`.
-#[rustfmt::skip]
-pub const T99: Percentiles = ROW.times(field!(convergence.t99_us), "convergence-99", "A write reaches 99 % of the nodes", Compared, Full).with_histogram();
+pub const T99: Percentiles = ROW
+    .named("convergence-99", "A write reaches 99 % of the nodes")
+    .times(field!(convergence.t99_us), Compared, Full)
+    .with_histogram();
+
 /// The row of `convergence.t100_us`.
-#[rustfmt::skip]
-pub const T100: Percentiles = ROW.times(field!(convergence.t100_us), "convergence", "Convergence (all nodes have a write)", Matrix, Compared).with_histogram();
+pub const T100: Percentiles = ROW
+    .named("convergence", "Convergence (all nodes have a write)")
+    .times(field!(convergence.t100_us), Matrix, Compared)
+    .with_histogram();
+
 /// The row of `convergence.unconverged_writes`.
 #[rustfmt::skip]
-pub const UNCONVERGED: MetricSpec = ROW.one(field!(convergence.unconverged_writes), "missing", "Writes that some node lacked at the end", Count, Lower, Matrix);
+pub const UNCONVERGED: MetricSpec = ROW
+    .named("missing", "Writes that some node lacked at the end")
+    .one(field!(convergence.unconverged_writes), Count, Lower, Matrix);
+
 /// The row of `convergence.unmade_writes`.
-#[rustfmt::skip]
-pub const UNMADE: MetricSpec = ROW.one(field!(convergence.unmade_writes), "unmade", "Writes that were never made", Count, Lower, Compared).cases(Cases::Counted(planned_writes));
+pub const UNMADE: MetricSpec = ROW
+    .named("unmade", "Writes that were never made")
+    .one(field!(convergence.unmade_writes), Count, Lower, Compared)
+    .cases(Cases::Counted(planned_writes));
+
 /// The row of `staleness.share`.
-#[rustfmt::skip]
-pub const STALE_READS: MetricSpec = MetricGroup { family: Family::Staleness, ..ROW }.one(field!(staleness?.share), "stale", "Stale reads", Share, Lower, Main);
+pub const STALE_READS: MetricSpec = MetricGroup { family: Family::Staleness, ..ROW }
+    .named("stale", "Stale reads")
+    .one(field!(staleness?.share), Share, Lower, Main);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
@@ -178,25 +208,37 @@ pub(crate) fn section() -> Section {
     Section::new("Convergence of writes")
         .with(WRITES)
         .with(DELIVERY)
-        .with(ROW.one(field!(convergence.pairs_us).at(Mean), "delivery-mean", "Delivery (one node has a write), mean", Micros, Lower, Listed))
-        .with(ROW.one(field!(convergence.reliability), "reliability", "Share of live nodes that a write reaches", Share, Higher, Listed))
+        .with(ROW.named("delivery-mean", "Delivery (one node has a write), mean")
+            .one(field!(convergence.pairs_us).at(Mean), Micros, Lower, Listed))
+        .with(ROW.named("reliability", "Share of live nodes that a write reaches")
+            .one(field!(convergence.reliability), Share, Higher, Listed))
         .with(LOWEST_RELIABILITY)
         .with(T50)
         .with(T90)
         .with(T95)
         .with(T99)
         .with(T100)
-        .with(ROW.one(field!(convergence.last_hops), "hops", "Hops of the last delivery of a write, mean", Precise, Lower, Main))
-        .with(ROW.one(field!(convergence.last_times?.distance_us), "last-distance", "Last delivery of a write: latency of the paths, mean", Micros, Lower, Full))
-        .with(ROW.one(field!(convergence.last_times?.links_us), "last-links", "Last delivery of a write: limited uplinks and downlinks, mean", Micros, Lower, Full))
-        .with(ROW.one(field!(convergence.last_times?.windows_us), "last-windows", "Last delivery of a write: TCP's windows, mean", Micros, Lower, Full))
-        .with(ROW.one(field!(convergence.last_times?.losses_us), "last-losses", "Last delivery of a write: lost packets, mean", Micros, Lower, Full))
-        .with(ROW.one(field!(convergence.last_times?.nodes_us), "last-nodes", "Last delivery of a write: in the nodes, mean", Micros, Lower, Full))
+        .with(ROW.named("hops", "Hops of the last delivery of a write, mean")
+            .one(field!(convergence.last_hops), Precise, Lower, Main))
+        .with(ROW.named("last-distance", "Last delivery of a write: latency of the paths, mean")
+            .one(field!(convergence.last_times?.distance_us), Micros, Lower, Full))
+        .with(ROW.named("last-links", "Last delivery of a write: limited uplinks and downlinks, mean")
+            .one(field!(convergence.last_times?.links_us), Micros, Lower, Full))
+        .with(ROW.named("last-windows", "Last delivery of a write: TCP's windows, mean")
+            .one(field!(convergence.last_times?.windows_us), Micros, Lower, Full))
+        .with(ROW.named("last-losses", "Last delivery of a write: lost packets, mean")
+            .one(field!(convergence.last_times?.losses_us), Micros, Lower, Full))
+        .with(ROW.named("last-nodes", "Last delivery of a write: in the nodes, mean")
+            .one(field!(convergence.last_times?.nodes_us), Micros, Lower, Full))
         .with(UNCONVERGED)
-        .with(ROW.one(field!(convergence.missed_by_new_nodes), "missing-new", "Writes that new nodes missed, each node counted", Count, Lower, Main))
-        .with(ROW.one(field!(convergence.disappeared), "disappeared", "Writes that disappeared again, each node counted", Count, Lower, Main))
-        .with(ROW.one(field!(convergence.disappeared_of_healthy), "disappeared-healthy", "The same, without writers and nodes with a fault", Count, Lower, Full))
-        .with(ROW.one(field!(convergence.refused_writes), "refused", "Writes that nodes refused", Count, Lower, Full))
+        .with(ROW.named("missing-new", "Writes that new nodes missed, each node counted")
+            .one(field!(convergence.missed_by_new_nodes), Count, Lower, Main))
+        .with(ROW.named("disappeared", "Writes that disappeared again, each node counted")
+            .one(field!(convergence.disappeared), Count, Lower, Main))
+        .with(ROW.named("disappeared-healthy", "The same, without writers and nodes with a fault")
+            .one(field!(convergence.disappeared_of_healthy), Count, Lower, Full))
+        .with(ROW.named("refused", "Writes that nodes refused")
+            .one(field!(convergence.refused_writes), Count, Lower, Full))
         .with(UNMADE)
         .with(STALE_READS)
 }

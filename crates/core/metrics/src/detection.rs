@@ -57,8 +57,8 @@ pub struct Detection {
     /// How often a live node was suspected. Overlapping suspicions of several observers count once. If one of
     /// these observers suspects the node again, this counts again.
     pub false_suspicions: u64,
-    /// Live nodes that were declared dead by nodes that could reach them, from the beginning of the measured phase to the end of the
-    /// run. Also counts live nodes that such a node considered dead or gone at the end.
+    /// Live nodes that were declared dead by nodes that could reach them, from the beginning of the measured phase
+    /// to the end of the run. Also counts live nodes that such a node considered dead or gone at the end.
     pub false_deaths: u64,
     /// Part of `false_deaths`: at least two nodes considered the node dead at the same time.
     pub false_deaths_by_several: u64,
@@ -115,10 +115,11 @@ pub struct DeathsInReach {
     pub nodes: u64,
     /// Part of `nodes`: no fault of the scenario hits them.
     pub healthy: u64,
-    /// Part of `nodes`: nobody in reach declared them dead while they were up, but a node in reach considered them dead or gone at the
-    /// end. A partition or a restart that the cluster has not overcome leaves such nodes.
+    /// Part of `nodes`: nobody in reach declared them dead while they were up, but a node in reach considered them
+    /// dead or gone at the end. A partition or a restart that the cluster has not overcome leaves such nodes.
     pub lasting: u64,
-    /// The position in `faults` of the fault that has hit the other nodes last before their death. Missing unless it is the same for all.
+    /// The position in `faults` of the fault that has hit the other nodes last before their death.
+    /// Missing unless it is the same for all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fault: Option<usize>,
     /// When the first of these nodes was declared dead, counted from the beginning of the measured phase.
@@ -170,56 +171,100 @@ const NODE_ROW: MetricGroup = MetricGroup::new(Family::Detection, Basis::Times, 
 const PAIR_ROW: MetricGroup = MetricGroup::new(Family::Detection, Basis::Times, Cases::PairSeconds);
 
 /// The row of `detection.failures`.
-#[rustfmt::skip]
-pub const FAILURES: MetricSpec = FAILURE_ROW.one(field!(detection.failures), "failures", "Dead nodes", Count, Neither, Main).basis(Basis::Facts);
+pub const FAILURES: MetricSpec = FAILURE_ROW
+    .named("failures", "Dead nodes")
+    .one(field!(detection.failures), Count, Neither, Main)
+    .basis(Basis::Facts);
+
 /// The row of `detection.first_suspect_us`.
-#[rustfmt::skip]
-pub const FIRST_SUSPECT: Percentiles = FAILURE_ROW.times(field!(detection.first_suspect_us), "first-suspect", "First node suspects it", Compared, Full).with_histogram();
+pub const FIRST_SUSPECT: Percentiles = FAILURE_ROW
+    .named("first-suspect", "First node suspects it")
+    .times(field!(detection.first_suspect_us), Compared, Full)
+    .with_histogram();
+
 /// The row of `detection.first_dead_us`.
-#[rustfmt::skip]
-pub const FIRST_DEAD: Percentiles = FAILURE_ROW.times(field!(detection.first_dead_us), "first-dead", "First node declares it dead", Main, Full).with_histogram();
+pub const FIRST_DEAD: Percentiles = FAILURE_ROW
+    .named("first-dead", "First node declares it dead")
+    .times(field!(detection.first_dead_us), Main, Full)
+    .with_histogram();
+
 /// The row of `detection.half_dead_us`.
-#[rustfmt::skip]
-pub const HALF_DEAD: Percentiles = FAILURE_ROW.times(field!(detection.half_dead_us), "detection-50", "Half of the nodes know that it is dead", Subject, Full);
+pub const HALF_DEAD: Percentiles = FAILURE_ROW
+    .named("detection-50", "Half of the nodes know that it is dead")
+    .times(field!(detection.half_dead_us), Subject, Full);
+
 /// The row of `detection.most_dead_us`.
-#[rustfmt::skip]
-pub const MOST_DEAD: Percentiles = FAILURE_ROW.times(field!(detection.most_dead_us), "detection-99", "99 % of the nodes know that it is dead", Subject, Full);
+pub const MOST_DEAD: Percentiles = FAILURE_ROW
+    .named("detection-99", "99 % of the nodes know that it is dead")
+    .times(field!(detection.most_dead_us), Subject, Full);
+
 /// The row of `detection.all_dead_us`.
-#[rustfmt::skip]
-pub const ALL_DEAD: Percentiles = FAILURE_ROW.times(field!(detection.all_dead_us), "detection", "Detection (all nodes know of a death)", Matrix, Full).with_histogram();
+pub const ALL_DEAD: Percentiles = FAILURE_ROW
+    .named("detection", "Detection (all nodes know of a death)")
+    .times(field!(detection.all_dead_us), Matrix, Full)
+    .with_histogram();
+
 /// The row of `detection.pairs_us`.
-#[rustfmt::skip]
-pub const PAIRS: Percentiles = FAILURE_ROW.times(field!(detection.pairs_us), "detection-one", "Detection by one node", Compared, Compared).with_histogram();
+pub const PAIRS: Percentiles = FAILURE_ROW
+    .named("detection-one", "Detection by one node")
+    .times(field!(detection.pairs_us), Compared, Compared)
+    .with_histogram();
+
 /// The row of `detection.undetected`.
 #[rustfmt::skip]
-pub const UNDETECTED: MetricSpec = FAILURE_ROW.one(field!(detection.undetected), "unnoticed", "Dead nodes that some node missed", Count, Lower, Matrix);
+pub const UNDETECTED: MetricSpec = FAILURE_ROW
+    .named("unnoticed", "Dead nodes that some node missed")
+    .one(field!(detection.undetected), Count, Lower, Matrix);
+
 /// The row of `detection.wire_bytes_per_node_per_crash`.
-#[rustfmt::skip]
-pub const CRASH_BYTES: MetricSpec = FAILURE_ROW.one(field!(detection.wire_bytes_per_node_per_crash), "crash-bytes", "Bytes of a crash (sent per node)", Bytes, Lower, Main).basis(Basis::Bytes);
+pub const CRASH_BYTES: MetricSpec = FAILURE_ROW
+    .named("crash-bytes", "Bytes of a crash (sent per node)")
+    .one(field!(detection.wire_bytes_per_node_per_crash), Bytes, Lower, Main)
+    .basis(Basis::Bytes);
+
 /// The row of `detection.partition_50_us`.
-#[rustfmt::skip]
-pub const PARTITION_50: MetricSpec = CLUSTER_ROW.one(field!(detection.partition_50_us), "partition-50", "Half of the views show a partition", Micros, Lower, Subject);
+pub const PARTITION_50: MetricSpec = CLUSTER_ROW
+    .named("partition-50", "Half of the views show a partition")
+    .one(field!(detection.partition_50_us), Micros, Lower, Subject);
+
 /// The row of `detection.partition_99_us`.
-#[rustfmt::skip]
-pub const PARTITION_99: MetricSpec = CLUSTER_ROW.one(field!(detection.partition_99_us), "partition-99", "99 % of the views show a partition", Micros, Lower, Subject);
+pub const PARTITION_99: MetricSpec = CLUSTER_ROW
+    .named("partition-99", "99 % of the views show a partition")
+    .one(field!(detection.partition_99_us), Micros, Lower, Subject);
+
 /// The row of `detection.partition_us`.
 #[rustfmt::skip]
-pub const PARTITION: MetricSpec = CLUSTER_ROW.one(field!(detection.partition_us), "partition", "All nodes know of a partition", Micros, Lower, Subject);
+pub const PARTITION: MetricSpec = CLUSTER_ROW
+    .named("partition", "All nodes know of a partition")
+    .one(field!(detection.partition_us), Micros, Lower, Subject);
+
 /// The row of `detection.false_suspicions`.
-#[rustfmt::skip]
-pub const FALSE_SUSPICIONS: MetricSpec = NODE_ROW.one(field!(detection.false_suspicions), "false-suspect", "False suspicions of live nodes", Count, Lower, Main);
+pub const FALSE_SUSPICIONS: MetricSpec = NODE_ROW
+    .named("false-suspect", "False suspicions of live nodes")
+    .one(field!(detection.false_suspicions), Count, Lower, Main);
+
 /// The row of `detection.false_deaths`.
 #[rustfmt::skip]
-pub const FALSE_DEATHS: MetricSpec = NODE_ROW.one(field!(detection.false_deaths), "false-dead", "False deaths of live nodes", Count, Lower, Matrix);
+pub const FALSE_DEATHS: MetricSpec = NODE_ROW
+    .named("false-dead", "False deaths of live nodes")
+    .one(field!(detection.false_deaths), Count, Lower, Matrix);
+
 /// The row of `detection.false_deaths_of_healthy`.
-#[rustfmt::skip]
-pub const FALSE_DEATHS_OF_HEALTHY: MetricSpec = PAIR_ROW.one(field!(detection.false_deaths_of_healthy), "false-dead-healthy", "False deaths of nodes without a fault, each observer counted", Count, Lower, Main);
+pub const FALSE_DEATHS_OF_HEALTHY: MetricSpec = PAIR_ROW
+    .named("false-dead-healthy", "False deaths of nodes without a fault, each observer counted")
+    .one(field!(detection.false_deaths_of_healthy), Count, Lower, Main);
+
 /// The row of `detection.recovery_us`.
 #[rustfmt::skip]
-pub const RECOVERY: MetricSpec = CLUSTER_ROW.one(field!(detection.recovery_us), "recovery-100", "Recovery of all views", Micros, Lower, Subject);
+pub const RECOVERY: MetricSpec = CLUSTER_ROW
+    .named("recovery-100", "Recovery of all views")
+    .one(field!(detection.recovery_us), Micros, Lower, Subject);
+
 /// The row of `detection.no_false_death_us`.
 #[rustfmt::skip]
-pub const NO_FALSE_DEATH: MetricSpec = CLUSTER_ROW.one(field!(detection.no_false_death_us).read_by(|variant, _| variant.detection.recovery()), "recovery", "Recovery after the end of a fault", Micros, Lower, Matrix);
+pub const NO_FALSE_DEATH: MetricSpec = CLUSTER_ROW
+    .named("recovery", "Recovery after the end of a fault")
+    .one(field!(detection.no_false_death_us).read_by(|variant, _| variant.detection.recovery()), Micros, Lower, Matrix);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
@@ -240,11 +285,15 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(PARTITION)
         .with(FALSE_SUSPICIONS)
         .with(FALSE_DEATHS)
-        .with(NODE_ROW.one(field!(detection.false_deaths_by_several), "false-dead-several", "False deaths of live nodes by several nodes", Count, Lower, Full))
+        .with(NODE_ROW.named("false-dead-several", "False deaths of live nodes by several nodes")
+            .one(field!(detection.false_deaths_by_several), Count, Lower, Full))
         .with(FALSE_DEATHS_OF_HEALTHY)
-        .with(PAIR_ROW.one(field!(detection.false_deaths_of_healthy_at_healthy), "false-dead-both-healthy", "False deaths of nodes without a fault, at observers without a fault", Count, Lower, Full))
-        .with(CLUSTER_ROW.one(field!(detection.recovery_95_us), "recovery-95", "Recovery of 95 % of the views", Micros, Lower, Subject))
-        .with(CLUSTER_ROW.one(field!(detection.recovery_99_us), "recovery-99", "Recovery of 99 % of the views", Micros, Lower, Subject))
+        .with(PAIR_ROW.named("false-dead-both-healthy", "False deaths of nodes without a fault, at observers without a fault")
+            .one(field!(detection.false_deaths_of_healthy_at_healthy), Count, Lower, Full))
+        .with(CLUSTER_ROW.named("recovery-95", "Recovery of 95 % of the views")
+            .one(field!(detection.recovery_95_us), Micros, Lower, Subject))
+        .with(CLUSTER_ROW.named("recovery-99", "Recovery of 99 % of the views")
+            .one(field!(detection.recovery_99_us), Micros, Lower, Subject))
         .with(RECOVERY)
         .with(NO_FALSE_DEATH)
 }

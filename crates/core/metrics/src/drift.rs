@@ -119,8 +119,8 @@ fn file_sizes(scenario: &Scenario) -> Moments {
     sizes
 }
 
-/// The bytes by which longer exchanges of member lists have increased the second half of the parts. memberlist adds earlier writes to
-/// each exchange. Its exchanges are so rare that their times hide this growth in the bandwidth.
+/// The bytes that the second half of the phase gained because exchanges of member lists became longer. memberlist adds
+/// earlier writes to each exchange. Its exchanges are so rare that their random timing hides this growth in the bandwidth.
 fn exchange_growth_bytes(parts: &[PartCounts]) -> f64 {
     let cause = Cause::Members.index();
     let totals = |parts: &[PartCounts]| {
@@ -134,8 +134,8 @@ fn exchange_growth_bytes(parts: &[PartCounts]) -> f64 {
     if first_messages > 0.0 { second_bytes - second_messages * first_bytes / first_messages } else { 0.0 }
 }
 
-/// The relative change from the first half of the parts to the second. `None` if it is small, or if the variation within the halves explains
-/// it.
+/// The relative change from the first half of the parts to the second.
+/// `None` if it is small, or if the variation within the halves explains it.
 fn change_between_halves(parts: &[f64]) -> Option<f64> {
     if parts.len() < 4 {
         // Each half needs at least two parts for a standard error.

@@ -40,18 +40,26 @@ const ROW: MetricGroup = MetricGroup::new(Family::Election, Basis::Times, Cases:
 
 /// The row of `election.agreement_us`.
 #[rustfmt::skip]
-pub const AGREEMENT: Percentiles = ROW.times(field!(election?.agreement_us), "leader-known", "All nodes follow a new leader", Subject, Full);
+pub const AGREEMENT: Percentiles = ROW
+    .named("leader-known", "All nodes follow a new leader")
+    .times(field!(election?.agreement_us), Subject, Full);
+
 /// The row of `election.without_leader_us`.
 #[rustfmt::skip]
-pub const WITHOUT_LEADER: MetricSpec = ROW.one(field!(election?.without_leader_us), "leaderless", "Time without a leader", Micros, Lower, Subject);
+pub const WITHOUT_LEADER: MetricSpec = ROW
+    .named("leaderless", "Time without a leader")
+    .one(field!(election?.without_leader_us), Micros, Lower, Subject);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Election")
-        .with(ROW.one(field!(election?.elections), "elections", "Elections", Count, Neither, Subject))
+        .with(ROW.named("elections", "Elections")
+            .one(field!(election?.elections), Count, Neither, Subject))
         .with(AGREEMENT)
         .with(WITHOUT_LEADER)
-        .with(ROW.one(field!(election?.two_leaders_us), "two-leaders", "Time with two leaders", Micros, Lower, Subject))
-        .with(ROW.one(field!(election?.not_following), "not-following", "Nodes that did not follow the leader at the end", Count, Lower, Full))
+        .with(ROW.named("two-leaders", "Time with two leaders")
+            .one(field!(election?.two_leaders_us), Micros, Lower, Subject))
+        .with(ROW.named("not-following", "Nodes that did not follow the leader at the end")
+            .one(field!(election?.not_following), Count, Lower, Full))
 }

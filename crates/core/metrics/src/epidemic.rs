@@ -210,23 +210,40 @@ impl<'de> Deserialize<'de> for VariantResult {
 const ROW: MetricGroup = MetricGroup::new(Family::Epidemic, Basis::Times, Cases::None);
 
 /// The row of `epidemic.rounds_to_50.mean`.
-#[rustfmt::skip]
-pub const ROUNDS_TO_50: MetricSpec = ROW.one(field!(epidemic?.rounds_to_50).at(Mean), "rounds-50", "Rounds until half knew, mean", Precise, Lower, Matrix).error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_50.error()));
+pub const ROUNDS_TO_50: MetricSpec = ROW
+    .named("rounds-50", "Rounds until half knew, mean")
+    .one(field!(epidemic?.rounds_to_50).at(Mean), Precise, Lower, Matrix)
+    .error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_50.error()));
+
 /// The row of `epidemic.rounds_to_90.mean`.
-#[rustfmt::skip]
-pub const ROUNDS_TO_90: MetricSpec = ROW.one(field!(epidemic?.rounds_to_90).at(Mean), "rounds-90", "Rounds until 90 % knew, mean", Precise, Lower, Full).error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_90.error()));
+pub const ROUNDS_TO_90: MetricSpec = ROW
+    .named("rounds-90", "Rounds until 90 % knew, mean")
+    .one(field!(epidemic?.rounds_to_90).at(Mean), Precise, Lower, Full)
+    .error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_90.error()));
+
 /// The row of `epidemic.rounds_to_99.mean`.
-#[rustfmt::skip]
-pub const ROUNDS_TO_99: MetricSpec = ROW.one(field!(epidemic?.rounds_to_99).at(Mean), "rounds-99", "Rounds until 99 % knew, mean", Precise, Lower, Matrix).error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_99.error()));
+pub const ROUNDS_TO_99: MetricSpec = ROW
+    .named("rounds-99", "Rounds until 99 % knew, mean")
+    .one(field!(epidemic?.rounds_to_99).at(Mean), Precise, Lower, Matrix)
+    .error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_99.error()));
+
 /// The row of `epidemic.rounds_to_100.mean`.
-#[rustfmt::skip]
-pub const ROUNDS_TO_100: MetricSpec = ROW.one(field!(epidemic?.rounds_to_100).at(Mean), "rounds", "Rounds until all knew, mean", Precise, Lower, Matrix).error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_100.error()));
+pub const ROUNDS_TO_100: MetricSpec = ROW
+    .named("rounds", "Rounds until all knew, mean")
+    .one(field!(epidemic?.rounds_to_100).at(Mean), Precise, Lower, Matrix)
+    .error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_100.error()));
+
 /// The row of `epidemic.traffic`.
-#[rustfmt::skip]
-pub const TRAFFIC: MetricSpec = ROW.one(field!(epidemic?.traffic), "traffic", "Copies per node in all", Precise, Lower, Matrix).error(Repetitions(|variant| error_of_mean(variant, |errors| errors.traffic)));
+pub const TRAFFIC: MetricSpec = ROW
+    .named("traffic", "Copies per node in all")
+    .one(field!(epidemic?.traffic), Precise, Lower, Matrix)
+    .error(Repetitions(|variant| error_of_mean(variant, |errors| errors.traffic)));
+
 /// The row of `epidemic.residue`.
-#[rustfmt::skip]
-pub const RESIDUE: MetricSpec = ROW.one(field!(epidemic?.residue), "residue", "Share that never knew", Precise, Lower, Matrix).error(Repetitions(|variant| error_of_mean(variant, |errors| errors.residue)));
+pub const RESIDUE: MetricSpec = ROW
+    .named("residue", "Share that never knew")
+    .one(field!(epidemic?.residue), Precise, Lower, Matrix)
+    .error(Repetitions(|variant| error_of_mean(variant, |errors| errors.residue)));
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
@@ -236,12 +253,24 @@ pub(crate) fn section() -> Section {
         .with(ROUNDS_TO_90)
         .with(ROUNDS_TO_99)
         .with(ROUNDS_TO_100)
-        .with(ROW.one(field!(epidemic?.rounds_to_100.reached), "reached", "Repetitions in which all knew", Count, Neither, Full))
-        .with(ROW.one(field!(epidemic?.complete), "complete", "Share of repetitions in which all knew", Share, Higher, Matrix).error(Repetitions(|variant| error_of_mean(variant, |errors| errors.complete))))
-        .with(ROW.one(field!(epidemic?.rounds_to_learn).at(Mean), "delay", "Rounds until a node knew, mean over nodes", Precise, Lower, Matrix).error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_learn.error())))
-        .with(ROW.one(field!(epidemic?.rounds_to_last).at(Mean), "delay-last", "Rounds until the last informed node knew", Precise, Lower, Matrix).error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_last.error())))
-        .with(ROW.one(field!(epidemic?.repetitions), "repetitions", "Repetitions", Count, Neither, Full))
-        .with(ROW.one(field!(epidemic?.copies_per_node), "copies", "Copies per node until the last node knew", Precise, Lower, Matrix).error(Repetitions(|variant| error_of_mean(variant, |errors| errors.copies_per_node))))
+        .with(ROW.named("reached", "Repetitions in which all knew")
+            .one(field!(epidemic?.rounds_to_100.reached), Count, Neither, Full))
+        .with(ROW.named("complete", "Share of repetitions in which all knew")
+            .one(field!(epidemic?.complete), Share, Higher, Matrix)
+            .error(Repetitions(|variant| error_of_mean(variant, |errors| errors.complete))))
+        .with(ROW.named("delay", "Rounds until a node knew, mean over nodes")
+            .one(field!(epidemic?.rounds_to_learn).at(Mean), Precise, Lower, Matrix)
+            .error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_learn
+            .error())))
+        .with(ROW.named("delay-last", "Rounds until the last informed node knew")
+            .one(field!(epidemic?.rounds_to_last).at(Mean), Precise, Lower, Matrix)
+            .error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_last
+            .error())))
+        .with(ROW.named("repetitions", "Repetitions")
+            .one(field!(epidemic?.repetitions), Count, Neither, Full))
+        .with(ROW.named("copies", "Copies per node until the last node knew")
+            .one(field!(epidemic?.copies_per_node), Precise, Lower, Matrix)
+            .error(Repetitions(|variant| error_of_mean(variant, |errors| errors.copies_per_node))))
         .with(TRAFFIC)
         .with(RESIDUE)
 }
@@ -265,7 +294,7 @@ fn credible(error: f64, repetitions: u64) -> Option<f64> {
 
 impl Readable for Rounds {
     fn read(&self, statistic: Option<Statistic>) -> Option<MetricValue> {
-        self.mean.read(None).filter(|_| statistic == Some(Mean) && self.reached > 0)
+        if statistic == Some(Mean) && self.reached > 0 { self.mean.read(None) } else { None }
     }
 }
 

@@ -27,7 +27,8 @@ pub struct Delivery {
     pub times: TransitTimes,
 }
 
-/// The parts of a message's time between its sender and its receiver, in microseconds. All are 0 if the backend does not know them.
+/// The parts of a message's time between its sender and its receiver, in microseconds.
+/// All are 0 if the backend does not know them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TransitTimes {
     /// The latency of the path.

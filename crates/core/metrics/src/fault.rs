@@ -104,10 +104,8 @@ impl FaultReport {
 const ROW: MetricGroup = MetricGroup::new(Family::Faults, Basis::Times, Cases::None);
 
 /// The rows of the family in the order of the tables.
-#[rustfmt::skip]
 pub(crate) fn section(variants: &[VariantResult]) -> Section {
-    Section::new("Faults, and the time from their end until they healed")
-        .with(each_fault(variants))
+    Section::new("Faults, and the time from their end until they healed").with(each_fault(variants))
 }
 
 /// Maximum number of faults that have metrics. Later faults have none.

@@ -46,7 +46,8 @@ impl Difference {
         if self.value == self.expected {
             return Some(0.0);
         }
-        Some(self.value / self.expected - 1.0).filter(|share| share.is_finite())
+        let share = self.value / self.expected - 1.0;
+        share.is_finite().then_some(share)
     }
 
     /// The largest allowed difference, relative to the reference.
@@ -94,7 +95,14 @@ fn difference(
         _ => None,
     };
     let allowed = band.map(|band| band * expected);
-    let judged = allowed.filter(|_| is_known(metric, variant) && is_known(metric, reference));
+    let within = if let Some(allowed) = allowed
+        && is_reliable(metric, variant)
+        && is_reliable(metric, reference)
+    {
+        Some((value - expected).abs() <= allowed)
+    } else {
+        None
+    };
     Some(Difference {
         variant: variant.name.clone(),
         reference: reference.name.clone(),
@@ -102,12 +110,12 @@ fn difference(
         value,
         expected,
         allowed,
-        within: judged.map(|allowed| (value - expected).abs() <= allowed),
+        within,
     })
 }
 
 /// Whether the variant has enough cases, and its run did not end before them.
-fn is_known(metric: &Metric, variant: &VariantResult) -> bool {
+fn is_reliable(metric: &Metric, variant: &VariantResult) -> bool {
     metric.cases(variant).is_none_or(|cases| cases >= FEW_FAILURES as f64)
         && !metric.get(variant).is_some_and(|measured| measured.is_bound)
 }

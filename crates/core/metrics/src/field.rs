@@ -9,7 +9,8 @@ pub struct MetricValue {
     pub value: f64,
     /// Whether the number is a lower bound, because the run ended first.
     pub is_bound: bool,
-    /// Whether the number includes events that had not happened when the run ended. It is then in the block `at_least` of `result.json`.
+    /// Whether the number includes events that had not happened when the run ended.
+    /// It is then in the block `at_least` of `result.json`.
     pub includes_missing: bool,
 }
 

@@ -1,6 +1,7 @@
-//! The 95 % confidence intervals of the three headlines, from one run. `.ci/checks/check-intervals.py` compares them with many seeds.
+//! The 95 % confidence intervals of the three headlines, from one run.
+//! `.ci/checks/check-intervals.py` compares them with many seeds.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Range};
 
 use rumormill_protocol::Time;
 
@@ -12,15 +13,16 @@ use crate::{
     convergence::T100,
     detection::ALL_DEAD,
     noise::share_of_causes,
-    statistics::{BATCHES, Interval, error_of_sum, median, student_quantile},
+    statistics::{BATCHES, Interval, TAIL_95, error_of_sum, median, student_quantile},
     time::micros,
     traffic::Traffic,
 };
 
-/// The standard error of a median, as a multiple of that of the mean. It lies between 1.25 for normal samples and 1.73 for uniform ones.
+/// The standard error of a median, as a multiple of that of the mean.
+/// It lies between 1.25 for normal samples and 1.73 for uniform ones.
 const MEDIAN_ERROR_FACTOR: f64 = 1.5;
 
-/// This many parts can have a burst that all seeds share, such as a new tree.
+/// The number of parts that can have a burst which all seeds share, such as the building of a new tree.
 const BURSTS_MAX: usize = 3;
 
 /// Writes share packets, so one more write costs only a share of the mean. The share that explains the parts best counts.
@@ -32,39 +34,43 @@ const SEVERAL_TREES_SECONDS: f64 = 90.0;
 /// The fewest batches that give an interval.
 const BATCHES_MIN: usize = 4;
 
-/// All parts of a run have the same initial values, and the same phases of timers. These shares stand for their effect on the bytes and
-/// on convergence, in a cluster of one node. They shrink with the root of the nodes.
+/// The relative effect of the seed on the bytes, in a cluster of one node. It shrinks with the square root of the nodes.
+/// The parts of one run cannot show this effect, because they share their initial values and the phases of their timers.
 const SEED_SHARE_OF_BYTES: f64 = 0.03;
+
+/// Like [`SEED_SHARE_OF_BYTES`], for the time of convergence.
 const SEED_SHARE_OF_TIMES: f64 = 0.06;
 
-/// The intervals by the paths of their metrics. A lower bound has none. `completions` has the start and the end of writes, in order.
+/// The intervals by the paths of their metrics. A lower bound has none.
+/// `completions` has the start and the end of writes, in order.
 pub(crate) fn intervals(
     variant: &VariantResult,
     traffic: &Traffic<'_>,
-    completions: &[(Time, Time)],
+    completions: &[Range<Time>],
     histograms: &Histograms,
 ) -> BTreeMap<String, Interval> {
     let mut intervals = BTreeMap::new();
-    for (row, half) in [
-        (WIRE, half_of_bandwidth(variant, traffic)),
+    for (row, half_width) in [
+        (WIRE, bandwidth_half_width(variant, traffic)),
         (
             T100.at(P50),
-            histograms.get(T100).and_then(|times| half_of_convergence(times, traffic, completions)),
+            histograms.get(T100).and_then(|times| convergence_half_width(times, traffic, completions)),
         ),
-        (ALL_DEAD.at(P50), histograms.get(ALL_DEAD).and_then(half_of_median)),
+        (ALL_DEAD.at(P50), histograms.get(ALL_DEAD).and_then(median_half_width)),
     ] {
-        if let Some((measured, half)) =
-            row.metric().get(variant).filter(|measured| !measured.is_bound).zip(half)
+        if let Some((measured, half_width)) =
+            row.metric().get(variant).filter(|measured| !measured.is_bound).zip(half_width)
         {
-            intervals.insert(row.path(), Interval::around(measured.value, half));
+            intervals.insert(row.path(), Interval::around(measured.value, half_width));
         }
     }
     intervals
 }
 
-/// Batch means (Law, Simulation Modeling and Analysis, section 9.5.3), without what all seeds have in common: the number of writes, the
-/// handshakes of new partners, and bursts at fixed times. Only the writes that are under way at both ends of the phase vary.
-fn half_of_bandwidth(variant: &VariantResult, traffic: &Traffic<'_>) -> Option<f64> {
+/// Batch means (Law, Simulation Modeling and Analysis, section 9.5.3), without what all seeds have in common:
+/// the number of writes, the handshakes of new partners, and bursts at fixed times.
+/// Only the writes that are under way at both ends of the phase vary.
+fn bandwidth_half_width(variant: &VariantResult, traffic: &Traffic<'_>) -> Option<f64> {
     let mut bytes = Vec::new();
     let mut applied = Vec::new();
     for part in &traffic.parts {
@@ -82,31 +88,32 @@ fn half_of_bandwidth(variant: &VariantResult, traffic: &Traffic<'_>) -> Option<f
         let bytes_per_write = marginal_share * write_share * all_bytes / all_applied;
         let rest: Vec<f64> =
             bytes.iter().zip(&applied).map(|(bytes, applied)| bytes - bytes_per_write * applied).collect();
-        ((BATCHES as f64).sqrt() * deviation(rest)).hypot(bytes_per_write * deviation(applied.clone()))
+        ((BATCHES as f64).sqrt() * trimmed_deviation(rest))
+            .hypot(bytes_per_write * trimmed_deviation(applied.clone()))
     });
     let error = errors.into_iter().fold(f64::MAX, f64::min);
     let seed_share = SEED_SHARE_OF_BYTES / root_of_nodes(traffic);
     Some(
-        (student_quantile(0.05, (BATCHES - BURSTS_MAX - 1) as f64) * error / all_bytes).hypot(seed_share)
+        (student_quantile(TAIL_95, (BATCHES - BURSTS_MAX - 1) as f64) * error / all_bytes).hypot(seed_share)
             * variant.wire_rate(),
     )
 }
 
 /// The standard deviation of the values of the parts, without the highest ones.
-fn deviation(mut values: Vec<f64>) -> f64 {
+fn trimmed_deviation(mut values: Vec<f64>) -> f64 {
     values.sort_by(f64::total_cmp);
     values.truncate(BATCHES - BURSTS_MAX);
     error_of_sum(&values).unwrap_or(0.0) / (values.len() as f64).sqrt()
 }
 
-/// The interval of the medians of batches. Writes that spread at the same time share their exchanges, so a batch lasts at least as long
-/// as a write spreads, if the run allows it.
-fn half_of_convergence(
+/// The interval of the medians of batches. Writes that spread at the same time share their exchanges,
+/// so a batch lasts at least as long as a write spreads, if the run allows it.
+fn convergence_half_width(
     times: &Histogram,
     traffic: &Traffic<'_>,
-    completions: &[(Time, Time)],
+    completions: &[Range<Time>],
 ) -> Option<f64> {
-    let times_us: Vec<f64> = completions.iter().map(|&(start, end)| micros(end - start) as f64).collect();
+    let times_us: Vec<f64> = completions.iter().map(|write| micros(write.end - write.start) as f64).collect();
     if times_us.len() < BATCHES_MIN {
         return None;
     }
@@ -127,10 +134,10 @@ fn half_of_convergence(
 }
 
 /// Student's interval for the median of independent samples.
-fn half_of_median(times: &Histogram) -> Option<f64> {
+fn median_half_width(times: &Histogram) -> Option<f64> {
     let freedom = times.count() as f64 - 1.0;
     (freedom >= 1.0).then(|| {
-        student_quantile(0.05, freedom) * MEDIAN_ERROR_FACTOR * times.counts().stdev() / freedom.sqrt()
+        student_quantile(TAIL_95, freedom) * MEDIAN_ERROR_FACTOR * times.counts().stdev() / freedom.sqrt()
     })
 }
 

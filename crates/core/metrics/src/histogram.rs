@@ -68,10 +68,11 @@ impl Histogram {
     /// Reads an exported histogram. `None` if its precision or its range differs.
     pub fn from_counts(counts: Hdr<u64>) -> Option<Self> {
         let mut all = Self::default();
-        let alike = counts.low() == all.counts.low() && counts.sigfig() == all.counts.sigfig();
-        (alike && counts.lowest_equivalent(counts.max()) <= MAX_US)
-            .then(|| all.counts.add(counts))
-            .and_then(Result::ok)?;
+        let has_same_precision = counts.low() == all.counts.low() && counts.sigfig() == all.counts.sigfig();
+        if !has_same_precision || counts.lowest_equivalent(counts.max()) > MAX_US {
+            return None;
+        }
+        all.counts.add(counts).ok()?;
         Some(all)
     }
 

@@ -2,8 +2,8 @@ use std::collections::BTreeMap;
 
 use crate::{CensoredHistogram, Histogram, Percentiles, Summary, metrics};
 
-/// The complete distributions of one variant, at most one for each of [`rows`](Self::rows). The result contains only their summaries.
-/// Each distribution takes about 220 kB.
+/// The complete distributions of one variant, at most one for each of [`rows`](Self::rows).
+/// The result contains only their summaries. Each distribution takes about 220 kB.
 #[derive(Clone, Debug, Default)]
 pub struct Histograms {
     /// By the path of the row.

@@ -318,12 +318,15 @@ fn judge_traffic(verdict: &mut Verdict, variant: &VariantResult, conditions: &Co
     }
     // During a stall, nodes send nothing.
     let stalled = conditions.real_time.as_ref().is_some_and(|real_time| real_time.stall.is_some());
+    let bandwidth_drift = if stalled { None } else { conditions.bandwidth_drift };
     // A state that drifts is the cause if the bandwidth follows it.
-    if let Some(drift) = conditions.state_drift.or(conditions.bandwidth_drift.filter(|_| !stalled)) {
+    if let Some(drift) = conditions.state_drift.or(bandwidth_drift) {
         verdict.add(Problem::Drift(drift));
     }
     let share = variant.bandwidth.handshake_share();
-    if let Some(cause) = conditions.handshakes.filter(|_| share > HANDSHAKES_WARNING_SHARE) {
+    if let Some(cause) = conditions.handshakes
+        && share > HANDSHAKES_WARNING_SHARE
+    {
         verdict.add(match cause {
             Handshaking::FirstContacts => Problem::FirstContacts { share },
             Handshaking::ToTheDead { dials, failed } => Problem::DialsToDeadNodes { share, dials, failed },

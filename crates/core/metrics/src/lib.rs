@@ -1,7 +1,8 @@
 //! Turns the events of a run into metrics, statistics and a verdict. This crate does no I/O.
 //!
-//! Read [`RunResult`] first. It is the content of `result.json`. [`Recorder`] turns a run into one of its variants, and [`judge()`] decides
-//! whether that can be trusted. Each family of metrics is one module, such as [`detection`], with its block, its rows and its collector.
+//! Read [`RunResult`] first. It is the content of `result.json`. [`Recorder`] turns a run into one of its variants,
+//! and [`judge()`] decides whether that can be trusted. Each family of metrics is one module,
+//! such as [`detection`], with its block, its rows and its collector.
 
 pub mod bandwidth;
 mod bits;

@@ -48,16 +48,23 @@ const ROW: MetricGroup = MetricGroup {
 
 /// The row of `membership.suspect_pairs`.
 #[rustfmt::skip]
-pub const SUSPECT_PAIRS: MetricSpec = ROW.one(field!(membership.suspect_pairs), "pairs-suspected", "Live, and suspected", Count, Lower, Full);
+pub const SUSPECT_PAIRS: MetricSpec = ROW
+    .named("pairs-suspected", "Live, and suspected")
+    .one(field!(membership.suspect_pairs), Count, Lower, Full);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("What nodes believed at the end, in pairs")
-        .with(ROW.one(field!(membership.alive_pairs), "pairs-right", "Live, and believed to be alive", Count, Higher, Full))
+        .with(ROW.named("pairs-right", "Live, and believed to be alive")
+            .one(field!(membership.alive_pairs), Count, Higher, Full))
         .with(SUSPECT_PAIRS)
-        .with(ROW.one(field!(membership.wrongly_gone_pairs), "pairs-gone", "Live, and believed to be dead or gone", Count, Lower, Full))
-        .with(ROW.one(field!(membership.unknown_pairs), "pairs-unknown", "Live, and not known", Count, Lower, Full))
-        .with(ROW.one(field!(membership.phantom_pairs), "pairs-phantom", "Gone, and believed to be alive", Count, Lower, Full))
-        .with(ROW.one(field!(membership.old_life_pairs), "pairs-outdated", "Restarted, and not known to be", Count, Lower, Full))
+        .with(ROW.named("pairs-gone", "Live, and believed to be dead or gone")
+            .one(field!(membership.wrongly_gone_pairs), Count, Lower, Full))
+        .with(ROW.named("pairs-unknown", "Live, and not known")
+            .one(field!(membership.unknown_pairs), Count, Lower, Full))
+        .with(ROW.named("pairs-phantom", "Gone, and believed to be alive")
+            .one(field!(membership.phantom_pairs), Count, Lower, Full))
+        .with(ROW.named("pairs-outdated", "Restarted, and not known to be")
+            .one(field!(membership.old_life_pairs), Count, Lower, Full))
 }

@@ -151,7 +151,8 @@ impl Metric {
         self.get(variant).map(|measured| measured.value)
     }
 
-    /// The path of the value that includes events which had not happened when the run ended. See [`MetricValue::includes_missing`].
+    /// The path of the value that includes events which had not happened when the run ended.
+    /// See [`MetricValue::includes_missing`].
     pub fn path_including_missing(&self) -> String {
         let (block, key) = self.path.rsplit_once('.').unwrap_or(("", &self.path));
         format!("{block}.at_least.{key}")
@@ -218,7 +219,7 @@ impl Metric {
     /// The standard error of a mean over the repetitions of an epidemic. `None` for other metrics, and for fewer than 10
     /// repetitions, because the estimate is then too inaccurate.
     pub fn error_of_repetitions(&self, variant: &VariantResult) -> Option<f64> {
-        self.standard_error(variant).filter(|_| self.family == Family::Epidemic)
+        if self.family == Family::Epidemic { self.standard_error(variant) } else { None }
     }
 
     /// How much the metric can differ with another seed, as a share of it. `None` if the run does not show it.

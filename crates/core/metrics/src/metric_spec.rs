@@ -25,30 +25,32 @@ impl MetricGroup {
         Self { family, basis, cases, is_measured: |_| true }
     }
 
-    /// A row with one metric. `name` is for command lines, and `label` is for tables.
-    pub(crate) const fn one(
-        self,
-        field: Field,
-        name: &'static str,
-        label: &'static str,
-        unit: Unit,
-        better: Better,
-        level: Level,
-    ) -> MetricSpec {
+    /// Begins a row. `name` is for command lines, and `label` is for tables.
+    pub(crate) const fn named(self, name: &'static str, label: &'static str) -> NamedRow {
+        NamedRow { group: self, name, label }
+    }
+}
+
+/// A row that has only its texts. [`one`](Self::one) or [`times`](Self::times) completes it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NamedRow {
+    group: MetricGroup,
+    name: &'static str,
+    label: &'static str,
+}
+
+impl NamedRow {
+    /// A row with one metric.
+    pub(crate) const fn one(self, field: Field, unit: Unit, better: Better, level: Level) -> MetricSpec {
+        let Self { group, name, label } = self;
         let error = ErrorEstimate::Recorded;
-        MetricSpec { group: self, field, name, label, suffix: Suffix::None, unit, better, level, error }
+        MetricSpec { group, field, name, label, suffix: Suffix::None, unit, better, level, error }
     }
 
-    /// A row with the percentiles of times, and the levels of the median and of the 99th percentile. The short name alone means the median.
-    pub(crate) const fn times(
-        self,
-        field: Field,
-        name: &'static str,
-        label: &'static str,
-        p50: Level,
-        p99: Level,
-    ) -> Percentiles {
-        let mut median = self.one(field.at(Statistic::P50), name, label, Unit::Micros, Better::Lower, p50);
+    /// A row with the percentiles of times, and the levels of the median and of the 99th percentile.
+    /// The short name alone means the median.
+    pub(crate) const fn times(self, field: Field, p50: Level, p99: Level) -> Percentiles {
+        let mut median = self.one(field.at(Statistic::P50), Unit::Micros, Better::Lower, p50);
         median.suffix = Suffix::Label;
         Percentiles { median, p99, max: Level::Full, has_histogram: false }
     }
@@ -105,7 +107,7 @@ impl MetricSpec {
             error,
             histogram: None,
             read: Arc::new(move |variant| {
-                (field.read)(variant, field.statistic).filter(|_| (group.is_measured)(variant))
+                if (group.is_measured)(variant) { (field.read)(variant, field.statistic) } else { None }
             }),
         }
     }
@@ -211,7 +213,8 @@ impl Percentiles {
         self
     }
 
-    /// Stores the complete distribution beside a result. The collector passes it to [`Histograms::keep`](crate::Histograms::keep).
+    /// Stores the complete distribution beside a result.
+    /// The collector passes it to [`Histograms::keep`](crate::Histograms::keep).
     pub(crate) const fn with_histogram(self) -> Self {
         Self { has_histogram: true, ..self }
     }

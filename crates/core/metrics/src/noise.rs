@@ -79,9 +79,9 @@ pub(crate) fn wire_parts(parts: &[PartCounts], node_seconds: f64, ip: IpVersion)
     without_writes(&batches).into_iter().map(|bytes| bytes / node_seconds).collect()
 }
 
-/// How much the mean bytes on the wire and over TCP can differ with another seed, as a share, by their paths in a variant. `counters_by_node` and
-/// `seconds` have a value for each node. `suspicions_error` is the relative standard error of the number of false suspicions, which depends on
-/// the seed too.
+/// How much the mean bytes on the wire and over TCP can differ with another seed, as a share, by their paths in a variant.
+/// `counters_by_node` and `seconds` have a value for each node. `suspicions_error` is the relative standard error
+/// of the number of false suspicions, which depends on the seed too.
 pub(crate) fn seed_differences(
     counters_by_node: &[TrafficCounters],
     seconds: &[f64],
@@ -104,8 +104,9 @@ pub(crate) fn seed_differences(
 
 /// The relative standard error of the sum of all bytes.
 ///
-/// Differences between nodes overestimate it if nodes have different roles. Differences between parts of the phase overestimate it if every
-/// run has the same bursts, for example after a planned crash. So the smaller estimate counts.
+/// Differences between nodes overestimate it if nodes have different roles. Differences between parts of the phase
+/// overestimate it if every run has the same bursts, for example after a planned crash.
+/// So the smaller estimate counts.
 fn relative_error(bytes: &[f64], seconds: &[f64], parts: &[f64]) -> Option<f64> {
     let total: f64 = bytes.iter().sum();
     let rate = total / seconds.iter().sum::<f64>();
@@ -142,9 +143,9 @@ pub(crate) fn share_of_causes(counters_by_node: &[TrafficCounters], causes: &[&s
 /// bursts, so the parts of a run differ strongly.
 pub(crate) fn alarm_errors(parts: &[PartCounts]) -> BTreeMap<String, f64> {
     let suspicions = error_of_counts(parts.iter().map(|part| part.false_suspicions));
-    let positives = error_of_counts(parts.iter().map(|part| part.false_deaths));
+    let deaths = error_of_counts(parts.iter().map(|part| part.false_deaths));
     let healthy_deaths = error_of_counts(parts.iter().map(|part| part.false_deaths_of_healthy));
-    [(FALSE_SUSPICIONS, suspicions), (FALSE_DEATHS, positives), (FALSE_DEATHS_OF_HEALTHY, healthy_deaths)]
+    [(FALSE_SUSPICIONS, suspicions), (FALSE_DEATHS, deaths), (FALSE_DEATHS_OF_HEALTHY, healthy_deaths)]
         .into_iter()
         .filter_map(|(row, error)| Some((row.path(), error?)))
         .collect()

@@ -32,7 +32,8 @@ pub enum Problem {
     IncompleteBoot { booted: u64, nodes: u64 },
     /// Nodes ended without a fault of the scenario.
     LostNodes { lost: u64, nodes: u64 },
-    /// The program of a node ended without a fault of the scenario. `exit` is its exit code or signal, and `log` has its last lines.
+    /// The program of a node ended without a fault of the scenario.
+    /// `exit` is its exit code or signal, and `log` has its last lines.
     ProgramEnded { node: String, exit: String, log: String },
     /// The scenario has writes, but none fell into the measured phase.
     NoWriteScheduled,
@@ -66,7 +67,8 @@ pub enum Problem {
     LibraryNotRepeatable,
     /// Live nodes miss the probe timeout. `needs_handshake` limits this to probes that first have to open a connection.
     ShortProbeTimeout { round_trip_us: u64, timeout_us: u64, needs_handshake: bool },
-    /// A fault came while the failure detector was still learning. `is_assumed` means that nobody knows whether this program's detector learns.
+    /// A fault came while the failure detector was still learning.
+    /// `is_assumed` means that nobody knows whether this program's detector learns.
     YoungDetector { age_us: u64, needed_us: u64, is_assumed: bool },
     /// A fault stopped all `seeds` seed nodes together, and others replaced them.
     ReplacedSeeds { seeds: u64 },
@@ -98,7 +100,8 @@ pub enum Problem {
     WritesBehindMembers { members: QueueDepth },
     /// Nodes would log `warnings` lines about long queues. `depth_max` is the longest queue of a node, in messages.
     LongQueues { warnings: u64, depth_max: u64, dropped: u64 },
-    /// Connections were closed, because too much data waited for the peer. `is_by_fault` means that a fault kept nodes from receiving.
+    /// Connections were closed, because too much data waited for the peer.
+    /// `is_by_fault` means that a fault kept nodes from receiving.
     Overflows { connections: u64, is_by_fault: bool },
     /// Handshakes make up this share of the bytes, because nodes connect for the first time.
     FirstContacts { share: f64 },
@@ -110,7 +113,8 @@ pub enum Problem {
     // The machine of real nodes.
     /// Nodes woke up late. `changes_bytes` means that late nodes share enough packets to lower the bytes.
     Lag { severity: Severity, p99_us: u64, changes_bytes: bool, relief: Relief },
-    /// The machine can have added `delay_us` to the way of a message through the cluster. That is a large part of a measured time.
+    /// The machine can have added `delay_us` to the way of a message through the cluster.
+    /// That is a large part of a measured time.
     DelayedTimes { delay_us: u64, lag_p99_us: u64, relief: Relief },
     /// A process stood still after the warm-up began. Only a fleet has a `host`.
     Stall { stall: LongestStall, host: Option<String> },
@@ -118,7 +122,7 @@ pub enum Problem {
     BootStall(LongestStall),
     /// Many short stalls changed a percentile.
     ShortStalls(StallEffect),
-    /// The operating system does not tell the load of the machine.
+    /// The operating system does not report the usage of the machine.
     UnknownLoad,
     /// The cores were busy for this share of the time.
     BusyCores { severity: Severity, share: f64, relief: Relief },

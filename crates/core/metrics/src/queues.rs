@@ -51,14 +51,22 @@ const ROW: MetricGroup = MetricGroup::new(Family::Queues, Basis::Times, Cases::N
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Messages that wait for gossip")
-        .with(ROW.one(field!(queues?.members).at(Mean), "queue-members", "Waiting messages about members, mean", Precise, Lower, Full))
-        .with(ROW.one(field!(queues?.members).at(Max), "queue-members-max", "Waiting messages about members, max", Count, Lower, Full))
-        .with(ROW.one(field!(queues?.intents).at(Mean), "queue-intents", "Waiting joins and leaves, mean", Precise, Lower, Full))
-        .with(ROW.one(field!(queues?.intents).at(Max), "queue-intents-max", "Waiting joins and leaves, max", Count, Lower, Full))
-        .with(ROW.one(field!(queues?.writes).at(Mean), "queue-writes", "Waiting writes, mean", Precise, Lower, Full))
-        .with(ROW.one(field!(queues?.writes).at(Max), "queue-writes-max", "Waiting writes, max", Count, Lower, Full))
-        .with(ROW.one(field!(queues?.dropped), "queue-dropped", "Messages dropped from long queues", Count, Lower, Full))
-        .with(ROW.one(field!(queues?.warnings), "queue-warnings", "Log lines about long queues, all nodes", Count, Lower, Full))
+        .with(ROW.named("queue-members", "Waiting messages about members, mean")
+            .one(field!(queues?.members).at(Mean), Precise, Lower, Full))
+        .with(ROW.named("queue-members-max", "Waiting messages about members, max")
+            .one(field!(queues?.members).at(Max), Count, Lower, Full))
+        .with(ROW.named("queue-intents", "Waiting joins and leaves, mean")
+            .one(field!(queues?.intents).at(Mean), Precise, Lower, Full))
+        .with(ROW.named("queue-intents-max", "Waiting joins and leaves, max")
+            .one(field!(queues?.intents).at(Max), Count, Lower, Full))
+        .with(ROW.named("queue-writes", "Waiting writes, mean")
+            .one(field!(queues?.writes).at(Mean), Precise, Lower, Full))
+        .with(ROW.named("queue-writes-max", "Waiting writes, max")
+            .one(field!(queues?.writes).at(Max), Count, Lower, Full))
+        .with(ROW.named("queue-dropped", "Messages dropped from long queues")
+            .one(field!(queues?.dropped), Count, Lower, Full))
+        .with(ROW.named("queue-warnings", "Log lines about long queues, all nodes")
+            .one(field!(queues?.warnings), Count, Lower, Full))
 }
 
 impl Readable for QueueDepth {

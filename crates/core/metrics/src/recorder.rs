@@ -51,7 +51,8 @@ pub struct InitialState {
 
 /// Records a run from its warm-up on, and [computes its result](Self::finish).
 ///
-/// Events and actions must arrive in the order of time. Before an action, all earlier events must have been recorded, and no later ones.
+/// Events and actions must arrive in the order of time.
+/// Before an action, all earlier events must have been recorded, and no later ones.
 #[derive(Debug)]
 pub struct Recorder<'a> {
     scenario: &'a Scenario,
@@ -135,8 +136,8 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    /// A part of the measured phase, which lasted for `time`, ends with this snapshot. The phase has [`BATCHES`](crate::statistics::BATCHES)
-    /// parts.
+    /// A part of the measured phase, which lasted for `time`, ends with this snapshot.
+    /// The phase has [`BATCHES`](crate::statistics::BATCHES) parts.
     pub fn end_part(&mut self, time: &Range<Time>, snapshot: TimedSnapshot) {
         self.observe(snapshot.at, Observation::Counted(&snapshot.snapshot));
         if let Some(meter) = &mut self.meter {
@@ -152,7 +153,8 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    /// A node will be asked to write a key. `at` is the scheduled time. A delete has no `value_bytes`. Returns the number of the write.
+    /// A node will be asked to write a key. `at` is the scheduled time. A delete has no `value_bytes`.
+    /// Returns the number of the write.
     pub fn intend(&mut self, writer: NodeId, at: Time, key: &Key, value_bytes: Option<usize>) -> u64 {
         if self.is_measuring() {
             self.writes_due += 1;

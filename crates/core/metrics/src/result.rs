@@ -69,13 +69,6 @@ pub struct RunResult {
     pub differences: Vec<Difference>,
 }
 
-impl VariantResult {
-    /// The variant of a result that compares nothing. `None` if there are several.
-    pub const fn only(variants: &[Self]) -> Option<&Self> {
-        if variants.len() == 1 { variants.first() } else { None }
-    }
-}
-
 impl RunResult {
     /// Whether the run completed with all variants.
     pub const fn is_finished(&self) -> bool {
@@ -87,14 +80,15 @@ impl RunResult {
 /// some of the fields.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
+// The derives become inherent functions. `epidemic.rs` implements the traits, and writes fewer fields for an epidemic.
 #[serde(remote = "Self")]
 pub struct VariantResult {
     /// Name of the variant.
     pub name: String,
     /// Name of the protocol.
     pub protocol: String,
-    /// Name and version of the implementation that the protocol follows, if it simulates one. For nodes in another process, the command that
-    /// started them.
+    /// Name and version of the implementation that the protocol follows, if it simulates one.
+    /// For nodes in another process, the command that started them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follows: Option<String>,
     /// A sentence that says what the model of a product or of QUIC leaves out.
@@ -212,12 +206,12 @@ pub struct VariantResult {
     /// Standard errors of metrics, by their paths in this variant. They are estimated from the run itself.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub standard_errors: BTreeMap<String, f64>,
-    /// The 95 % confidence intervals of the mean bandwidth, and of the medians of convergence and detection, by their paths in this
-    /// variant. They are estimated from the run itself.
+    /// The 95 % confidence intervals of the mean bandwidth, and of the medians of convergence and detection,
+    /// by their paths in this variant. They are estimated from the run itself.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub intervals: BTreeMap<String, Interval>,
-    /// How much another seed can change a metric, by the path of the metric in this variant. The values are shares of the metric, and
-    /// 95 % of all seeds change it less. Missing if the run does not show it.
+    /// How much another seed can change a metric, by the path of the metric in this variant. The values are shares
+    /// of the metric, and 95 % of all seeds change it less. Missing if the run does not show it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub seed_differences: BTreeMap<String, f64>,
     /// The contribution of each tenth of the measured phase to the mean bytes per node and second, corrected
@@ -244,20 +238,24 @@ pub struct VariantResult {
 }
 
 impl VariantResult {
+    /// The only variant of a result. `None` unless there is exactly one.
+    pub const fn only(variants: &[Self]) -> Option<&Self> {
+        if variants.len() == 1 { variants.first() } else { None }
+    }
+
     /// Whether the nodes were a library in another process. A result shows this only in the name of the protocol.
     pub fn is_library(&self) -> bool {
         NodeKind::from_name(&self.protocol) == NodeKind::Library
     }
 
-    /// Whether the value of a metric describes the protocol. Tables mark all other values.
+    /// Whether the value of a metric is valid despite overload, missing data and clock errors. Tables mark other values.
     pub fn trusts(&self, metric: &Metric) -> bool {
         if self.is_within_clock_error(metric) {
             return false;
         }
-        match self.verdict.machine_delay_us {
-            Some(delay_us) => !metric.value(self).is_some_and(|value| metric.is_delayed(value, delay_us)),
-            None => self.verdict.trusts(metric.basis),
-        }
+        let Some(delay_us) = self.verdict.machine_delay_us else { return self.verdict.trusts(metric.basis) };
+        let is_delayed = metric.value(self).is_some_and(|value| metric.is_delayed(value, delay_us));
+        !is_delayed
     }
 
     /// Whether a metric is a time between two hosts, and is shorter than the error of their clocks.

@@ -17,7 +17,7 @@ pub const SAMPLES_MAX: usize = 1_024;
 pub struct TimeSeries {
     samples: Vec<Sample>,
     /// Number of snapshots per sample, a power of 2. 0 means 1.
-    looks_each: u64,
+    looks_per_sample: u64,
     /// Snapshots since the last sample.
     looks: u64,
     /// The snapshots since the last sample, merged.
@@ -48,8 +48,8 @@ pub struct Sample {
     pub lag_p99_us: u64,
     /// The deliveries since the last sample, each divided by the receivers of its write.
     pub delivered_writes: f64,
-    /// The time until all nodes had a write, over the writes that reached their last node since the last sample, in µs. This is the largest
-    /// 99th percentile of the snapshots in between.
+    /// The time until all nodes had a write, over the writes that reached their last node since the last
+    /// sample, in µs. This is the largest 99th percentile of the snapshots in between.
     pub convergence_p99_us: Option<u64>,
 }
 
@@ -74,7 +74,7 @@ impl TimeSeries {
         if let Some(before) = self.pending.take() {
             sample.merge(&before);
         }
-        if self.looks < self.looks_each {
+        if self.looks < self.looks_per_sample {
             self.pending = Some(sample);
             return;
         }
@@ -92,7 +92,7 @@ impl TimeSeries {
 
     /// Removes every other sample.
     fn thin(&mut self) {
-        self.looks_each = self.looks_each.max(1) * 2;
+        self.looks_per_sample = self.looks_per_sample.max(1) * 2;
         for [before, sample] in self.samples.as_chunks_mut().0 {
             sample.merge(before);
         }

@@ -21,9 +21,9 @@ use crate::{
 
 pub(crate) use collector::ShardsCollector;
 
-/// Whether each shard had a primary that served its slots, and whether any of them answered queries. A shard lacks a primary from its crash,
-/// pause or partition until a node serves it. Clients reach the nodes that a partition leaves together with most primaries. Times cover the
-/// measured phase and the cool-down.
+/// Whether each shard had a primary that served its slots, and whether any of them answered queries.
+/// A shard lacks a primary from its crash, pause or partition until a node serves it. Clients reach the nodes
+/// that a partition leaves together with most primaries. Times cover the measured phase and the cool-down.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Shards {
@@ -61,23 +61,35 @@ pub struct UnservedAt {
 const ROW: MetricGroup = MetricGroup::new(Family::Shards, Basis::Times, Cases::None);
 
 /// The row of `shards.unserved_us`.
-#[rustfmt::skip]
-pub const UNSERVED: Percentiles = ROW.times(field!(shards?.unserved_us), "unserved", "A shard without a primary is served again", Matrix, Main).measuring_outages();
+pub const UNSERVED: Percentiles = ROW
+    .named("unserved", "A shard without a primary is served again")
+    .times(field!(shards?.unserved_us), Matrix, Main)
+    .measuring_outages();
+
 /// The row of `shards.refused_us.p50`.
 #[rustfmt::skip]
-pub const REFUSED: MetricSpec = ROW.one(field!(shards?.refused_us).at(P50), "queries-refused", "All queries were refused for", Micros, Lower, Matrix);
+pub const REFUSED: MetricSpec = ROW
+    .named("queries-refused", "All queries were refused for")
+    .one(field!(shards?.refused_us).at(P50), Micros, Lower, Matrix);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Shards")
-        .with(ROW.one(field!(shards?.failovers), "failovers", "Failovers", Count, Neither, Main))
+        .with(ROW.named("failovers", "Failovers")
+            .one(field!(shards?.failovers), Count, Neither, Main))
         .with(UNSERVED)
-        .with(ROW.times(field!(shards?.recovery_us), "recovery-shards", "First suspicion until all shards are served", Main, Full))
-        .with(ROW.one(field!(shards?.unserved_at_end), "unserved-at-end", "Shards without a primary at the end", Count, Lower, Matrix))
+        .with(ROW.named("recovery-shards", "First suspicion until all shards are served")
+            .times(field!(shards?.recovery_us), Main, Full))
+        .with(ROW.named("unserved-at-end", "Shards without a primary at the end")
+            .one(field!(shards?.unserved_at_end), Count, Lower, Matrix))
         .with(REFUSED)
-        .with(ROW.one(field!(shards?.refused_us).at(Max), "queries-refused-max", "All queries were refused for, longest", Micros, Lower, Listed))
-        .with(ROW.one(field!(shards?.lost_writes_us).at(P50), "lost-writes", "A cut-off primary accepted writes that are lost, for", Micros, Lower, Main))
-        .with(ROW.one(field!(shards?.lost_writes_us).at(Max), "lost-writes-max", "A cut-off primary accepted writes that are lost, for, longest", Micros, Lower, Listed))
-        .with(ROW.one(field!(shards?.shards), "shards", "Shards", Count, Neither, Full))
+        .with(ROW.named("queries-refused-max", "All queries were refused for, longest")
+            .one(field!(shards?.refused_us).at(Max), Micros, Lower, Listed))
+        .with(ROW.named("lost-writes", "A cut-off primary accepted writes that are lost, for")
+            .one(field!(shards?.lost_writes_us).at(P50), Micros, Lower, Main))
+        .with(ROW.named("lost-writes-max", "A cut-off primary accepted writes that are lost, for, longest")
+            .one(field!(shards?.lost_writes_us).at(Max), Micros, Lower, Listed))
+        .with(ROW.named("shards", "Shards")
+            .one(field!(shards?.shards), Count, Neither, Full))
 }

@@ -73,7 +73,7 @@ pub struct Look {
     pub lag: Histogram,
     /// Packets that the kernel dropped since the run began, because a socket buffer was full.
     pub kernel_drops: u64,
-    /// The name and the recent load of the busiest host. `None` if the nodes run on this machine.
+    /// The name and the recent usage of the busiest host. `None` if the nodes run on this machine.
     pub busiest_host: Option<(String, MachineUsage)>,
 }
 

@@ -34,7 +34,8 @@ pub struct StageResult {
     pub wire_bytes_per_node_per_second: f64,
     /// Whether the rate falls after this stage, and did not fall before it.
     pub is_spike: bool,
-    /// The time from the end of a spike until no slow write was on its way. Missing if some write never arrived, and for other stages.
+    /// The time from the end of a spike until no slow write was on its way.
+    /// Missing if some write never arrived, and for other stages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovery_us: Option<u64>,
 }
@@ -111,7 +112,9 @@ impl StagesCollector {
     fn recovery(&self, position: usize) -> Option<Duration> {
         let mut latencies: Vec<_> = self.seconds.values().map(|second| second.latency_max).collect();
         latencies.sort_unstable();
-        let slow = SLOW_FACTOR * *latencies.get(latencies.len() / 10)?;
+        // The 10th percentile stands for a quiet second.
+        let quiet_latency = *latencies.get(latencies.len() / 10)?;
+        let slow_latency = SLOW_FACTOR * quiet_latency;
         let end = self.stages[position].time.end;
         let mut recovered = end;
         for (&(stage, offset), second) in self.seconds.range((position, 0)..) {
@@ -121,7 +124,7 @@ impl StagesCollector {
             if second.has_missing {
                 return None;
             }
-            if stage == position || second.latency_max > slow {
+            if stage == position || second.latency_max > slow_latency {
                 recovered = recovered.max(second.last_arrival);
             }
         }
@@ -183,7 +186,7 @@ impl Collector for StagesCollector {
                 convergence_us: stage.convergence.summary(),
                 wire_bytes_per_node_per_second: all.sent_per_node(&stage.time) / lasts.as_secs_f64(),
                 is_spike,
-                recovery_us: is_spike.then(|| all.recovery(position)).flatten().map(micros),
+                recovery_us: if is_spike { all.recovery(position).map(micros) } else { None },
             });
         }
         results

@@ -1,6 +1,6 @@
 //! Times in which a real cluster stood still, and their effect on the metrics.
 
-use std::time::Duration;
+use std::{ops::Range, time::Duration};
 
 use rumormill_protocol::Time;
 use serde::{Deserialize, Serialize};
@@ -33,7 +33,7 @@ pub(crate) fn merge_overlapping(mut stalls: Vec<Stall>) -> Vec<Stall> {
     merged
 }
 
-/// The time between `began` and `end` in which no stall held up the cluster. `stalls` are [`merge_overlapping`].
+/// The time between `began` and `end` in which no stall held up the cluster. `stalls` do not overlap.
 fn time_without(stalls: &[Stall], began: Time, end: Time) -> Duration {
     let mut time = end - began;
     for stall in stalls {
@@ -69,17 +69,17 @@ fn phase_at(phases: &[(Phase, Time)], time: Time) -> Option<(Phase, Time)> {
     phases.iter().rev().find(|(_, began)| *began <= time).copied()
 }
 
-/// Compares the times from `began` to `end` with those that events would have needed without stalls. `stalls`
+/// Compares the durations of events with those that the events would have needed without stalls. `stalls`
 /// do not overlap. `None` without stalls or events.
-pub(crate) fn effect(awaited: Awaited, events: &[(Time, Time)], stalls: &[Stall]) -> Option<StallEffect> {
+pub(crate) fn effect(awaited: Awaited, events: &[Range<Time>], stalls: &[Stall]) -> Option<StallEffect> {
     if stalls.is_empty() || events.is_empty() {
         return None;
     }
     let mut measured = Histogram::default();
     let mut without = Histogram::default();
-    for &(began, end) in events {
-        measured.record(end - began);
-        without.record(time_without(stalls, began, end));
+    for event in events {
+        measured.record(event.end - event.start);
+        without.record(time_without(stalls, event.start, event.end));
     }
     Some(StallEffect { awaited, p99_us: measured.quantile(0.99), without_us: without.quantile(0.99) })
 }
@@ -138,14 +138,14 @@ mod tests {
     #[test]
     fn a_stall_changes_the_percentile_only_if_it_hits_a_slow_write() {
         let stalls = [Stall { began: at(5_000), lasted: Duration::from_millis(440) }];
-        let p99 = |events: &[(Time, Time)]| {
+        let p99 = |events: &[Range<Time>]| {
             let effect = effect(Awaited::Write, events, &stalls).expect("there are events");
             [effect.p99_us / 1_000, effect.without_us / 1_000]
         };
-        let mut writes: Vec<_> = (0..20).map(|write| (at(write * 1_000), at(write * 1_000 + 2))).collect();
+        let mut writes: Vec<_> = (0..20).map(|write| at(write * 1_000)..at(write * 1_000 + 2)).collect();
         writes.remove(5);
         assert_eq!(p99(&writes), [2, 2]);
-        writes.push((at(5_143), at(5_442)));
+        writes.push(at(5_143)..at(5_442));
         assert_eq!(p99(&writes), [299, 2]);
     }
 }

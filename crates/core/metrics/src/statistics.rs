@@ -24,8 +24,11 @@ pub fn median(values: &[f64]) -> Option<f64> {
     }
 }
 
-/// 95 % of the differences between two seeds are below this many standard errors. The errors are estimated from ten parts of the measured
-/// phase, so this is a quantile of Student's t with 9 degrees of freedom.
+/// The two-sided tail probability of a 95 % confidence interval.
+pub(crate) const TAIL_95: f64 = 0.05;
+
+/// 95 % of the differences between two seeds are below this many standard errors. The errors are estimated from
+/// ten parts of the measured phase, so this is a quantile of Student's t with 9 degrees of freedom.
 pub(crate) const DIFFERENCE_95: f64 = 2.262 * std::f64::consts::SQRT_2;
 
 #[cfg(test)]

@@ -32,10 +32,11 @@ const LATE_WRITES_MIN: u64 = 10;
 pub struct Throughput {
     /// Writes per second that the generator handed to nodes.
     pub offered_per_second: f64,
-    /// Writes per second that arrived: the deliveries during the measured phase, divided by the mean number of receivers of a write. Equals
-    /// the offered rate in a steady cluster, and the capacity in an overloaded one.
+    /// Writes per second that arrived: the deliveries during the measured phase, divided by the mean number of
+    /// receivers of a write. Equals the offered rate in a steady cluster, and the capacity in an overloaded one.
     pub delivered_per_second: f64,
-    /// Writes that their nodes took more than 100 ms after the scheduled time, although no fault explains it. The limit for programs is 1 s.
+    /// Writes that their nodes took more than 100 ms after the scheduled time, although no fault explains it.
+    /// The limit for programs is 1 s.
     pub late_writes: u64,
     /// Writes that the generator gave up, because it was too far behind its schedule.
     pub dropped_writes: u64,
@@ -73,20 +74,33 @@ impl Throughput {
 const ROW: MetricGroup = MetricGroup::new(Family::Throughput, Basis::Times, Cases::None);
 
 /// The row of `throughput.offered_per_second`.
-#[rustfmt::skip]
-pub const OFFERED: MetricSpec = ROW.one(field!(throughput?.offered_per_second), "offered", "Offered writes per second", Plain, Neither, Main).basis(Basis::Facts);
+pub const OFFERED: MetricSpec = ROW
+    .named("offered", "Offered writes per second")
+    .one(field!(throughput?.offered_per_second), Plain, Neither, Main)
+    .basis(Basis::Facts);
+
 /// The row of `throughput.delivered_per_second`. It follows the offered rate, so comparisons do not judge it.
-#[rustfmt::skip]
-pub const DELIVERED: MetricSpec = ROW.one(field!(throughput?.delivered_per_second), "delivered", "Delivered writes per second", Plain, Neither, Main).basis(Basis::Facts);
+pub const DELIVERED: MetricSpec = ROW
+    .named("delivered", "Delivered writes per second")
+    .one(field!(throughput?.delivered_per_second), Plain, Neither, Main)
+    .basis(Basis::Facts);
+
 /// The row of `throughput.skipped_share`.
 #[rustfmt::skip]
-pub const SKIPPED: MetricSpec = ROW.one(field!(throughput?.skipped_share), "skipped", "Skipped deliveries (value replaced)", Share, Lower, Listed);
+pub const SKIPPED: MetricSpec = ROW
+    .named("skipped", "Skipped deliveries (value replaced)")
+    .one(field!(throughput?.skipped_share), Share, Lower, Listed);
+
 /// The row of `throughput.arrived_share`.
 #[rustfmt::skip]
-pub const ARRIVED: MetricSpec = ROW.one(field!(throughput?.arrived_share), "arrived", "Deliveries that arrived or were skipped", Share, Higher, Listed);
+pub const ARRIVED: MetricSpec = ROW
+    .named("arrived", "Deliveries that arrived or were skipped")
+    .one(field!(throughput?.arrived_share), Share, Higher, Listed);
+
 /// The row of `throughput.backlog_growth`.
-#[rustfmt::skip]
-pub const BACKLOG_GROWTH: MetricSpec = ROW.one(field!(throughput?.backlog_growth), "backlog-growth", "Latency gained per second, in seconds", Plain, Lower, Listed);
+pub const BACKLOG_GROWTH: MetricSpec = ROW
+    .named("backlog-growth", "Latency gained per second, in seconds")
+    .one(field!(throughput?.backlog_growth), Plain, Lower, Listed);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
@@ -94,13 +108,21 @@ pub(crate) fn section() -> Section {
     Section::new("Throughput of writes")
         .with(OFFERED)
         .with(DELIVERED)
-        .with(ROW.one(field!(throughput?.late_writes), "late-writes", "Writes that nodes took late", Count, Lower, Full))
-        .with(ROW.one(field!(throughput?.dropped_writes), "dropped-writes", "Writes that the generator gave up", Count, Lower, Full).basis(Basis::Facts))
-        .with(ROW.one(field!(throughput?.deliveries), "deliveries", "Deliveries (a value arrives at a node)", Count, Neither, Full))
+        .with(ROW.named("late-writes", "Writes that nodes took late")
+            .one(field!(throughput?.late_writes), Count, Lower, Full))
+        .with(ROW.named("dropped-writes", "Writes that the generator gave up")
+            .one(field!(throughput?.dropped_writes), Count, Lower, Full)
+            .basis(Basis::Facts))
+        .with(ROW.named("deliveries", "Deliveries (a value arrives at a node)")
+            .one(field!(throughput?.deliveries), Count, Neither, Full))
         .with(SKIPPED)
         .with(ARRIVED)
-        .with(ROW.one(field!(throughput?.backlog_grows), "backlog-grows", "The backlog grows (1) or is steady (0)", Count, Lower, Full))
+        .with(ROW.named("backlog-grows", "The backlog grows (1) or is steady (0)")
+            .one(field!(throughput?.backlog_grows), Count, Lower, Full))
         .with(BACKLOG_GROWTH)
-        .with(ROW.one(field!(throughput?.recovery_us), "backlog-recovery", "All writes have arrived, after the measured phase", Micros, Lower, Full))
-        .with(ROW.one(field!(throughput?.deliveries_per_cpu_second), "deliveries-per-cpu", "Deliveries per CPU-second", Count, Higher, Listed).basis(Basis::Facts))
+        .with(ROW.named("backlog-recovery", "All writes have arrived, after the measured phase")
+            .one(field!(throughput?.recovery_us), Micros, Lower, Full))
+        .with(ROW.named("deliveries-per-cpu", "Deliveries per CPU-second")
+            .one(field!(throughput?.deliveries_per_cpu_second), Count, Higher, Listed)
+            .basis(Basis::Facts))
 }

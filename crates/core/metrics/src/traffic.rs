@@ -1,4 +1,5 @@
-//! The counters of the measured phase. [`Meter`] reads them while the phase runs, and [`Traffic`] has their differences afterwards.
+//! The counters of the measured phase.
+//! [`Meter`] reads them while the phase runs, and [`Traffic`] has their differences afterwards.
 
 mod meter;
 mod samples;
@@ -21,7 +22,8 @@ pub(crate) use meter::{AlarmCounts, Meter};
 /// The traffic of the measured phase.
 pub(crate) struct Traffic<'a> {
     pub(crate) scenario: &'a Scenario,
-    /// Snapshots at the start, in the middle and at the end of the phase. The middle is missing if the run was interrupted before.
+    /// Snapshots at the start, in the middle and at the end of the phase.
+    /// The middle is missing if the run was interrupted before.
     pub(crate) before: TimedSnapshot,
     pub(crate) midpoint: Option<CounterSnapshot>,
     pub(crate) after: TimedSnapshot,
@@ -87,8 +89,8 @@ impl<'a> Traffic<'a> {
         )
     }
 
-    /// Copies of a write beyond the first, per node that applied it. If a message can carry several writes, the receivers count the
-    /// copies, and otherwise the senders.
+    /// Copies of a write beyond the first, per node that applied it.
+    /// If a message can carry several writes, the receivers count the copies, and otherwise the senders.
     pub(crate) fn duplicates(&self, traffic_counters: &TrafficCounters, applied: u64) -> Option<f64> {
         let is_single = self.scenario.node.traits.sends_single_writes;
         let copies = if is_single {

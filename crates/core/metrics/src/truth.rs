@@ -31,13 +31,13 @@ pub(crate) use zones::ZoneMap;
 
 /// The facts that several families of metrics need. Only the recorder changes them, and collectors read them.
 ///
-/// A node is live from the start or its join until it crashes or leaves, and again after a restart. A write counts for each node that is
-/// live at the write's scheduled time. A restarted or new node counts only after it has caught up with the others. A node that applied a
-/// write also has all earlier writes of the same writer, including overwritten ones that were never sent. A node that only received a write
-/// may lack earlier ones.
+/// A node is live from the start or its join until it crashes or leaves, and again after a restart. A write counts
+/// for each node that is live at the write's scheduled time. A restarted or new node counts only after it has caught up
+/// with the others. A node that applied a write also has all earlier writes of the same writer, including
+/// overwritten ones that were never sent. A node that only received a write may lack earlier ones.
 ///
-/// After a restart or join, an observer's status of the node is false only once the observer has reported the new generation as alive.
-/// Earlier reports are late news about the previous generation.
+/// After a restart or join, an observer's status of the node is false only once the observer has reported
+/// the new generation as alive. Earlier reports are late news about the previous generation.
 #[derive(Debug)]
 pub(crate) struct GroundTruth {
     /// The planned time of the measured phase.
@@ -54,13 +54,15 @@ pub(crate) struct GroundTruth {
     /// Live members that observers consider dead.
     pub(crate) false_deaths: FalseAlarms,
     pub(crate) zones: ZoneMap,
-    /// Whether each node knows only some members. In that case the run does not wait until all nodes know about joins, leaves and failures.
+    /// Whether each node knows only some members.
+    /// In that case the run does not wait until all nodes know about joins, leaves and failures.
     pub(crate) has_partial_views: bool,
 }
 
 impl GroundTruth {
-    /// Creates the truth about `residents` nodes of the boot and `newcomers` that join later. `initial_versions` has the last initial write
-    /// of each node. Initial writes do not count. Other writes count if their scheduled time is in the measured phase.
+    /// Creates the truth about `residents` nodes of the boot and `newcomers` that join later. `initial_versions` has
+    /// the last initial write of each node. Initial writes do not count. Other writes count if their scheduled time
+    /// is in the measured phase.
     pub(crate) fn new(
         residents: usize,
         newcomers: usize,

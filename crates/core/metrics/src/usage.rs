@@ -1,4 +1,4 @@
-//! Metrics about the load of the machine: their block of `result.json` and their rows of the catalogue.
+//! Metrics about the usage of the machine: their block of `result.json` and their rows of the catalogue.
 
 use rumormill_protocol::Unit::{Bytes, Micros, Seconds, Share};
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,8 @@ pub struct MachineUsage {
     pub wall_seconds: f64,
     /// CPU time of this process, user and system, over all threads.
     pub cpu_seconds: f64,
-    /// CPU time of the threads or programs of real nodes. The coordinator and the time at the barrier of the stepped clock do not count.
+    /// CPU time of the threads or programs of real nodes.
+    /// The coordinator and the time at the barrier of the stepped clock do not count.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub nodes_cpu_seconds: Option<f64>,
     /// CPU use of all processes on these cores. Missing if it cannot be read.
@@ -49,11 +50,13 @@ pub struct MachineUsage {
 impl MachineUsage {
     /// The CPU time of a real node per second, if all nodes together were up for `node_seconds`.
     pub(crate) fn cpu_us_per_node_second(&self, node_seconds: f64) -> Option<f64> {
-        self.nodes_cpu_seconds.filter(|_| node_seconds > 0.0).map(|seconds| seconds * 1e6 / node_seconds)
+        let cpu_seconds = self.nodes_cpu_seconds?;
+        if node_seconds > 0.0 { Some(cpu_seconds * 1e6 / node_seconds) } else { None }
     }
 }
 
-/// A limit of the CPU time of a control group. The kernel throttles the group: it stops all its threads until the end of a period of usually 100 ms.
+/// A limit of the CPU time of a control group.
+/// The kernel throttles the group: it stops all its threads until the end of a period of usually 100 ms.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct CpuQuota {
@@ -68,21 +71,31 @@ pub struct CpuQuota {
 const ROW: MetricGroup = MetricGroup::new(Family::Machine, Basis::Facts, Cases::None);
 
 /// The row of `scheduler_lag_us`.
-#[rustfmt::skip]
-pub const SCHEDULER_LAG: Percentiles = MetricGroup { family: Family::Scheduler, ..ROW }.times(field!(scheduler_lag_us), "lag", "Nodes woken late by", Exported, Full).with_histogram();
+pub const SCHEDULER_LAG: Percentiles = MetricGroup { family: Family::Scheduler, ..ROW }
+    .named("lag", "Nodes woken late by")
+    .times(field!(scheduler_lag_us), Exported, Full)
+    .with_histogram();
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
 pub(crate) fn section(variants: &[VariantResult]) -> Section {
     let shares_stores = variants.iter().any(|variant| variant.shortcuts.contains(&Shortcut::SharedStores));
-    let cpu_label = if shares_stores { "CPU per node and second (shared stores)" } else { "CPU per node and second" };
+    let cpu_label =
+        if shares_stores { "CPU per node and second (shared stores)" } else { "CPU per node and second" };
     Section::new("This machine")
-        .with(ROW.one(field!(cpu_us_per_node_per_second), "cpu-per-node", cpu_label, Micros, Lower, Subject))
+        .with(ROW.named("cpu-per-node", cpu_label)
+            .one(field!(cpu_us_per_node_per_second), Micros, Lower, Subject))
         .with(SCHEDULER_LAG)
-        .with(ROW.one(field!(measured_seconds), "measured", "Measured", Seconds, Neither, Full))
-        .with(ROW.one(field!(@ [wall_seconds], |variant| variant.load.wall_seconds), "wall", "Measured, on the wall clock", Seconds, Neither, Full))
-        .with(ROW.one(field!(@ [cpu_seconds], |variant| variant.load.cpu_seconds), "cpu", "CPU time", Seconds, Lower, Compared))
-        .with(ROW.one(field!(@ [machine_busy_share], |variant| variant.load.machine_busy_share), "busy", "Cores busy", Share, Neither, Full))
-        .with(ROW.one(field!(@ [foreign_share], |variant| variant.load.foreign_share), "foreign", "Cores busy with other programs", Share, Neither, Full))
-        .with(ROW.one(field!(@ [peak_rss_bytes], |variant| variant.load.peak_rss_bytes), "memory", "Peak memory", Bytes, Lower, Compared))
+        .with(ROW.named("measured", "Measured")
+            .one(field!(measured_seconds), Seconds, Neither, Full))
+        .with(ROW.named("wall", "Measured, on the wall clock")
+            .one(field!(@ [wall_seconds], |variant| variant.load.wall_seconds), Seconds, Neither, Full))
+        .with(ROW.named("cpu", "CPU time")
+            .one(field!(@ [cpu_seconds], |variant| variant.load.cpu_seconds), Seconds, Lower, Compared))
+        .with(ROW.named("busy", "Cores busy")
+            .one(field!(@ [machine_busy_share], |variant| variant.load.machine_busy_share), Share, Neither, Full))
+        .with(ROW.named("foreign", "Cores busy with other programs")
+            .one(field!(@ [foreign_share], |variant| variant.load.foreign_share), Share, Neither, Full))
+        .with(ROW.named("memory", "Peak memory")
+            .one(field!(@ [peak_rss_bytes], |variant| variant.load.peak_rss_bytes), Bytes, Lower, Compared))
 }

@@ -52,18 +52,39 @@ const ROW: MetricGroup = MetricGroup::new(Family::Utilization, Basis::Bytes, Cas
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
+    let cpu_drops = field!(@ [utilization dropped_by_cpu], |variant| variant.utilization.cpu_drops());
+    let packet_rate =
+        field!(@ [utilization packets_per_second_max], |variant| variant.utilization.packet_rate());
     Section::new("The busiest nodes")
-        .with(ROW.one(field!(utilization.uplink?.share), "uplink", "Fullest uplink", Share, Lower, Full))
-        .with(ROW.one(field!(utilization.uplink?.times_mean), "uplink-times-mean", "Fullest uplink, bytes as a multiple of the mean", Plain, Lower, Full))
-        .with(ROW.one(field!(utilization.downlink?.share), "downlink", "Fullest downlink", Share, Lower, Full))
-        .with(ROW.one(field!(utilization.downlink?.times_mean), "downlink-times-mean", "Fullest downlink, bytes as a multiple of the mean", Plain, Lower, Full))
-        .with(ROW.one(field!(utilization.cpu?.share), "node-cpu", "Busiest simulated CPU", Share, Lower, Full))
-        .with(ROW.one(field!(utilization.cpu?.times_mean), "node-cpu-times-mean", "Busiest simulated CPU, as a multiple of the mean", Plain, Lower, Full))
-        .with(ROW.one(field!(@ [utilization dropped_by_cpu], |variant| variant.utilization.cpu.map(|_| variant.utilization.dropped_by_cpu)), "dropped-by-cpu", "Packets dropped by busy CPUs", Count, Lower, Full))
-        .with(ROW.one(field!(@ [utilization packets_per_second_max], |variant| Some(variant.utilization.packets_per_second_max).filter(|packets| *packets > 0.0)), "packets-node-max", "Packets sent and received per second, busiest node", Plain, Lower, Full))
+        .with(ROW.named("uplink", "Fullest uplink")
+            .one(field!(utilization.uplink?.share), Share, Lower, Full))
+        .with(ROW.named("uplink-times-mean", "Fullest uplink, bytes as a multiple of the mean")
+            .one(field!(utilization.uplink?.times_mean), Plain, Lower, Full))
+        .with(ROW.named("downlink", "Fullest downlink")
+            .one(field!(utilization.downlink?.share), Share, Lower, Full))
+        .with(ROW.named("downlink-times-mean", "Fullest downlink, bytes as a multiple of the mean")
+            .one(field!(utilization.downlink?.times_mean), Plain, Lower, Full))
+        .with(ROW.named("node-cpu", "Busiest simulated CPU")
+            .one(field!(utilization.cpu?.share), Share, Lower, Full))
+        .with(ROW.named("node-cpu-times-mean", "Busiest simulated CPU, as a multiple of the mean")
+            .one(field!(utilization.cpu?.times_mean), Plain, Lower, Full))
+        .with(ROW.named("dropped-by-cpu", "Packets dropped by busy CPUs")
+            .one(cpu_drops, Count, Lower, Full))
+        .with(ROW.named("packets-node-max", "Packets sent and received per second, busiest node")
+            .one(packet_rate, Plain, Lower, Full))
 }
 
 impl Utilization {
+    /// The packets that busy CPUs dropped. `None` without simulated CPUs.
+    fn cpu_drops(&self) -> Option<u64> {
+        self.cpu.is_some().then_some(self.dropped_by_cpu)
+    }
+
+    /// The packets per second of the busiest node. `None` without packets.
+    fn packet_rate(&self) -> Option<f64> {
+        (self.packets_per_second_max > 0.0).then_some(self.packets_per_second_max)
+    }
+
     /// Warns if simulated nodes had too little CPU time, or if they would have needed some.
     pub(crate) fn judge_simulation(&self, verdict: &mut Verdict) {
         if self.dropped_by_cpu > 0 {

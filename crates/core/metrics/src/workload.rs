@@ -27,8 +27,8 @@ pub struct WorkloadResult {
     /// The number of nodes that may write. Missing if all may.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writers: Option<u64>,
-    /// Bytes of a node's own values in its store, as a mean over the live nodes and the phase. Missing if nodes start without a state, or
-    /// do not show it.
+    /// Bytes of a node's own values in its store, as a mean over the live nodes and the phase.
+    /// Missing if nodes start without a state, or do not show it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state_bytes_per_node: Option<f64>,
     /// Writes and deletes that nodes made, per live node and second. Nodes that never write count too.
@@ -36,8 +36,8 @@ pub struct WorkloadResult {
     /// Mean size of the written values, in bytes. Missing without writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write_bytes: Option<f64>,
-    /// Share of the state's bytes that get a new value in one second, from 0 to 1. A key counts once in each second. Missing without a
-    /// state.
+    /// Share of the state's bytes that get a new value in one second, from 0 to 1.
+    /// A key counts once in each second. Missing without a state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub changed_share_per_second: Option<f64>,
 }
@@ -46,14 +46,19 @@ const ROW: MetricGroup = MetricGroup::new(Family::Workload, Basis::Facts, Cases:
 
 /// The row of `workload.changed_share_per_second`.
 #[rustfmt::skip]
-pub const CHANGED: MetricSpec = ROW.one(field!(workload?.changed_share_per_second), "state-changes", "State that changes in one second", Share, Neither, Listed);
+pub const CHANGED: MetricSpec = ROW
+    .named("state-changes", "State that changes in one second")
+    .one(field!(workload?.changed_share_per_second), Share, Neither, Listed);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Workload")
-        .with(ROW.one(field!(workload?.state_bytes_per_node), "state", "State of a node (its own values), mean", Bytes, Neither, Full))
-        .with(ROW.one(field!(workload?.writes_per_node_per_second), "node-writes", "Writes per node and second", Plain, Neither, Full))
-        .with(ROW.one(field!(workload?.write_bytes), "write-size", "Size of a written value, mean", Bytes, Neither, Full))
+        .with(ROW.named("state", "State of a node (its own values), mean")
+            .one(field!(workload?.state_bytes_per_node), Bytes, Neither, Full))
+        .with(ROW.named("node-writes", "Writes per node and second")
+            .one(field!(workload?.writes_per_node_per_second), Plain, Neither, Full))
+        .with(ROW.named("write-size", "Size of a written value, mean")
+            .one(field!(workload?.write_bytes), Bytes, Neither, Full))
         .with(CHANGED)
 }

@@ -165,7 +165,8 @@ impl Tally {
         if version > 0 {
             tally.writes_hash += mix(!salt ^ version);
         }
-        // A version alone does not prove the last write. A higher one belongs to a write of the protocol, which may have replaced it.
+        // A version alone does not prove the last write. A higher version belongs to a write of the protocol, which
+        // may have replaced the last write.
         if role
             .last_write
             .is_some_and(|last| version > last || log.iter().any(|entry| entry.dot.counter == last))
@@ -243,7 +244,8 @@ impl HashedBoot {
     }
 }
 
-/// A deleted key equals a key that was never written. But the delete of a shared key counts, because it hides values of other writers.
+/// A deleted key equals a key that was never written. But the delete of a shared key counts, because it hides
+/// values of other writers.
 fn is_content(entry: &Entry) -> bool {
     !entry.key.is_empty() && (!entry.tag.deletes() || is_shared(&entry.key))
 }

@@ -47,7 +47,7 @@ pub enum CloseReason {
 /// until it returns `None`. It calls [`handle_timeout`](Self::handle_timeout) at
 /// [`poll_timeout`](Self::poll_timeout) or later.
 ///
-/// # What the protocol hears
+/// # Events for the protocol
 /// The protocol gets `Up` once for each connection that is kept, and `Down` once when it ends. It gets
 /// `DialFailed` once for each failed dial without a connection. If two nodes dial each other at the same
 /// time, both keep the connection of the node with the lower ID. One of them may then get `Up`, `Down`, `Up`.
@@ -182,8 +182,8 @@ impl<K: Copy + Eq, M> Links<K, M> {
             self.dropped += 1;
             return;
         };
-        let gave_way = peer.waiting.push(bytes, message, messages_max, bytes_max);
-        self.dropped += gave_way;
+        let dropped_count = peer.waiting.push(bytes, message, messages_max, bytes_max);
+        self.dropped += dropped_count;
         self.request_dial(now, id);
     }
 
@@ -377,11 +377,11 @@ impl<K: Copy + Eq, M> Links<K, M> {
 
     /// Whether the existing connection is kept instead of a new one from `dialler`. Both ends know who
     /// dialled, so both come to the same decision.
-    fn outlasts(&self, now: Time, standing: &Up<K>, dialler: NodeId) -> bool {
+    fn outlasts(&self, now: Time, existing: &Up<K>, dialler: NodeId) -> bool {
         // No dial takes this long. So the dialler had lost the existing connection before it started the new
         // one.
-        let stale = now - standing.since > 2 * self.config.dial_timeout;
-        !stale && standing.dialler < dialler
+        let stale = now - existing.since > 2 * self.config.dial_timeout;
+        !stale && existing.dialler < dialler
     }
 
     /// Closes the least recently used connections if there are too many. Connections that the protocol
@@ -393,8 +393,11 @@ impl<K: Copy + Eq, M> Links<K, M> {
             let (count, oldest) = unpinned.fold((0, None), |(count, oldest): (usize, Option<_>), next| {
                 (count + 1, Some(oldest.map_or(next, |oldest| next.min(oldest))))
             });
-            let Some((used, id)) = oldest.filter(|_| count > self.config.unpinned) else { return };
-            let settled = used + self.config.settled;
+            if count <= self.config.unpinned {
+                return;
+            }
+            let Some((used_at, id)) = oldest else { return };
+            let settled = used_at + self.config.settled;
             if settled > now {
                 self.wake_by(settled);
                 return;
@@ -469,7 +472,10 @@ impl<K: Copy + Eq, M> Peer<K, M> {
     }
 
     fn lingers_until(&self, config: &LinkConfig) -> Option<Time> {
-        let up = self.up.as_ref().filter(|_| !self.is_pinned)?;
+        if self.is_pinned {
+            return None;
+        }
+        let up = self.up.as_ref()?;
         Some(up.used_at + config.linger)
     }
 }

@@ -42,8 +42,8 @@ pub struct NetworkConfig {
     /// Maximum rate of a sender in bits per second, at least 1. Headers count. The queue has room for the
     /// packets of one second, and at least for 256 KiB. Further packets are never sent.
     pub rate_bits_per_second: Option<u64>,
-    /// Maximum rate of a receiver in bits per second. Its queue has the same size as that of a sender. Further packets are lost. Only a
-    /// simulation has it.
+    /// Maximum rate of a receiver in bits per second. Its queue has the same size as that of a sender. Further
+    /// packets are lost. Only a simulation has it.
     pub down_bits_per_second: Option<u64>,
     /// The CPU time that a node needs to send a packet, or to receive one. Only a simulation has it.
     pub cpu_per_packet: Duration,

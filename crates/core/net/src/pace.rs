@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub struct Pace(NonZeroU32);
 
 impl Pace {
-    const RIGHT: Self = Self(NonZeroU32::new(1_000_000).expect("not zero"));
+    const NORMAL: Self = Self(NonZeroU32::new(1_000_000).expect("not zero"));
 
     /// Converts a factor, where 1.0 is the correct speed. Values below one millionth become one millionth.
     pub fn from_share(share: f64) -> Self {
@@ -20,7 +20,7 @@ impl Pace {
 /// runs are repeatable.
 #[derive(Clone, Copy, Debug)]
 pub struct NodeClock {
-    /// The time of the last change of speed. `since` is the time of the run, and `own` that of this clock.
+    /// The time of the last change of speed. `since` is the time of the run, and `local_time` that of this clock.
     since: Time,
     local_time: Time,
     pace: Pace,
@@ -29,7 +29,7 @@ pub struct NodeClock {
 impl Default for NodeClock {
     /// A clock with the correct speed.
     fn default() -> Self {
-        Self { since: Time::ZERO, local_time: Time::ZERO, pace: Pace::RIGHT }
+        Self { since: Time::ZERO, local_time: Time::ZERO, pace: Pace::NORMAL }
     }
 }
 
@@ -41,23 +41,22 @@ impl NodeClock {
 
     /// The time of this clock at the run's time `now`, which must not be before the last change of speed.
     pub fn read(&self, now: Time) -> Time {
-        if self.pace == Pace::RIGHT {
+        if self.pace == Pace::NORMAL {
             return self.local_time + (now - self.since);
         }
         let passed = u128::from(now.nanos().saturating_sub(self.since.nanos()));
-        let local_passed = passed * u128::from(self.pace.0.get()) / u128::from(Pace::RIGHT.0.get());
+        let local_passed = passed * u128::from(self.pace.0.get()) / u128::from(Pace::NORMAL.0.get());
         Time(self.local_time.nanos().saturating_add(u64::try_from(local_passed).unwrap_or(u64::MAX)))
     }
 
-    /// Converts a time of this node's clock to the time of the run. The result is never before the last change of the clock's
-    /// speed.
+    /// Converts a time of this clock to the time of the run. The result is never before the last change of speed.
     pub fn when(&self, local_time: Time) -> Time {
         let left = local_time - self.local_time;
-        if self.pace == Pace::RIGHT {
+        if self.pace == Pace::NORMAL {
             return self.since + left;
         }
         let passed =
-            (left.as_nanos() * u128::from(Pace::RIGHT.0.get())).div_ceil(u128::from(self.pace.0.get()));
+            (left.as_nanos() * u128::from(Pace::NORMAL.0.get())).div_ceil(u128::from(self.pace.0.get()));
         Time(self.since.nanos().saturating_add(u64::try_from(passed).unwrap_or(u64::MAX)))
     }
 }

@@ -214,7 +214,7 @@ impl QuicNode {
                 if let Some(transmit) = quic.poll_transmit(instant, 1, buf) {
                     let after = quic.stats().frame_tx;
                     let message_bytes = match has_messages(&before, &after) {
-                        true => unsent.leave(transmit.size, &mut self.traffic_counters),
+                        true => unsent.count_packet(transmit.size, &mut self.traffic_counters),
                         false => 0,
                     };
                     let class = Class::from_frames(state, &before, &after);

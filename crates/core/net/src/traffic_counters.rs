@@ -21,8 +21,9 @@ pub struct TrafficCounters {
     pub quic_bytes: u64,
     /// Packets sent.
     pub packets: u64,
-    /// Packets that the node gave to its uplink, and their bytes without UDP and IP headers. If the uplink has a rate limit, some of them
-    /// still wait or found no room. They do not count in `packets` and `quic_bytes`, but in all parts of these counts. 0 if no uplink counts.
+    /// Packets that the node gave to its uplink, and their bytes without UDP and IP headers. If the uplink has a rate
+    /// limit, some of them still wait or found no room. They do not count in `packets` and `quic_bytes`, but in all
+    /// parts of these counts. 0 if no uplink counts.
     pub offered_packets: u64,
     /// See `offered_packets`.
     pub offered_quic_bytes: u64,
@@ -43,8 +44,8 @@ pub struct TrafficCounters {
     /// Bytes of UDP packets on the wire, with headers. Counted only for external programs, whose messages are
     /// unknown.
     pub udp_wire_bytes: u64,
-    /// Bytes by which packets have shorter headers than [`wire_bytes`](Self::wire_bytes) adds, because only the first fragment of a long
-    /// datagram has a UDP header. `quic_bytes` is smaller by the same number.
+    /// Bytes by which packets have shorter headers than [`wire_bytes`](Self::wire_bytes) adds, because only the first
+    /// fragment of a long datagram has a UDP header. `quic_bytes` is smaller by the same number.
     pub missing_header_bytes: u64,
     /// Whether an external program sent the packets. This is no count, so [`counts`](Self::counts) leaves it
     /// out.
@@ -74,8 +75,8 @@ pub struct TrafficCounters {
     pub copied_quic_bytes: u64,
     /// Packets that the operating system refused to send. They are lost, and do not count in `packets`.
     pub send_refused: u64,
-    /// Packets that crossed the kernel together with an earlier one (segmentation offload). They count in `packets`, but the kernel counts
-    /// neither them nor their headers.
+    /// Packets that crossed the kernel together with an earlier one (segmentation offload). They count in `packets`,
+    /// but the kernel counts neither them nor their headers.
     pub offloaded_packets: u64,
     /// Packets from addresses outside the cluster. They count nowhere else.
     pub foreign_packets: u64,
@@ -134,7 +135,8 @@ macro_rules! parts {
         )
     };
     ($traffic_counters:expr, $($single:ident),+) => {{
-        let TrafficCounters { messages, compressed, counters, wire_bytes_to_zones, is_external: _, $($single),+ } = $traffic_counters;
+        let TrafficCounters { messages, compressed, counters, wire_bytes_to_zones, is_external: _, $($single),+ } =
+            $traffic_counters;
         ([messages, compressed], [$($single),+], counters, wire_bytes_to_zones)
     }};
 }
@@ -169,7 +171,8 @@ impl TrafficCounters {
         self.counters[counter as usize]
     }
 
-    /// The traffic counters with all parts reduced to what has left the uplink. Packets that wait or found no room have the usual mix of parts.
+    /// The counters, scaled down to the traffic that has left the uplink. Assumes that queued and dropped packets
+    /// have the same mix of categories as all other packets.
     #[must_use]
     pub fn departed(&self) -> Self {
         let mut departed = self.clone();
@@ -236,9 +239,9 @@ impl TrafficCounters {
     /// The counts since `earlier`, which is a copy of these counters.
     #[must_use]
     pub fn since(&self, earlier: &Self) -> Self {
-        let mut gone = self.clone();
-        gone.combine(earlier, u64::saturating_sub);
-        gone
+        let mut difference = self.clone();
+        difference.combine(earlier, u64::saturating_sub);
+        difference
     }
 
     /// Adds other counters to these.

@@ -7,8 +7,8 @@ use crate::{TrafficCounters, transport::DATAGRAM_BUFFER_BYTES};
 /// Size of a packet without frames: flags, connection ID, packet number and authentication tag.
 const PACKET_OVERHEAD_BYTES: usize = 1 + 8 + 1 + 16;
 
-/// The messages of a connection that have not left yet. QUIC decides when they leave, and in which packets. So their bytes count with the
-/// packets that have room for them.
+/// The messages of a connection that have not left yet. QUIC decides when they leave, and in which packets. So their
+/// bytes count with the packets that have room for them.
 #[derive(Debug, Default)]
 pub(crate) struct Unsent {
     /// The cause of each datagram, and its remaining bytes.
@@ -39,7 +39,11 @@ impl Unsent {
     }
 
     /// Counts the messages in a packet of this size. Returns their bytes.
-    pub(crate) fn leave(&mut self, packet_bytes: usize, traffic_counters: &mut TrafficCounters) -> usize {
+    pub(crate) fn count_packet(
+        &mut self,
+        packet_bytes: usize,
+        traffic_counters: &mut TrafficCounters,
+    ) -> usize {
         let room = packet_bytes.saturating_sub(PACKET_OVERHEAD_BYTES);
         let datagrams = fill(&mut self.datagrams, room, traffic_counters);
         self.datagram_bytes -= datagrams;
@@ -76,13 +80,13 @@ mod tests {
         let mut traffic_counters = TrafficCounters::default();
         unsent.push(Cause::Delta, 2_000);
         unsent.push_datagram(Cause::Probe, 40);
-        assert_eq!(unsent.leave(1_200, &mut traffic_counters), 1_174);
+        assert_eq!(unsent.count_packet(1_200, &mut traffic_counters), 1_174);
         assert_eq!(
             [Cause::Probe, Cause::Delta].map(|cause| traffic_counters.compressed[cause.index()]),
             [40, 1_134]
         );
-        assert_eq!(unsent.leave(1_000, &mut traffic_counters), 2_000 - 1_134);
-        assert_eq!(unsent.leave(1_000, &mut traffic_counters), 0, "a retransmission is overhead");
+        assert_eq!(unsent.count_packet(1_000, &mut traffic_counters), 2_000 - 1_134);
+        assert_eq!(unsent.count_packet(1_000, &mut traffic_counters), 0, "a retransmission is overhead");
         assert_eq!(traffic_counters.compressed.iter().sum::<u64>(), 2_040);
     }
 
@@ -91,7 +95,7 @@ mod tests {
         let mut unsent = Unsent::default();
         let mut traffic_counters = TrafficCounters::default();
         (0..100).for_each(|_| unsent.push_datagram(Cause::Probe, 1_000));
-        while unsent.leave(1_200, &mut traffic_counters) > 0 {}
+        while unsent.count_packet(1_200, &mut traffic_counters) > 0 {}
         // Datagrams are dropped when more than 16 KiB wait, before the next one is added.
         assert_eq!(traffic_counters.compressed[Cause::Probe.index()], 17_000);
     }

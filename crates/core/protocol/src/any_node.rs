@@ -47,8 +47,8 @@ impl fmt::Debug for dyn AnyMessage {
     }
 }
 
-/// A node of any protocol. Hosts use this trait, so they are compiled only once for all protocols. The methods correspond to those of
-/// [`Protocol`].
+/// A node of any protocol. Hosts use this trait, so they are compiled only once for all protocols.
+/// The methods correspond to those of [`Protocol`].
 pub trait AnyNode: Send {
     /// Handles a message of the same protocol.
     fn handle_message(&mut self, now: Time, from: NodeId, message: BoxedMessage);
@@ -129,7 +129,7 @@ impl<P: Protocol + Send + 'static> AnyProtocol for Configured<P> {
     }
 }
 
-/// A node whose messages have no type outside.
+/// Wraps a node of the protocol `P`, and boxes its messages.
 struct Typed<P>(P);
 
 impl<P: Protocol + Send> AnyNode for Typed<P> {

@@ -18,8 +18,8 @@ pub struct NodeSetup {
     pub cluster: ClusterShape,
 }
 
-/// The methods of [`ProtocolSpec`] without its types. [`spec`] implements this trait for each protocol. Implement it yourself only if a
-/// protocol is not known before the program runs.
+/// The methods of [`ProtocolSpec`] without its types. [`spec`] implements this trait for each protocol.
+/// Implement it yourself only if a protocol is not known before the program runs.
 pub trait AnySpec: Send + Sync {
     /// See [`ProtocolSpec::NAME`].
     fn name(&self) -> &'static str;

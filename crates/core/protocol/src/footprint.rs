@@ -29,8 +29,8 @@ pub struct Footprint {
 pub struct PacketRates {
     /// Packets that the node sends per second without writes.
     pub idle_packets_per_second: f64,
-    /// Packets that the node sends for each write in the cluster, without the further packets of a long value. 0 if full state or digests
-    /// carry the writes.
+    /// Packets that the node sends for each write in the cluster, without the further packets of a long value.
+    /// 0 if full state or digests carry the writes.
     pub packets_per_write: f64,
     /// The greatest rate of these packets. At higher rates, writes share packets.
     pub write_packets_per_second_max: f64,

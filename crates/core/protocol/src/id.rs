@@ -24,7 +24,7 @@ impl NodeId {
         let mut id = [0; WIRE_ID_BYTES];
         id[..4].copy_from_slice(&scatter(self.0).to_le_bytes());
         id[4..12].copy_from_slice(&mix(u64::from(self.0)).to_le_bytes());
-        id[12..].copy_from_slice(&mix(u64::from(self.0) ^ TAIL).to_le_bytes()[..4]);
+        id[12..].copy_from_slice(&mix(u64::from(self.0) ^ TAIL_SALT).to_le_bytes()[..4]);
         id
     }
 
@@ -55,8 +55,8 @@ impl fmt::Display for NodeId {
     }
 }
 
-const RANK: u64 = 0x1ead_e41e_ade4_1ead;
-const TAIL: u64 = 0xa5a5_5a5a_0f0f_f0f0;
+const RANK_SALT: u64 = 0x1ead_e41e_ade4_1ead;
+const TAIL_SALT: u64 = 0xa5a5_5a5a_0f0f_f0f0;
 const ODD: u32 = 0x9e37_79b1;
 /// The inverse of [`ODD`] modulo 2³².
 const ODD_INVERSE: u32 = inverse(ODD);
@@ -65,6 +65,7 @@ const ODD_INVERSE: u32 = inverse(ODD);
 const fn inverse(odd: u32) -> u32 {
     let mut guess = odd;
     let mut step = 0;
+    // The first guess has 3 correct bits, and each step doubles their number.
     while step < 5 {
         guess = guess.wrapping_mul(2u32.wrapping_sub(odd.wrapping_mul(guess)));
         step += 1;
@@ -94,7 +95,7 @@ pub const fn mix(word: u64) -> u64 {
 /// The priority of a node in elections. The node with the lowest value should lead. The value looks random,
 /// so it does not favour low node numbers.
 pub const fn rank(node: NodeId) -> u64 {
-    mix(node.0 as u64 ^ RANK)
+    mix(node.0 as u64 ^ RANK_SALT)
 }
 
 #[cfg(test)]

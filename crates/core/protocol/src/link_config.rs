@@ -6,11 +6,12 @@ use crate::{MAX_MESSAGE_BYTES, mix};
 /// 10,000 nodes with 1 KB each.
 pub const BACKLOG_BYTES: usize = 16 << 20;
 
-/// How long a node that contacts random members keeps an idle connection. Without writes, two nodes exchange messages only when one of
-/// them probes the other.
+/// How long a node that contacts random members keeps an idle connection.
+/// Without writes, two nodes exchange messages only when one of them probes the other.
 const CACHED_FOR: Duration = Duration::from_secs(600);
 
-/// Number of connections that a node dials at the same time if it contacts random members. With packet loss, each can take seconds.
+/// Number of connections that a node dials at the same time if it contacts random members.
+/// With packet loss, each can take seconds.
 const DIALS_TO_ANYBODY: usize = 32;
 
 /// Limits and times of the connection policy.
@@ -45,8 +46,9 @@ pub struct LinkConfig {
     /// Maximum number of peers with a connection, a dial or waiting messages. Beyond it, dials fail and
     /// messages are dropped.
     pub peers: usize,
-    /// The longest time that a QUIC peer may delay an acknowledgement, from 1 to 25 ms. A sender waits this long before it repeats a lost
-    /// packet. A shorter time repairs losses sooner, and needs more packets with only an acknowledgement.
+    /// The longest time that a QUIC peer may delay an acknowledgement, from 1 to 25 ms. A sender waits this long
+    /// before it repeats a lost packet. A shorter time repairs losses sooner, and needs more packets
+    /// with only an acknowledgement.
     pub ack_delay: Duration,
 }
 
@@ -83,8 +85,8 @@ impl LinkConfig {
         Self { linger: defaults.linger.max(2 * pause), ..defaults }
     }
 
-    /// Limits for a node that contacts random members of a cluster of `nodes` nodes. Nearly every message goes to a different peer. So the
-    /// node keeps as many idle connections as memory allows, and dials more at the same time.
+    /// Limits for a node that contacts random members of a cluster of `nodes` nodes. Nearly every message goes
+    /// to a different peer. So the node keeps as many idle connections as memory allows, and dials more at the same time.
     pub fn to_anybody(nodes: usize) -> Self {
         let defaults = Self::default();
         let unpinned = connections_kept(nodes);
@@ -116,13 +118,14 @@ impl LinkConfig {
             .back_off_min
             .saturating_mul(1u32.checked_shl(failures).unwrap_or(u32::MAX))
             .min(self.back_off_max);
-        let chance = mix(mix(pair) ^ u64::from(failures)) as f64 / u64::MAX as f64;
-        wait.mul_f64(0.5 + chance)
+        let jitter = mix(mix(pair) ^ u64::from(failures)) as f64 / u64::MAX as f64;
+        wait.mul_f64(0.5 + jitter)
     }
 }
 
-/// Limits for the idle connections of nodes that contact random members: for the whole cluster, and per node.
+/// The budget of idle connection ends in a whole cluster whose nodes contact random members.
 const CACHED_ENDS: usize = 1 << 18;
+/// Maximum number of idle connections of one such node.
 const CACHED_MAX: usize = 256;
 
 /// The number of idle connections that a node keeps if it contacts random members, by cluster size.

@@ -53,7 +53,7 @@ const BYTES: &[Suffix] = &[
     Suffix::times("GiB", 1_073_741_824.0),
 ];
 
-/// In lower case.
+/// The units of bits, in lower case.
 const BITS: &[Suffix] = &[
     Suffix::decimal("bit", 0),
     Suffix::decimal("kbit", 3),
@@ -134,7 +134,8 @@ fn with_matching_suffix(text: &str, suffixes: &[Suffix], matches: fn(&str, &str)
     let number: f64 = strip_thousands_separators(digits)?.parse().ok()?;
     // The parser rounds only once, so 0.7 % is the same number as 0.007. A multiplication would round twice.
     let scaled: f64 = format!("{number}e{}", suffix.exponent).parse().ok()?;
-    Some(scaled * suffix.factor).filter(|value| value.is_finite())
+    let value = scaled * suffix.factor;
+    if value.is_finite() { Some(value) } else { None }
 }
 
 /// Removes the commas between thousands. `None` if a comma stands elsewhere, as in `1,5`, `0,500` or `100,1000`.

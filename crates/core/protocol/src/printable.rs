@@ -5,32 +5,32 @@ use std::fmt::Write;
 /// Replaces control characters and invisible characters by escapes as in JSON, such as `\u001b`. The text stays on one
 /// line.
 pub fn printable(text: &str) -> String {
-    let mut shown = String::with_capacity(text.len());
+    let mut escaped = String::with_capacity(text.len());
     for character in text.chars() {
         match character {
-            '\n' => shown += "\\n",
-            '\r' => shown += "\\r",
-            '\t' => shown += "\\t",
+            '\n' => escaped += "\\n",
+            '\r' => escaped += "\\r",
+            '\t' => escaped += "\\t",
             hidden if is_hidden(hidden) => {
                 for unit in hidden.encode_utf16(&mut [0; 2]) {
-                    write!(shown, "\\u{unit:04x}").expect("writing to a string cannot fail");
+                    write!(escaped, "\\u{unit:04x}").expect("writing to a string cannot fail");
                 }
             }
-            plain => shown.push(plain),
+            plain => escaped.push(plain),
         }
     }
-    shown
+    escaped
 }
 
 /// Like [`printable`], but keeps line breaks and tabs. JSON text keeps its meaning.
 pub fn printable_lines(text: &str) -> String {
-    let mut shown = String::with_capacity(text.len());
+    let mut escaped = String::with_capacity(text.len());
     for part in text.split_inclusive(['\n', '\t']) {
         let line = part.trim_end_matches(['\n', '\t']);
-        shown += &printable(line);
-        shown += &part[line.len()..];
+        escaped += &printable(line);
+        escaped += &part[line.len()..];
     }
-    shown
+    escaped
 }
 
 /// Whether a character controls a terminal, changes the direction of the text, or has no width.
@@ -50,17 +50,17 @@ mod tests {
     #[test]
     fn control_characters_are_escaped() {
         let host = "rack-7\u{1b}]0;owned\u{7}\r\n\u{202e}it's \"Zürich\"\u{9b}2J\u{e0041}";
-        let shown = "rack-7\\u001b]0;owned\\u0007\\r\\n\\u202eit's \"Zürich\"\\u009b2J\\udb40\\udc41";
-        assert_eq!(printable(host), shown);
-        assert_eq!(printable(shown), shown);
+        let escaped = "rack-7\\u001b]0;owned\\u0007\\r\\n\\u202eit's \"Zürich\"\\u009b2J\\udb40\\udc41";
+        assert_eq!(printable(host), escaped);
+        assert_eq!(printable(escaped), escaped);
     }
 
     #[test]
     fn json_keeps_its_meaning_and_its_lines() {
         let json = "{\n\t\"name\": \"a\u{9b}2J\u{e0041}\u{7f}\"\n}\n\n";
         let read = |text: &str| serde_json::from_str::<serde_json::Value>(text).expect("valid JSON");
-        let shown = printable_lines(json);
-        assert_eq!(read(&shown), read(json));
-        assert!(shown.starts_with("{\n\t\"name\"") && shown.ends_with("\"\n}\n\n"), "{shown}");
+        let escaped = printable_lines(json);
+        assert_eq!(read(&escaped), read(json));
+        assert!(escaped.starts_with("{\n\t\"name\"") && escaped.ends_with("\"\n}\n\n"), "{escaped}");
     }
 }

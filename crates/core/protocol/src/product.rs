@@ -11,8 +11,8 @@ pub struct Product {
     pub title: &'static str,
     /// A sentence about the nodes that gossip, if not all nodes of the product do.
     pub note: &'static str,
-    /// The parts of the product that the model lacks, and that can change an answer. Each result names them in one line, so they are few
-    /// words that continue [`omissions`](Self::omissions).
+    /// The parts of the product that the model lacks, and that can change an answer.
+    /// Each result names them in one line, so they are few words that continue [`omissions`](Self::omissions).
     pub leaves_out: &'static str,
     /// The versions and roles for which the simulated bytes hold. These few words also continue [`omissions`](Self::omissions).
     pub bytes_hold_for: &'static str,
@@ -59,8 +59,8 @@ pub enum FileFormat {
 pub struct ProductKey {
     /// Name of the setting in `[node]`.
     pub setting: &'static str,
-    /// Path in the configuration file, such as `gossip_lan.probe_interval`. Names of options begin with `-`, and those of environment
-    /// variables have only capitals.
+    /// Path in the configuration file, such as `gossip_lan.probe_interval`. Names of options begin with `-`,
+    /// and those of environment variables have only capitals.
     pub path: &'static str,
     /// The only preset to which the key applies. `None` if it applies to all.
     pub preset: Option<&'static str>,

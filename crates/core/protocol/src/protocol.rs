@@ -61,8 +61,9 @@ pub trait Protocol: Sized {
     /// Called when the process of the node stands still, and when it continues.
     fn handle_paused(&mut self, _now: Time, _paused: bool) {}
 
-    /// Asked before a message leaves the node's queue for a connection, and is written to it. With `false`, the message is dropped.
-    /// `waited` is its time in the queue. Only [`Transport::Streams`] has such queues.
+    /// Asked before a message leaves the node's queue for a connection, and is written to it.
+    /// With `false`, the message is dropped. `waited` is its time in the queue.
+    /// Only [`Transport::Streams`] has such queues.
     fn still_sends(&self, _to: NodeId, _message: &Self::Message, _waited: Duration) -> bool {
         true
     }
@@ -89,14 +90,14 @@ pub trait Protocol: Sized {
 
 /// Drives nodes that keep their own time. The simulator lets them run before each of its events.
 pub trait ExternalDriver: Send + Sync {
-    /// Lets the nodes run until `end`, or until the first time at which one of them has an output. Adds these nodes to `woken`, and returns
-    /// the time.
+    /// Lets the nodes run until `end`, or until the first time at which one of them has an output.
+    /// Adds these nodes to `woken`, and returns the time.
     fn run_until(&self, end: Time, woken: &mut Vec<NodeId>) -> Time;
 
     /// Why the nodes cannot continue. `None` while they can.
     fn failure(&self) -> Option<DriverFailure>;
 
-    /// The things that the nodes do not report.
+    /// The kinds of data that the nodes do not report.
     fn unreported(&self) -> Vec<Unreported>;
 
     /// Whether the nodes report writes that disappear ([`Event::Lost`](crate::Event::Lost)).

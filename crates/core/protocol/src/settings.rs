@@ -290,7 +290,8 @@ pub struct Contradiction {
 /// Properties of a protocol that the measurement needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ProtocolTraits {
-    /// Interval between two liveness checks of a node, such as probes or heartbeats. Without such checks, the interval of its gossip.
+    /// Interval between two liveness checks of a node, such as probes or heartbeats.
+    /// Without such checks, the interval of its gossip.
     pub period: Duration,
     /// Timeout of a direct probe. `None` without probes.
     pub probe_timeout: Option<Duration>,
@@ -300,8 +301,9 @@ pub struct ProtocolTraits {
     pub election_lease: Option<Duration>,
     /// Whether all writes take the same path through the cluster. Their times are then not independent.
     pub shares_paths: bool,
-    /// How long a new cluster has to run until its failure detector has learned the usual intervals. Zero for a detector with fixed
-    /// timeouts. After a warm boot, the detector must know them from the start ([`WarmBoot::past`](crate::WarmBoot::past)).
+    /// How long a new cluster has to run until its failure detector has learned the usual intervals.
+    /// Zero for a detector with fixed timeouts. After a warm boot, the detector must know them
+    /// from the start ([`WarmBoot::past`](crate::WarmBoot::past)).
     pub learning: Duration,
     /// Whether `learning` is only assumed, because the recipe of a program does not state `fixed_detector`.
     pub learning_is_assumed: bool,
@@ -309,8 +311,8 @@ pub struct ProtocolTraits {
     pub has_partial_view: bool,
     /// Whether a node dials random members that the scenario gives it (`cluster.connections`), instead of finding members itself.
     pub dials_random_members: bool,
-    /// Whether nodes find each other with a discovery service, as those of blockchains do. They start one after the other, and find new
-    /// members while they run.
+    /// Whether nodes find each other with a discovery service, as those of blockchains do.
+    /// They start one after the other, and find new members while they run.
     pub has_discovery: bool,
     /// Whether members contact the seed nodes all the time, and not only when they join.
     pub gossips_with_seeds: bool,
@@ -327,7 +329,8 @@ pub struct ProtocolTraits {
     pub sends_single_writes: bool,
     /// Whether writes are events, which nodes do not store as state. A new cluster then has no writes.
     pub writes_are_events: bool,
-    /// Whether nodes regularly exchange so many earlier writes that these delay later ones. Each step of a load test then needs a new boot.
+    /// Whether nodes regularly exchange so many old writes that new writes are delayed.
+    /// Each step of a load test then needs a new boot.
     pub accumulates_writes: bool,
     /// Whether the writers of a warm boot have the versions of a cluster that has written for `cluster.age`. Equal versions would
     /// compress too well.
@@ -338,20 +341,21 @@ pub struct ProtocolTraits {
     pub shares_stores: bool,
     /// Maximum length of a written value, in bytes. `None` if it is [`MAX_VALUE_BYTES`](crate::MAX_VALUE_BYTES).
     pub write_bytes_max: Option<usize>,
-    /// The cause of this limit, as the end of a sentence such as `memberlist accepts at most 440 in a user event of 512 bytes`. It can
-    /// be empty.
+    /// The cause of this limit. It can be empty.
+    /// It ends a sentence such as `memberlist accepts at most 440 in a user event of 512 bytes`.
     pub write_limit: &'static str,
     /// The treatment of values that are not UTF-8, if nodes carry only text. `None` if they carry any bytes.
     pub text_encoding: Option<TextEncoding>,
-    /// Whether a node that missed a write may never get it. True if nodes do not compare their states, and if nobody knows.
+    /// Whether a node that missed a write may never get it. True without anti-entropy, and if the behaviour is unknown.
     pub may_lose_writes: bool,
     /// The keys that nodes drop on purpose. The comparison of their content leaves these out.
     pub key_expiry: KeyExpiry,
-    /// The longest time from [`Command::Leave`](crate::Command::Leave) to the last message of the goodbye. The node ends 5 s later.
+    /// The longest time from [`Command::Leave`](crate::Command::Leave) to the last message of the goodbye.
+    /// The node ends 5 s later.
     pub leave_time: Duration,
     /// Whether nodes that use [`Transport::Sockets`](crate::Transport::Sockets) find a restarted node at its new address.
     pub follows_moves: bool,
-    /// Things that users do not find while a live member counts as dead, such as `services in DNS`.
+    /// The resources that are unavailable while a live member counts as dead, such as `services in DNS`.
     pub hides: Option<&'static str>,
     /// Name and version of the implementation that the protocol follows, if it simulates one.
     pub follows: Option<&'static str>,

@@ -2,8 +2,8 @@
 
 use crate::{Footprint, IpVersion, LinkConfig, NodeId, Protocol, Settings, Topics};
 
-/// The name of the protocol whose nodes run in another process, in virtual time. Only `--library` adds it. If there are several, their
-/// names begin with it.
+/// The name of the protocol whose nodes run in another process, in virtual time. Only `--library` adds it.
+/// If there are several libraries, this is the prefix of their names.
 pub const LIBRARY: &str = "library";
 
 /// Describes a protocol to the benchmark. All commands and backends learn about a protocol through this trait.

@@ -9,7 +9,8 @@ use crate::{Entry, NodeId, WarmBoot};
 pub struct StoredContent<'a> {
     /// The data of all writers that `logs` does not name. Nodes that share it are compared faster.
     pub boot: Option<&'a Arc<WarmBoot>>,
-    /// Each writer at most once, with its latest write to each key. An entry with an empty key belongs to the protocol, and does not count.
+    /// Each writer at most once, with its latest write to each key.
+    /// An entry with an empty key belongs to the protocol, and does not count.
     pub logs: Vec<(NodeId, Cow<'a, [Entry]>)>,
 }
 

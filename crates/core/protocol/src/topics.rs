@@ -4,13 +4,14 @@ use crate::{Dot, NodeId, NodeSet, mix};
 
 /// The topics of a cluster, and the nodes that subscribe to them.
 ///
-/// Each node subscribes to the same number of topics, which follow from its number and a seed. Groups of nodes can have more or fewer. The
-/// writes of a node belong to all topics in turn, as a node also publishes to topics of others.
+/// Each node subscribes to the same number of topics, which follow from its number and a seed.
+/// Groups of nodes can have more or fewer. The writes of a node belong to all topics in turn,
+/// as a node also publishes to topics of others.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Topics {
     count: u8,
     /// Number of topics of each node.
-    each: u8,
+    topics_per_node: u8,
     seed: u64,
     /// Groups with another number of topics. `None` if there are none.
     groups: Option<Arc<[(NodeSet, u8)]>>,
@@ -25,15 +26,15 @@ impl Topics {
     pub const MAX: usize = 128;
 
     /// A single topic, to which all nodes subscribe.
-    pub const ONE: Self = Self { count: 1, each: 1, seed: 0, groups: None };
+    pub const ONE: Self = Self { count: 1, topics_per_node: 1, seed: 0, groups: None };
 
     /// `count` topics with this share of all nodes as subscribers. A node has at least one topic.
     pub fn new(count: usize, subscribers: f64, seed: u64) -> Self {
         let count = count.clamp(1, Self::MAX) as u8;
-        Self { count, each: share(count, subscribers), seed, groups: None }
+        Self { count, topics_per_node: share(count, subscribers), seed, groups: None }
     }
 
-    /// The same topics, but each of these groups subscribes to its own share of them. A node in several groups has that of the first one.
+    /// Gives each of these groups its own share of the topics. A node in several groups has the share of the first group.
     #[must_use]
     pub fn with_groups(self, groups: impl IntoIterator<Item = (NodeSet, f64)>) -> Self {
         let count = self.count;
@@ -50,14 +51,14 @@ impl Topics {
     /// The number of topics of a node.
     fn count_of(&self, node: NodeId) -> u8 {
         let mut groups = self.groups.iter().flat_map(|groups| groups.iter());
-        groups.find(|(nodes, _)| nodes.contains(node)).map_or(self.each, |(_, own)| *own)
+        groups.find(|(nodes, _)| nodes.contains(node)).map_or(self.topics_per_node, |(_, own)| *own)
     }
 
     /// The topics of a node.
     pub fn node_topics(&self, node: NodeId) -> TopicSet {
         let mut topics = TopicSet::default();
         let mut random = mix(self.seed ^ u64::from(node.0));
-        // Few draws find the topics of a small set, and those that are missing in a large one.
+        // For a large set, drawing the missing topics takes fewer draws.
         let topic_count = self.count_of(node);
         let is_large = topic_count > self.count / 2;
         let drawn = if is_large { self.count - topic_count } else { topic_count };
@@ -124,7 +125,7 @@ mod tests {
 
     #[test]
     fn each_topic_has_its_share_of_the_nodes() {
-        for (count, share, each) in
+        for (count, share, topics_per_node) in
             [(1, 1.0, 1), (64, 0.25, 16), (128, 0.0625, 8), (128, 0.9, 115), (5, 0.0, 1)]
         {
             let topics = Topics::new(count, share, 7);
@@ -132,7 +133,7 @@ mod tests {
             let mut writes = vec![0; count];
             for node in (0..10_000).map(NodeId) {
                 let own = topics.node_topics(node);
-                assert_eq!(own.len(), each);
+                assert_eq!(own.len(), topics_per_node);
                 own.iter().for_each(|topic| subscribers[usize::from(topic)] += 1);
                 let topic = topics.write_topic(Dot { writer: node, counter: 1 });
                 assert!(own.contains(topics.next_of(node, 9)));
@@ -143,7 +144,7 @@ mod tests {
                 writes.iter().all(|&own: &usize| own.abs_diff(10_000 / count) <= 300),
                 "{count}: {writes:?}"
             );
-            let mean = 10_000 * each / count;
+            let mean = 10_000 * topics_per_node / count;
             assert!(
                 subscribers.iter().all(|&own: &usize| own.abs_diff(mean) <= 300),
                 "{count}: {subscribers:?}"

@@ -25,11 +25,12 @@ pub trait View {
     /// The known generation of a member, which is the number of its earlier starts. 0 for an unknown member.
     fn life(&self, member: NodeId) -> u32;
 
-    /// Number of members that the node considers alive, including itself. With a partial view, only this node and its neighbours count.
+    /// Number of members that the node considers alive, including itself.
+    /// With a partial view, only this node and its neighbours count.
     fn alive(&self) -> usize;
 
-    /// The highest number up to which this node has all writes of `writer`. 0 if it has none. For other writers, a protocol that reports
-    /// [`Event::Received`](crate::Event::Received) returns the last write of the boot.
+    /// The highest number up to which this node has all writes of `writer`. 0 if it has none. For other writers,
+    /// a protocol that reports [`Event::Received`](crate::Event::Received) returns the last write of the boot.
     fn version(&self, writer: NodeId) -> u64;
 
     /// The size of all values of `writer` that this node stores, in bytes. `None` by default, for protocols without state.

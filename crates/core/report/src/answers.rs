@@ -26,7 +26,7 @@ use crate::{
     story::duration,
     study::{Study, ratio},
 };
-pub use content::damage;
+pub use content::damage_sentence;
 use false_deaths::false_deaths;
 use overload::overload;
 use questions::{
@@ -37,7 +37,8 @@ use rumormill_scenario::FaultKind;
 pub(crate) use runs::index_header;
 
 const BANDWIDTH: &str = "Bandwidth";
-const NOTICED_US: f64 = 100_000.0;
+/// Clients repeat a refused query for some time, so they do not notice a shorter outage.
+const NOTICED_OUTAGE_US_MIN: f64 = 100_000.0;
 
 /// The answer to one question.
 #[derive(Clone, Debug, PartialEq)]
@@ -78,7 +79,7 @@ impl Answer {
 }
 
 /// The worst thing that happened in a run, as a sentence. `None` if nothing went wrong.
-pub fn worst(result: &RunResult) -> Option<String> {
+pub fn worst_anomaly_sentence(result: &RunResult) -> Option<String> {
     if let Some(sentence) = leading_sentence(result) {
         return Some(format!("{sentence}."));
     }
@@ -91,7 +92,8 @@ pub fn worst(result: &RunResult) -> Option<String> {
     Some(format!("{name}{worst}."))
 }
 
-/// The sentence about live nodes that were declared dead, or about a cluster that has not healed, if nothing worse happened to the only variant.
+/// The sentence about false deaths, or about a cluster that has not healed.
+/// `None` if the result has several variants, or if something worse happened.
 fn leading_sentence(result: &RunResult) -> Option<String> {
     let [only] = &result.variants[..] else { return None };
     let deaths = only.detection.deaths_in_reach?;
@@ -107,12 +109,17 @@ fn leading_sentence(result: &RunResult) -> Option<String> {
     answer(&result.variants)?.sentence
 }
 
-/// Damaged data, the answer of a comparison, the worst thing that happened, and then all answers as sentences. Metrics that are not valid give no answers.
+/// All findings as sentences: damaged data, overload, the bandwidth ratio, the worst anomaly, and the other answers.
+/// Metrics that are not valid give no answers.
 pub(crate) fn in_words(result: &RunResult) -> String {
-    let ratio =
-        ratio::answer(&Study::new(&Index::of_result(result))).filter(|_| result.verdict.trusts(Basis::Bytes));
+    let ratio = if result.verdict.trusts(Basis::Bytes) {
+        ratio::answer(&Study::new(&Index::of_result(result)))
+    } else {
+        None
+    };
     let others = all_answers(result, ratio.is_some());
-    let sentences = [damage(result), overload(result), ratio, worst(result), Some(others)];
+    let sentences =
+        [damage_sentence(result), overload(result), ratio, worst_anomaly_sentence(result), Some(others)];
     sentences.into_iter().flatten().filter(|sentence| !sentence.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
@@ -121,16 +128,17 @@ pub(crate) fn result_header(result: &RunResult) -> Header {
     Header::new(&in_words(result), Conditions::of_result(result).to_string())
 }
 
-/// With `has_ratio`, the table tells bandwidth, convergence and detection, unless something is missing.
+/// The answers as sentences. With `has_ratio`, a table shows bandwidth, convergence and detection.
+/// These then get a sentence only if an event had not happened when the run ended.
 fn all_answers(result: &RunResult, has_ratio: bool) -> String {
     let mut answers = answers(result, &[]);
     let is_in_table = |answer: &Answer| {
         let is_complete =
-            |times: &Times| result.variants.iter().all(|variant| times.unfinished(variant).is_none());
+            |topic: &Times| result.variants.iter().all(|variant| topic.unfinished(variant).is_none());
         answer.question == BANDWIDTH
             || [&WRITES, &DETECTION]
                 .iter()
-                .any(|times| times.question == answer.question && is_complete(times))
+                .any(|topic| topic.question == answer.question && is_complete(topic))
     };
     answers.retain(|answer| !(has_ratio && is_in_table(answer)));
     let doubt = match result.verdict.status {
@@ -157,18 +165,18 @@ fn all_answers(result: &RunResult, has_ratio: bool) -> String {
     sentences.chain(doubt).collect::<Vec<_>>().join(" ")
 }
 
-/// The answers that this result has. Without records, the cost has no chart over time.
+/// The answers that this result has. Without records, the bandwidth has no chart over time.
 pub(crate) fn answers(result: &RunResult, records: &[Record]) -> Vec<Answer> {
     let variants = &result.variants;
     if variants.iter().any(|variant| variant.epidemic.is_some()) {
         let mut epidemics = variants.iter().filter_map(|variant| variant.epidemic.as_ref());
         let reaches_all = epidemics.all(|epidemic| epidemic.rounds_to_100.reached == epidemic.repetitions);
-        return times(if reaches_all { &RUMOR } else { &RESIDUE }, variants).into_iter().collect();
+        return time_answer(if reaches_all { &RUMOR } else { &RESIDUE }, variants).into_iter().collect();
     }
-    let start = if variants.iter().all(is_about_the_start) { times(&START, variants) } else { None };
+    let start = if variants.iter().all(is_about_the_start) { time_answer(&START, variants) } else { None };
     let mut answers = vec![
         refusal_answer(variants),
-        cost(variants, records),
+        bandwidth_answer(variants, records),
         start,
         detection(variants),
         partition(variants),
@@ -176,7 +184,7 @@ pub(crate) fn answers(result: &RunResult, records: &[Record]) -> Vec<Answer> {
         recovery(variants),
         writes_answer(variants),
     ];
-    answers.extend(OTHERS.iter().map(|question| times(question, variants)));
+    answers.extend(OTHERS.iter().map(|question| time_answer(question, variants)));
     let mut answers: Vec<_> = answers.into_iter().flatten().collect();
     if variants.len() > 1 {
         for answer in &mut answers {
@@ -201,13 +209,13 @@ fn colour_by_variant(answer: &mut Answer, variants: &[VariantResult]) {
 /// How long all queries were refused. `None` if clients did not notice it, because they repeat a query for some time.
 fn refusal_answer(variants: &[VariantResult]) -> Option<Answer> {
     let is_noticed = |variant: &VariantResult| {
-        measured_value(variant, REFUSED.main()).is_some_and(|(_, time)| time.value >= NOTICED_US)
+        measured_value(variant, REFUSED.main()).is_some_and(|(_, time)| time.value >= NOTICED_OUTAGE_US_MIN)
     };
-    times(&REFUSED, variants).filter(|_| variants.iter().any(is_noticed))
+    if variants.iter().any(is_noticed) { time_answer(&REFUSED, variants) } else { None }
 }
 
 fn detection(variants: &[VariantResult]) -> Option<Answer> {
-    let mut answer = times(&DETECTION, variants)?;
+    let mut answer = time_answer(&DETECTION, variants)?;
     if !answer.meaning.starts_with(DETECTION.meaning) {
         return Some(answer);
     }
@@ -228,16 +236,19 @@ fn recovery(variants: &[VariantResult]) -> Option<Answer> {
     // An earlier fault can have healed, while a partition lasts until the end.
     let is_cut =
         |only: &VariantResult| only.membership.wrongly_gone_pairs > 0 && RECOVERY.unfinished(only).is_none();
-    times(&RECOVERY, variants).filter(|_| is_needed && !VariantResult::only(variants).is_some_and(is_cut))
+    if !is_needed || VariantResult::only(variants).is_some_and(is_cut) {
+        return None;
+    }
+    time_answer(&RECOVERY, variants)
 }
 
 fn partition(variants: &[VariantResult]) -> Option<Answer> {
     let all_know = variants.iter().all(|variant| variant.detection.partition_us.is_some());
-    times(if all_know { &PARTITION } else { &SHORT_PARTITION }, variants)
+    time_answer(if all_know { &PARTITION } else { &SHORT_PARTITION }, variants)
 }
 
 fn writes_answer(variants: &[VariantResult]) -> Option<Answer> {
-    let mut answer = times(&WRITES, variants)?;
+    let mut answer = time_answer(&WRITES, variants)?;
     if variants.iter().any(|variant| WRITES.unfinished(variant).is_some()) {
         return Some(answer);
     }
@@ -247,12 +258,12 @@ fn writes_answer(variants: &[VariantResult]) -> Option<Answer> {
     if let Some(only) = VariantResult::only(variants)
         && has_slow_writes(only)
         && WRITES.slowest_of_few(only).is_none()
-        && let Some(most) = measured_value(only, SLOW_WRITES).filter(|(_, most)| !most.is_bound)
+        && let Some(p99) = measured_value(only, SLOW_WRITES).filter(|(_, p99)| !p99.is_bound)
     {
         answer.sentence = Some(format!(
             "Half of the writes reach all nodes within {}, and 99 % within {}",
             answer.value,
-            text(most)
+            text(p99)
         ));
     }
     Some(answer)
@@ -265,8 +276,8 @@ fn is_about_the_start(variant: &VariantResult) -> bool {
 fn measured_value(variant: &VariantResult, row: MetricSpec) -> Option<(Unit, MetricValue)> {
     // With few failures, tables have the longest time instead of the median.
     let metric = row.metric();
-    let are_few = metric.family == Family::Detection && !variant.detection.each.is_empty();
-    let metric = metric.maximum().filter(|_| are_few).unwrap_or(&metric);
+    let has_few_failures = metric.family == Family::Detection && !variant.detection.each.is_empty();
+    let metric = if has_few_failures { metric.maximum().unwrap_or(&metric) } else { &metric };
     Some((metric.unit, metric.get(variant)?))
 }
 
@@ -281,7 +292,7 @@ fn text((unit, measured): (Unit, MetricValue)) -> String {
 }
 
 /// Answers a question about times. A time that is only a lower bound never stands in a sentence about an event that happened.
-fn times(question: &Times, variants: &[VariantResult]) -> Option<Answer> {
+fn time_answer(question: &Times, variants: &[VariantResult]) -> Option<Answer> {
     let main = question.main();
     let mut bars = Vec::new();
     let mut happened = Vec::new();
@@ -365,7 +376,7 @@ fn bars_if_informative(bars: Vec<Bar>) -> Shown {
     if differ { Shown::Bars(bars) } else { Shown::Nothing }
 }
 
-fn cost(variants: &[VariantResult], records: &[Record]) -> Option<Answer> {
+fn bandwidth_answer(variants: &[VariantResult], records: &[Record]) -> Option<Answer> {
     // An interrupted run may have measured nothing.
     if variants.iter().all(|variant| variant.wire_rate() == 0.0 && variant.measured_seconds == 0.0) {
         return None;

@@ -1,11 +1,11 @@
 /// Length of a full bar, in columns.
-const FULL: usize = 50;
+const FULL_BAR_COLUMNS: usize = 50;
 
 /// A bar for a share of the maximum, with a resolution of one eighth of a column. Every share above 0 is
 /// visible.
 pub(crate) fn bar(share: f64) -> String {
     const EIGHTHS: [&str; 8] = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
-    let eighths = (share * (FULL * 8) as f64).round() as usize;
+    let eighths = (share * (FULL_BAR_COLUMNS * 8) as f64).round() as usize;
     let eighths = if share > 0.0 { eighths.max(1) } else { eighths };
     "█".repeat(eighths / 8) + EIGHTHS[eighths % 8]
 }
@@ -16,8 +16,8 @@ mod tests {
 
     #[test]
     fn the_length_of_a_bar_is_proportional_to_its_share() {
-        assert_eq!(bar(1.0), "█".repeat(FULL));
-        assert_eq!(bar(0.5), "█".repeat(FULL / 2));
+        assert_eq!(bar(1.0), "█".repeat(FULL_BAR_COLUMNS));
+        assert_eq!(bar(0.5), "█".repeat(FULL_BAR_COLUMNS / 2));
         assert_eq!(bar(0.51), "█".repeat(25) + "▌");
         assert_eq!(bar(0.0), "");
         assert_eq!(bar(1e-9), "▏");

@@ -114,7 +114,9 @@ fn line_of_zeros(zeros: &[Metric], result: &RunResult) -> String {
 fn rows(table: &mut Table, indent: &str, metrics: &[Metric], variants: &[VariantResult]) {
     for metric in metrics {
         let mut cells: Vec<_> = variants.iter().map(|variant| format_metric(variant, metric)).collect();
-        if let Some(only) = VariantResult::only(variants).filter(|_| !is_comparison(variants)) {
+        if !is_comparison(variants)
+            && let Some(only) = VariantResult::only(variants)
+        {
             cells[0] += &plus_minus(metric.seed_difference(only));
         }
         table.row(format!("{indent}{}", metric.label), cells);

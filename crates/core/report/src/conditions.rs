@@ -30,7 +30,7 @@ const SETTINGS_SHOWN: usize = 4;
 pub struct Conditions {
     /// Backend, clock, nodes, values and state, and the machine if the nodes ran in real time.
     facts: Vec<String>,
-    /// The rate of writes in the cluster, and that of a node. One is enough.
+    /// The rate of writes in the cluster, and the rate per node. Only the first rate that all runs share is shown.
     rates: Vec<String>,
     /// Further settings that differ from the defaults.
     settings: Vec<String>,
@@ -45,11 +45,14 @@ impl Conditions {
         environment: &Environment,
     ) -> Self {
         let scenario = SavedScenario::read(scenario_toml);
-        let mut places: Vec<_> =
-            backends.iter().map(|&(backend, clock)| place(backend, clock, environment)).collect();
-        places.sort_by(|left, right| right.cmp(left));
-        places.dedup();
-        let mut facts = Vec::from_iter((!places.is_empty()).then(|| places.join(" and ")));
+        let mut backend_texts: Vec<_> =
+            backends.iter().map(|&(backend, clock)| describe_backend(backend, clock, environment)).collect();
+        backend_texts.sort_by(|left, right| right.cmp(left));
+        backend_texts.dedup();
+        let mut facts = Vec::new();
+        if !backend_texts.is_empty() {
+            facts.push(backend_texts.join(" and "));
+        }
         facts.extend(
             scenario.number("cluster", "nodes").map(|nodes| format!("{} nodes", short_number(nodes))),
         );
@@ -116,7 +119,7 @@ impl fmt::Display for Conditions {
 }
 
 /// The words for a backend with its clock. Only times of real time depend on the machine.
-fn place(backend: BackendKind, clock: Option<Clock>, environment: &Environment) -> String {
+fn describe_backend(backend: BackendKind, clock: Option<Clock>, environment: &Environment) -> String {
     if backend.has_virtual_time() {
         return "simulated".to_owned();
     }
@@ -170,9 +173,13 @@ impl SavedScenario {
         facts
     }
 
-    /// The words for the rate of the cluster, and for that of a node. `None` if the list of settings tells the writes.
+    /// The rate of writes in the cluster and per node, as text.
+    /// `None` with stages or with only fixed writes, because the list of settings shows those.
     fn rates(&self) -> Option<Vec<String>> {
-        let rate = self.number("workload", "writes_per_second").filter(|_| !self.0.contains_key("stage"))?;
+        if self.0.contains_key("stage") {
+            return None;
+        }
+        let rate = self.number("workload", "writes_per_second")?;
         if rate == 0.0 {
             return (!self.0.contains_key("write")).then(|| vec!["no writes".to_owned()]);
         }

@@ -7,8 +7,8 @@ use crate::error::FileProblem;
 /// The largest number that a table may contain, in seconds or bytes per second. No cluster sends a petabyte per second.
 pub(crate) const NUMBER_MAX: f64 = 1e15;
 
-/// Formats a field, with quotes if necessary. Control characters are escaped. An apostrophe in front of `=`, `+`, `-`, `@` or a tab
-/// prevents spreadsheets from running the text as a formula.
+/// Formats a field, with quotes if necessary. Control characters are escaped.
+/// An apostrophe in front of `=`, `+`, `-`, `@` or a tab prevents spreadsheets from running the text as a formula.
 pub fn field(text: &str) -> String {
     let mut text = printable_lines(text);
     if text.starts_with(['=', '+', '-', '@', '\t']) && text.parse::<f64>().is_err() {

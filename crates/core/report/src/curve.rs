@@ -38,13 +38,13 @@ pub(crate) fn curve(variant: &VariantResult, record: &Record) -> Option<Vec<(f64
 
 pub(crate) fn write(result: &RunResult, records: &[Record]) -> Option<String> {
     let mut table = format!("{HEAD}\n");
-    let mut any = false;
+    let mut has_rows = false;
     for (variant, record) in result.variants.iter().zip(records) {
         let Some(points) = curve(variant, record) else { continue };
-        any = true;
+        has_rows = true;
         for (seconds, share) in points {
             table += &format!("{},{seconds:.6},{share:.6}\n", field(&variant.name));
         }
     }
-    any.then_some(table)
+    has_rows.then_some(table)
 }

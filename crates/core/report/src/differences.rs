@@ -3,7 +3,8 @@ use rumormill_protocol::{text::paragraph, units};
 
 use crate::{metrics::MARK, notes::Detail, table::Table};
 
-/// The differences between each variant and the reference, which is the final variant, and whether they are within the allowed limits.
+/// The differences of each variant from the reference, and whether they are within the allowed limits.
+/// The reference is the last variant.
 pub(crate) fn differences(result: &RunResult, detail: Detail) -> String {
     let Some(first) = result.differences.first() else { return String::new() };
     let names = result.variants.iter().map(|variant| &variant.name);

@@ -1,4 +1,5 @@
-//! The three histograms of a run: bandwidth, convergence and detection. The terminal and the charts show them with the same words.
+//! The three histograms of a run: bandwidth, convergence and detection.
+//! The terminal and the charts show them with the same words.
 
 use std::ops::Range;
 
@@ -73,7 +74,8 @@ impl Distribution {
         record.histograms.get(self.metric())
     }
 
-    /// The median, p90, p99 and the maximum as text. They include events that the run did not wait for. `None` without any events.
+    /// The median, p90, p99 and the maximum as text. They include events that the run did not wait for.
+    /// `None` without any events.
     pub(crate) fn percentiles(self, variant: &VariantResult) -> Option<Vec<String>> {
         let mut texts = Vec::new();
         for statistic in [Statistic::P50, Statistic::P90, Statistic::P99, Statistic::Max] {
@@ -111,7 +113,8 @@ pub(crate) struct Bin {
     pub(crate) samples: u64,
 }
 
-/// Divides a scale into `count` equal parts, and counts the samples of each. The first and the last bin also have all samples beyond the scale.
+/// Divides a scale into `count` equal parts, and counts the samples of each.
+/// The first and the last bin also have all samples beyond the scale.
 pub(crate) fn bins(histogram: &Histogram, scale: Scale, count: usize) -> Vec<Bin> {
     let mut bins: Vec<_> =
         (1..=count).map(|end| Bin { up_to: scale.value(end as f64 / count as f64), samples: 0 }).collect();

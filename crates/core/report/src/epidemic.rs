@@ -32,15 +32,15 @@ pub(crate) fn terms() -> String {
 /// `rounds.csv`: the share of nodes that knew the rumor after each round, averaged over all repetitions.
 pub(crate) fn curves(result: &RunResult) -> Option<String> {
     let mut table = "variant,round,share\n".to_owned();
-    let mut any = false;
+    let mut has_rows = false;
     for variant in &result.variants {
         let known = variant.epidemic.iter().flat_map(|epidemic| &epidemic.known_by_round);
         for (round, share) in known.enumerate() {
-            any = true;
+            has_rows = true;
             table += &format!("{},{round},{share:.6}\n", field(&variant.name));
         }
     }
-    any.then_some(table)
+    has_rows.then_some(table)
 }
 
 fn rules(epidemic: &EpidemicResult) -> String {

@@ -52,7 +52,8 @@ impl Estimate {
         Self { runs: 1, interval, is_repeated: false, min: value, max: value, median: value, is_bound }
     }
 
-    /// The order of two means. It is `Equal` if their intervals explain the difference. Single runs can differ by `noise_share` too.
+    /// The order of two means. It is `Equal` if their confidence intervals explain the difference.
+    /// If a mean comes from a single run, a relative difference of up to `noise_share` is `Equal` too.
     pub(crate) fn order(&self, other: &Self, noise_share: f64) -> Ordering {
         let [one, two] = [self.interval, other.interval];
         let is_within_intervals =
@@ -121,7 +122,8 @@ impl Estimate {
 
     /// The distance from the mean to the upper end of the interval, as a share of the mean. `None` if all values are equal.
     pub fn margin(&self) -> Option<f64> {
-        Some(self.interval.margin()).filter(|share| *share > 0.0)
+        let share = self.interval.margin();
+        if share > 0.0 { Some(share) } else { None }
     }
 }
 
@@ -167,7 +169,7 @@ impl VariantRuns<'_> {
 
     /// The estimate of a metric, if it describes the protocol.
     pub(crate) fn valid_estimate(&self, metric: &Metric) -> Option<Estimate> {
-        self.estimate(&metric.path).filter(|_| self.trusts(metric))
+        if self.trusts(metric) { self.estimate(&metric.path) } else { None }
     }
 
     /// The mean of a metric.
@@ -217,7 +219,8 @@ impl VariantRuns<'_> {
         })
     }
 
-    /// Whether the row has a value for a metric that says something. Without writes or failures, no number of missing ones does.
+    /// Whether the row has a meaningful value for a metric.
+    /// A count of missed writes or failures means nothing if the runs had no writes or failures.
     pub(crate) fn has_value(&self, metric: &Metric) -> bool {
         let has_value = self.estimate(&metric.path).is_some();
         let cases = if metric.is(convergence::UNCONVERGED) {
@@ -273,8 +276,12 @@ impl VariantRuns<'_> {
     pub(crate) fn verdict(&self) -> String {
         let worst =
             self.runs.iter().map(|(_, outline)| outline.verdict).max().unwrap_or(VerdictStatus::Invalid);
-        let all = self.runs.len();
-        let other = self.runs.len() - self.valid_runs();
-        if other > 0 && all > 1 { format!("{worst}, {other} of {all}") } else { worst.to_string() }
+        let total = self.runs.len();
+        let not_valid = self.runs.len() - self.valid_runs();
+        if not_valid > 0 && total > 1 {
+            format!("{worst}, {not_valid} of {total}")
+        } else {
+            worst.to_string()
+        }
     }
 }

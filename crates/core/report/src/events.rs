@@ -1,7 +1,7 @@
 //! `events.csv`: what nodes believe about each other, with one line for each change.
 //!
-//! `time_s` counts from the start of the measured phase. From then on, `node` believes that the node `about` is `alive`, `suspect`, `dead`
-//! or `left`. If a variant has too many changes, its last line has the number of those that were left out.
+//! `time_s` counts from the start of the measured phase. From then on, `node` believes that the node `about` is
+//! `alive`, `suspect`, `dead` or `left`. If a variant has too many changes, its last line counts the omitted changes.
 
 use rumormill_metrics::{Opinion, Record, RunResult};
 

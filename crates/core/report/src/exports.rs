@@ -76,7 +76,7 @@ pub fn exports(result: &RunResult, json: &str, records: &[Record]) -> Vec<Export
         exports.extend(text.map(|text| Export { name: name.to_owned(), content: text.into_bytes() }));
     }
     // The page uses the data as read back from the files, so that it can be reproduced from them.
-    let written = kept(result, |name| {
+    let written = read_exports(result, |name| {
         Ok(exports.iter().find(|file| file.name == name).map(|file| file.content.clone()))
     });
     let shown = written.expect("the files were written above").records;
@@ -185,7 +185,7 @@ pub struct Kept {
 ///
 /// # Errors
 /// If a file is corrupt. The text names the file and the reason.
-pub fn kept(
+pub fn read_exports(
     result: &RunResult,
     file: impl Fn(&str) -> std::io::Result<Option<Vec<u8>>>,
 ) -> Result<Kept, KeptFileError> {
@@ -240,7 +240,7 @@ pub fn is_record_of(record: &Record, variant: &VariantResult) -> bool {
 }
 
 /// Reads the merged histograms beside an index. `file` returns the content of a file by its name. Unreadable ones are left out.
-pub fn kept_histograms(index: &Index, file: impl Fn(&str) -> Option<Vec<u8>>) -> MergedHistograms {
+pub fn read_merged_histograms(index: &Index, file: impl Fn(&str) -> Option<Vec<u8>>) -> MergedHistograms {
     let mut merged = MergedHistograms::default();
     let names = Study::new(index).variants();
     for (name, stem) in names.iter().zip(stems(names.iter().copied())) {
@@ -272,7 +272,7 @@ impl Index {
 
     /// The names of the files that can be made from this index.
     pub fn made_names(&self) -> Vec<String> {
-        let merged = Study::new(self).variants().into_iter().filter(|_| self.has_one_scenario());
+        let merged = if self.has_one_scenario() { Study::new(self).variants() } else { Vec::new() };
         [Self::MADE.map(str::to_owned).into(), histogram_names(merged)].concat()
     }
 

@@ -10,10 +10,10 @@ pub(crate) fn stems<'a>(variants: impl IntoIterator<Item = &'a str>) -> Vec<Stri
     for name in variants {
         let wanted = stem(name);
         let mut unique = wanted.clone();
-        let mut again = 2;
+        let mut suffix = 2;
         while stems.iter().any(|other| other.eq_ignore_ascii_case(&unique)) {
-            unique = format!("{wanted}-{again}");
-            again += 1;
+            unique = format!("{wanted}-{suffix}");
+            suffix += 1;
         }
         stems.push(unique);
     }

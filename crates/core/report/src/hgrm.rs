@@ -18,17 +18,17 @@ pub(crate) fn write(histogram: &Histogram, metric: Percentiles) -> String {
     // Uses percent like HdrHistogram's tools, because the first steps are then whole numbers and their sums
     // are exact.
     let mut percent = 0.0;
-    let mut until = 0;
+    let mut cumulative_count = 0;
     for step in counts.iter_recorded() {
-        until += step.count_at_value();
-        while 100.0 * until as f64 / total as f64 >= percent {
+        cumulative_count += step.count_at_value();
+        while 100.0 * cumulative_count as f64 / total as f64 >= percent {
             text += &format!(
                 "{} {:14.2}\n",
-                format_line(step.value_iterated_to() as f64 / scale, percent, until),
+                format_line(step.value_iterated_to() as f64 / scale, percent, cumulative_count),
                 100.0 / (100.0 - percent)
             );
             percent = next(percent);
-            if until == total {
+            if cumulative_count == total {
                 break;
             }
         }
@@ -42,8 +42,8 @@ pub(crate) fn write(histogram: &Histogram, metric: Percentiles) -> String {
     text + &format!("#[Max     = {max:12.3}, Total count    = {total:12}]\n")
 }
 
-fn format_line(value: f64, percent: f64, until: u64) -> String {
-    format!("{value:12.3} {:2.12} {until:10}", percent / 100.0)
+fn format_line(value: f64, percent: f64, cumulative_count: u64) -> String {
+    format!("{value:12.3} {:2.12} {cumulative_count:10}", percent / 100.0)
 }
 
 /// The next percentile. Steps become half as long with each halving of the distance to 100 %.

@@ -73,7 +73,10 @@ pub(crate) fn read(log: &[u8]) -> Result<Histograms, FileProblem> {
 }
 
 fn decode(deserializer: &mut Deserializer, encoded: &str) -> Option<Histogram> {
-    let bytes = STANDARD.decode(Some(encoded).filter(|text| text.len() <= ENCODED_MAX)?).ok()?;
+    if encoded.len() > ENCODED_MAX {
+        return None;
+    }
+    let bytes = STANDARD.decode(encoded).ok()?;
     Histogram::from_counts(deserializer.deserialize(&mut bytes.as_slice()).ok()?)
 }
 

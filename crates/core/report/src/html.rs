@@ -17,7 +17,7 @@ pub(crate) use matrix::write as matrix;
 
 use crate::{
     Checklist, Detail, Distribution, Header, Index,
-    answers::{answers, result_header, strong_colour_meaning, worst},
+    answers::{answers, result_header, strong_colour_meaning, worst_anomaly_sentence},
     chart::{self, Chart, Drawing, Size, Svg},
     comparison::{facts, settings},
     differences::differences,
@@ -37,7 +37,7 @@ pub(crate) const COLOURS: &str = include_str!("html/colours.css");
 pub(crate) const CHARTS: &str = include_str!("html/charts.css");
 const STYLE: &str = include_str!("html/style.css");
 
-/// Width of the large charts on a wide page, and the distance of two, in CSS pixels.
+/// Width of the large charts on a wide page, in CSS pixels.
 const LARGE_WIDTH: f64 = 1_080.0;
 const CHART_GAP: f64 = 30.0;
 /// Least height of a histogram.
@@ -55,8 +55,11 @@ pub(crate) fn write(result: &RunResult, json: &str, records: &[Record]) -> Strin
     let index = Index::of_result(result);
     let study = Study::new(&index);
     let body = html! {
-        @if worst(result).is_some() {
-            p class="worst" { "This command tells what went wrong: " code { "rumormill explain" } " with the directory of this page." }
+        @if worst_anomaly_sentence(result).is_some() {
+            p class="worst" {
+                "This command tells what went wrong: " code { "rumormill explain" }
+                " with the directory of this page."
+            }
         }
         (strategies(result))
         (verdict::verdict(result))

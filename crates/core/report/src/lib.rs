@@ -1,8 +1,9 @@
 //! Creates all texts and files for people: the comparison in the terminal, and the files beside a result.
 //! Each file format has its own module. The crate does no I/O.
 //!
-//! Read `study` first: it turns one run or many into an answer, a table and limits. [`comparison`] and [`matrix`] show them in the
-//! terminal, [`html`] on a page, and [`Picture`] on a slide. [`exports`] lists the files. [`kept`] reads the files back.
+//! Read `study` first. From one run or many, it makes the summary sentence, the table of metrics, and the checklist
+//! of `--require`. [`comparison`] and [`matrix`] show them in the terminal, [`html`] on a page, and [`Picture`] on a
+//! slide. [`exports`] creates the files, and [`read_exports`] reads them back.
 
 mod answers;
 mod bars;
@@ -52,15 +53,15 @@ mod table;
 mod workload;
 mod zones;
 
-pub use answers::{damage, worst};
+pub use answers::{damage_sentence, worst_anomaly_sentence};
 pub use chart::{PauseGroup, PauseRow, pause_chart};
 pub use comparison::comparison;
 pub use conditions::Conditions;
 pub use distribution::Distribution;
 pub use error::KeptFileError;
 pub use exports::{
-    Export, HISTOGRAMS, Kept, PAGE, export_names, exports, histogram_names, is_export, is_record_of, kept,
-    kept_histograms, possible_names,
+    Export, HISTOGRAMS, Kept, PAGE, export_names, exports, histogram_names, is_export, is_record_of,
+    possible_names, read_exports, read_merged_histograms,
 };
 pub use header::Header;
 pub use index::{Index, IndexEntry, VariantOutline};
@@ -68,7 +69,7 @@ pub use matrix::matrix;
 pub use merged::MergedHistograms;
 pub use metrics::{LOWER_BOUND_MARK, MARK, P99_SAMPLES_MIN};
 pub use notes::Detail;
-pub use parameter::{Parameter, last};
+pub use parameter::{Parameter, last_key_segment};
 pub use picture::Picture;
 pub use prometheus::Exposition;
 pub use study::{

@@ -58,11 +58,10 @@ pub(crate) fn format_margin(
     metric: &Metric,
     variants: &[VariantResult],
 ) -> Option<String> {
-    variant
-        .intervals
-        .get(&metric.path)
-        .filter(|_| is_comparison(variants) && variant.trusts(metric))
-        .map(margin)
+    if !is_comparison(variants) || !variant.trusts(metric) {
+        return None;
+    }
+    variant.intervals.get(&metric.path).map(margin)
 }
 
 /// Formats a metric with its interval, for a wide table.
@@ -85,7 +84,7 @@ fn lacks_samples(metric: &Metric, variant: &VariantResult) -> bool {
     samples < P99_SAMPLES_MIN
 }
 
-/// A metric shows how much it can differ with another seed, if this is more than this share.
+/// A metric gets a ± only if another seed can change it by more than this share.
 const SMALL_DIFFERENCE: f64 = 0.05;
 
 /// Explains ± behind the metric of a single run.
@@ -137,13 +136,14 @@ pub(crate) fn format_metric(variant: &VariantResult, metric: &Metric) -> String 
 /// All metrics by section. Results with few failures show the times of each failure instead of percentiles.
 pub(crate) fn sections(variants: &[VariantResult]) -> Vec<Section> {
     let mut sections = rumormill_metrics::sections(variants);
-    let are_few = sections.iter().flat_map(|section| &section.metrics).any(describes_one_failure);
+    let has_few_failures = sections.iter().flat_map(|section| &section.metrics).any(describes_one_failure);
     for section in &mut sections {
         section.metrics.retain(|metric| {
             let is_headline =
                 variants.iter().any(|variant| format_margin(variant, metric, variants).is_some());
             let is_percentile = matches!(metric.statistic, Some(P50 | P90 | P99 | P999)) && !is_headline;
-            metric.level >= Level::Full && !(are_few && metric.family == Family::Detection && is_percentile)
+            metric.level >= Level::Full
+                && !(has_few_failures && metric.family == Family::Detection && is_percentile)
         });
     }
     sections
@@ -160,12 +160,12 @@ fn is_among(metric: &Metric, rows: &[MetricSpec]) -> bool {
 /// The main metrics. Metrics about writes, failures and false deaths are left out if there were none.
 pub(crate) fn key_metrics(variants: &[VariantResult]) -> Vec<Metric> {
     let mut metrics: Vec<_> = sections(variants).into_iter().flat_map(|section| section.metrics).collect();
-    let are_few = metrics.iter().any(describes_one_failure);
+    let has_few_failures = metrics.iter().any(describes_one_failure);
     if variants.len() > 1 {
         metrics.retain(|metric| !describes_one_failure(metric));
     }
     for metric in &mut metrics {
-        if are_few && (is_among(metric, &SLOWEST_SHARES) || metric.is(SLOWEST)) {
+        if has_few_failures && (is_among(metric, &SLOWEST_SHARES) || metric.is(SLOWEST)) {
             metric.level = Level::Main;
             if variants.iter().all(|variant| variant.detection.failures <= 1) {
                 metric.label = metric.label.replace(", max", "");

@@ -77,7 +77,7 @@ fn sentences_by_variant(
     merge_equal(variants.iter().filter_map(|variant| Some((Some(variant.name.as_str()), describe(variant)?))))
 }
 
-/// The limit of the time until all nodes have a write. `None` if the backend does not know it.
+/// The latency breakdown of the last delivery of a write. `None` if the backend does not measure it.
 fn last_delivery(variant: &VariantResult) -> Option<String> {
     let LastTimes { distance_us, links_us, windows_us, losses_us, nodes_us } =
         variant.convergence.last_times?;
@@ -89,17 +89,17 @@ fn last_delivery(variant: &VariantResult) -> Option<String> {
         (nodes_us, "work and waiting in nodes"),
     ];
     parts.sort_by_key(|(time_us, _)| Reverse(*time_us));
-    let all: u64 = parts.iter().map(|(time_us, _)| time_us).sum();
+    let total_us: u64 = parts.iter().map(|(time_us, _)| time_us).sum();
     let mut named = Vec::new();
     for (time_us, cause) in parts {
         // Name only parts that take at least 1 % of the total time.
-        if time_us * 100 >= all {
+        if time_us * 100 >= total_us {
             named.push(format!("{} for {cause}", units::duration_us(time_us)));
         }
     }
     Some(format!(
         "The last node gets a write after {} on average: {}.",
-        units::duration_us(all),
+        units::duration_us(total_us),
         list(&named)
     ))
 }
@@ -146,8 +146,8 @@ fn kernel(variant: &VariantResult) -> Option<String> {
     Some(format!("Nodes handed {ours} B to the kernel, which counted {kernel} B{ratio}."))
 }
 
-/// The sentences of a run's verdict. A problem of several variants appears once, with their names. Numbers that differ stand in the order
-/// of the names, as in `a, b: Nodes woke up 120 ms / 1.50 s late.`
+/// The sentences of a run's verdict. A problem of several variants appears once, with their names.
+/// Numbers that differ are in the order of the names, as in `a, b: Nodes woke up 120 ms / 1.50 s late.`
 pub(crate) fn merged_sentences(remarks: &[Remark], variants: &[VariantResult]) -> Vec<String> {
     let mut problems: Vec<Vec<Note<'_>>> = Vec::new();
     for remark in remarks {

@@ -1,8 +1,12 @@
 //! `writes.csv`: how writes spread over the measured phase, with one line for each fiftieth of the phase that has writes.
 //!
-//! `time_s` is the start of the part. `reliability` is the mean share of live nodes that a write reached. `reach_95_s` is the median time
-//! until 95 % of them had it. `hops` is the mean number of hops of the last delivery. `duplicates` and `control` are the metrics of
-//! these names for the tenth of the phase that contains the part. A field is empty if the protocol has no such metric.
+//! - `time_s` is the start of the part.
+//! - `reliability` is the mean share of live nodes that a write reached.
+//! - `reach_95_s` is the median time until 95 % of the live nodes had a write.
+//! - `hops` is the mean number of hops of the last delivery.
+//! - `duplicates` and `control` are the metrics of these names for the tenth of the phase that contains the part.
+//!
+//! A field is empty if the protocol has no such metric.
 
 use rumormill_metrics::{RunResult, WritesAt};
 

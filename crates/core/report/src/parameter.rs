@@ -55,7 +55,7 @@ impl<'a> Quantity<'a> {
     pub(crate) fn read(key: &str, value: &'a str) -> Option<Self> {
         let (digits, suffix) = value.split_at(value.find(['%', '/']).unwrap_or(value.len()));
         if let Some(number) = digits.parse().ok().filter(|number: &f64| number.is_finite()) {
-            let show = match last(key) {
+            let show = match last_key_segment(key) {
                 name if SHARES.contains(&name) => percent,
                 name if name.ends_with("bytes") => bytes,
                 _ => short_number,
@@ -110,7 +110,7 @@ impl Parameter {
 
     /// Whether the values are sizes, which differ by factors.
     pub(crate) fn is_size(&self) -> bool {
-        ["nodes", "keys_per_node"].contains(&last(&self.key)) || self.key.ends_with("bytes")
+        ["nodes", "keys_per_node"].contains(&last_key_segment(&self.key)) || self.key.ends_with("bytes")
     }
 
     /// The value in the name of a cell. Empty if it has none.
@@ -136,7 +136,7 @@ impl Parameter {
     /// The name in a sentence, such as `packet loss`.
     pub(crate) fn noun(&self) -> String {
         let known = NOUNS.iter().find(|(key, _)| *key == self.key);
-        known.map_or_else(|| last(&self.key).replace('_', " "), |(_, noun)| (*noun).to_owned())
+        known.map_or_else(|| last_key_segment(&self.key).replace('_', " "), |(_, noun)| (*noun).to_owned())
     }
 
     /// The name of an axis.
@@ -179,7 +179,7 @@ pub(crate) fn settings(cell: &str) -> impl Iterator<Item = (&str, &str)> {
 }
 
 /// The last part of a key, for column headings.
-pub fn last(key: &str) -> &str {
+pub fn last_key_segment(key: &str) -> &str {
     key.rsplit('.').next().unwrap_or(key)
 }
 

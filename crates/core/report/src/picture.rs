@@ -10,7 +10,7 @@ use crate::{
     study::Study,
 };
 
-/// The wishes for a picture. By default, it has the main chart, and the finding as its title.
+/// The options of a picture. By default, it has the main chart, and the finding as its title.
 #[derive(Clone, Debug, Default)]
 pub struct Picture {
     /// Replaces the finding.

@@ -65,9 +65,9 @@ pub(crate) fn write(result: &RunResult) -> String {
             [("scenario", &*result.scenario), ("variant", &variant.name), ("protocol", &variant.protocol)];
         for status in [VerdictStatus::Valid, VerdictStatus::Saturated, VerdictStatus::Invalid] {
             let name = status.to_string();
-            let is = f64::from(u8::from(variant.verdict.status == status));
+            let has_status = f64::from(u8::from(variant.verdict.status == status));
             let labels = [&labels[..], &[("status", &name)]].concat();
-            exposition.add("rumormill_verdict", "1 for the verdict of the variant.", &labels, is);
+            exposition.add("rumormill_verdict", "1 for the verdict of the variant.", &labels, has_status);
         }
         for section in sections(std::slice::from_ref(variant)) {
             // Metrics of single nodes and faults have no short name.

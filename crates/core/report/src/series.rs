@@ -15,7 +15,8 @@ use crate::{
     error::FileProblem,
 };
 
-const HEAD: &str = "variant,time_s,run_s,wall_s,phase,live_nodes,known_pairs,links,lag_p99_us,faults,wire_bytes_per_s,delivered_writes_per_s,convergence_p99_us";
+const HEAD: &str = "variant,time_s,run_s,wall_s,phase,live_nodes,known_pairs,links,lag_p99_us,faults,\
+    wire_bytes_per_s,delivered_writes_per_s,convergence_p99_us";
 const WIRE: &str = "wire_bytes_per_s";
 /// Maximum number of active faults that a line names. If there are more, it contains only their number.
 const FAULTS_NAMED_MAX: usize = 8;
@@ -28,7 +29,9 @@ pub(crate) fn write(result: &RunResult, records: &[Record]) -> Option<String> {
         .flat_map(|record| &record.spans)
         .flat_map(|span| span.by_cause_bytes_per_second.iter().map(|(cause, _)| cause.as_str()))
         .collect();
-    records.iter().any(|record| !record.spans.is_empty()).then_some(())?;
+    if records.iter().all(|record| record.spans.is_empty()) {
+        return None;
+    }
     let heads = causes.iter().map(|cause| format!(",{}", field(&format!("{CAUSE_PREFIX}{cause}"))));
     let mut table = HEAD.to_owned() + &heads.collect::<String>() + "\n";
     for (variant, record) in result.variants.iter().zip(records) {
@@ -44,7 +47,7 @@ pub(crate) fn write(result: &RunResult, records: &[Record]) -> Option<String> {
                 span.known_pairs.to_string(),
                 span.links_up.to_string(),
                 span.lag_p99_us.to_string(),
-                field(&under_way(&variant.faults, time)),
+                field(&active_faults(&variant.faults, time)),
                 format_number(span.wire_bytes_per_second),
                 format_number(span.delivered_per_second),
                 span.convergence_p99_us.map(|us| us.to_string()).unwrap_or_default(),
@@ -60,7 +63,7 @@ pub(crate) fn write(result: &RunResult, records: &[Record]) -> Option<String> {
 }
 
 /// The active faults, by their positions and kinds.
-fn under_way(faults: &[FaultReport], time_seconds: f64) -> String {
+fn active_faults(faults: &[FaultReport], time_seconds: f64) -> String {
     let time_us = time_seconds * 1e6;
     let mut named = Vec::new();
     for (index, fault) in (1..).zip(faults) {

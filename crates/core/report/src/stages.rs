@@ -6,8 +6,8 @@ use rumormill_protocol::units;
 use crate::{chart::time, metrics::LOWER_BOUND_MARK, table::Table};
 
 /// Explains the columns.
-pub(crate) const LEGEND: &str = "Rates are writes per second. p50 and p99 are times until all nodes have a write. Recovery is the time after a spike \
-                                 until writes are fast again.";
+pub(crate) const LEGEND: &str = "Rates are writes per second. p50 and p99 are times until all nodes have a write. \
+    Recovery is the time after a spike until writes are fast again.";
 
 /// A row for each stage of each variant. `None` without stages.
 pub(crate) fn table(result: &RunResult) -> Option<Table> {

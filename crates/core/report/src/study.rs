@@ -1,7 +1,8 @@
 //! A study has variants, parameters and seeds. Its shape decides its answer.
 //!
-//! Without a parameter, `ratio` compares the variants. One parameter gives a `curve`, and two give a `map`. With limits and parameters of
-//! the nodes, `choice` finds the cheapest settings. `table` and `limits` are the same for all shapes.
+//! Without a parameter, `ratio` compares the variants. One parameter gives a `curve`, and two give a `map`.
+//! With limits and `node.*` parameters, `choice` finds the cheapest settings.
+//! `table` and `limits` are the same for all shapes.
 
 pub(crate) mod choice;
 pub(crate) mod curve;
@@ -21,8 +22,9 @@ use crate::{
 };
 use curve::{Line, Point};
 
-/// The median time until all nodes have a write, and until all know of a death.
+/// The median time until all nodes have a write.
 pub(crate) const CONVERGENCE: MetricSpec = convergence::T100.at(Statistic::P50);
+/// The median time until all nodes know of a death.
 pub(crate) const DETECTION: MetricSpec = detection::ALL_DEAD.at(Statistic::P50);
 
 /// Curves and maps name skipped deliveries from this share on.

@@ -1,7 +1,7 @@
 //! `summary.csv`: one row for each variant and cell.
 //!
-//! The columns are the parameters, `variant`, and the short names of the metrics. All numbers have base units: bytes, seconds, and shares
-//! from 0 to 1. A field is empty if its metric is missing, not valid, or only a lower bound.
+//! The columns are the parameters, `variant`, and the short names of the metrics. All numbers have base units: bytes,
+//! seconds, and shares from 0 to 1. A field is empty if its metric is missing, not valid, or only a lower bound.
 
 use rumormill_metrics::{Level, Metric};
 use rumormill_protocol::Unit;

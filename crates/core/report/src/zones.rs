@@ -33,14 +33,14 @@ struct Cell {
 }
 
 /// The terminal shows tables with pairs of zones up to this number of zones. The HTML report always has them.
-const PAIRS_SHOWN: usize = 4;
+const TERMINAL_ZONES_MAX: usize = 4;
 
 /// The tables for the terminal. Empty without zones.
 pub(crate) fn text(result: &RunResult) -> String {
     let mut tables: Vec<_> = arrivals(result).map(|table| table.render()).into_iter().collect();
     for variant in &result.variants {
         for ZoneTable { title, prefixes: Prefixes { row, column }, zones, rows } in matrices(variant) {
-            if zones.len() > PAIRS_SHOWN {
+            if zones.len() > TERMINAL_ZONES_MAX {
                 continue;
             }
             let mut table = Table::new(zones.iter().map(|zone| format!("{column} {zone}")).collect());

@@ -142,7 +142,7 @@ impl ScenarioBuilder {
     /// # Errors
     /// If the text is not valid TOML, a key is unknown, or a value is not allowed.
     pub fn overlay(&mut self, text: &str) -> Result<(), ScenarioError> {
-        let layer: Table = toml::from_str(text).map_err(|error| syntax(text, &error))?;
+        let layer: Table = toml::from_str(text).map_err(|error| syntax_error(text, &error))?;
         self.merge(layer).map_err(|error| location::with_location(text, error, &self.protocols))
     }
 
@@ -279,7 +279,8 @@ impl ScenarioBuilder {
         let count = tables.len();
         let chosen = match number {
             Some(number) => number.checked_sub(1).and_then(|index| tables.get_mut(index)),
-            None => tables.first_mut().filter(|_| count == 1),
+            None if count == 1 => tables.first_mut(),
+            None => None,
         };
         let Some(Value::Table(table)) = chosen else {
             let which =
@@ -422,7 +423,7 @@ impl ScenarioBuilder {
     /// Removes the number of repetitions from the builder and returns it. An epidemic keeps its own
     /// repetitions, and this returns 1.
     pub(crate) fn take_repetitions(&mut self) -> u64 {
-        if self.explicit.contains_key(epidemic::MARK) || self.axes.iter().any(Axis::makes_epidemics) {
+        if self.explicit.contains_key(epidemic::SPREAD_KEY) || self.axes.iter().any(Axis::makes_epidemics) {
             return 1;
         }
         let repetitions = self.explicit.remove("repetitions").and_then(|value| value.as_integer());
@@ -454,7 +455,7 @@ fn take_value(layer: &mut Table, path: &str) -> Option<Value> {
     layer.get_mut(table)?.as_table_mut()?.remove(key)
 }
 
-fn syntax(text: &str, error: &toml::de::Error) -> ScenarioError {
+fn syntax_error(text: &str, error: &toml::de::Error) -> ScenarioError {
     let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
     let line = 1 + before.matches('\n').count();
     let mut problem = error.message().replace('\n', ", ");

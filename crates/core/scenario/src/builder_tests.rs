@@ -209,7 +209,9 @@ fn writes_of_a_preset_fit_the_protocol_and_long_writes_are_refused() {
     assert_eq!(bytes(&["serf"], &["workload.write_bytes=100"]), Ok(100));
     assert_eq!(
         bytes(&["memberlist"], &["workload.write_bytes=2600"]),
-        Err("workload.write_bytes is 2600, but memberlist accepts at most 1363 in a UDP packet of 1400 bytes: lower it".to_owned())
+        Err("workload.write_bytes is 2600, but memberlist accepts at most 1363 \
+            in a UDP packet of 1400 bytes: lower it"
+            .to_owned())
     );
     assert_eq!(
         bytes(&["rumormill", "serf"], &["workload.write_bytes=1024"]),
@@ -237,10 +239,12 @@ fn an_unknown_key_is_reported_with_the_most_similar_one() {
         ("fault=[{at=\"1s\",kynd=\"crash\",nodes=1}]", "`fault.kynd`, the nearest is `fault.kind`"),
         ("fault=[{at=\"1s\",kind=\"crash\",count=3}]", "`fault.count`, the nearest is `fault.host`"),
     ] {
-        let keys = "at, kind, nodes, between, over, for, host, address, reading, every, during, timing, direction, loss, delay, longest, drift";
+        let keys = "at, kind, nodes, between, over, for, host, address, reading, every, \
+            during, timing, direction, loss, delay, longest, drift";
         assert_eq!(refusal([setting]), format!("unknown key {nearest}; a fault has {keys}"));
     }
-    let all = "; [network] has ip, latency, jitter, loss, burst, rate, down, reorder, duplicate, real_loss_max, congestion_control";
+    let all = "; [network] has ip, latency, jitter, loss, burst, rate, down, reorder, duplicate, \
+        real_loss_max, congestion_control";
     assert!(refusal(["network.delay=1s"]).ends_with(all), "latency is not similar to delay");
     let mut builder = testing::builder();
     let error = builder.overlay("[net]\nloss = 0.1\nlatency = \"1ms\"").expect_err("no such table");
@@ -269,15 +273,18 @@ fn a_wrong_value_is_reported_with_the_allowed_values() {
         ),
         (
             "workload.writes_per_second=nan",
-            "workload.writes_per_second is nan, but must be a number from 0 to 100000, or a rate such as \"0.1/node\", \"1/min/node\" or \"600/min\"",
+            "workload.writes_per_second is nan, but must be a number from 0 to 100000, \
+             or a rate such as \"0.1/node\", \"1/min/node\" or \"600/min\"",
         ),
         (
             "workload.writes_per_second=inf",
-            "workload.writes_per_second is inf, but must be a number from 0 to 100000, or a rate such as \"0.1/node\", \"1/min/node\" or \"600/min\"",
+            "workload.writes_per_second is inf, but must be a number from 0 to 100000, \
+             or a rate such as \"0.1/node\", \"1/min/node\" or \"600/min\"",
         ),
         (
             "workload.writes_per_second=-1",
-            "workload.writes_per_second is -1, but must be a number from 0 to 100000, or a rate such as \"0.1/node\", \"1/min/node\" or \"600/min\"",
+            "workload.writes_per_second is -1, but must be a number from 0 to 100000, \
+             or a rate such as \"0.1/node\", \"1/min/node\" or \"600/min\"",
         ),
         ("phases.measure=30", "phases.measure is 30, but must be a duration from \"1ms\" to \"1day\""),
         ("phases.measure=0s", "phases.measure is \"0s\", but must be a duration from \"1ms\" to \"1day\""),

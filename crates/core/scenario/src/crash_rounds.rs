@@ -8,10 +8,10 @@ use rumormill_protocol::{NodeId, Purpose, generator, stream};
 use crate::Scenario;
 
 /// The rounds end when this many nodes have crashed. No round has more.
-const CRASHES: usize = 30;
+const CRASHES_MAX: usize = 30;
 
 /// One in this many nodes crashes in a round.
-const ONE_IN: usize = 10;
+const NODES_PER_CRASH: usize = 10;
 
 impl Scenario {
     /// Whether the scenario has no faults, joins and leaves.
@@ -30,10 +30,10 @@ impl Scenario {
         // Seed nodes crash only in tiny clusters. At least one of them stays, and so do half of all nodes.
         victims.sort_by_key(|node| self.plan.seeds.contains(node));
         victims.truncate(nodes / 2);
-        let size = (nodes / ONE_IN).clamp(1, CRASHES);
+        let size = (nodes / NODES_PER_CRASH).clamp(1, CRASHES_MAX);
         victims
             .chunks(size)
-            .take(self.phases.crash_rounds.min(CRASHES.div_ceil(size)))
+            .take(self.phases.crash_rounds.min(CRASHES_MAX.div_ceil(size)))
             .map(<[_]>::to_vec)
             .collect()
     }

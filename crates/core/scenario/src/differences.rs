@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use toml::{Table, Value};
 
 use crate::{
-    Protocols, ScenarioBuilder, clock::REMOVED_KEY, epidemic::MARK, error::shortened, keys, protocols::PRESET,
+    Protocols, ScenarioBuilder, clock::REMOVED_KEY, epidemic::SPREAD_KEY, error::shortened, keys,
+    protocols::PRESET,
 };
 
 /// Keys that every report shows in its title.
@@ -81,7 +82,7 @@ fn defaults(table: &Table, protocols: &Protocols) -> Table {
     let node = table.get("node").and_then(|node| node.get(PRESET)).map(|preset| ("node.preset", preset));
     let identifying_keys =
         ["on", "clock", "protocol"].into_iter().filter_map(|key| Some((key, table.get(key)?)));
-    let kind = if table.contains_key(MARK) { "epidemic" } else { "idle" };
+    let kind = if table.contains_key(SPREAD_KEY) { "epidemic" } else { "idle" };
     let mut builder = ScenarioBuilder::new(protocols.clone());
     builder.apply_preset(kind).expect("the preset exists");
     // In a comparison of protocols, the node preset can belong to any of them.

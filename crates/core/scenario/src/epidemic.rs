@@ -6,7 +6,7 @@ use toml::{Table, Value};
 use crate::ScenarioError;
 
 /// The key that turns a scenario into an epidemic.
-pub(crate) const MARK: &str = "spread";
+pub(crate) const SPREAD_KEY: &str = "spread";
 
 /// Maximum number of nodes of an epidemic.
 pub const NODES_MAX: u32 = 10_000_000;
@@ -97,7 +97,7 @@ impl Stop {
 /// Rejects keys that belong to the other kind of scenario.
 pub(crate) fn refuse_foreign(explicit: &Table) -> Result<(), ScenarioError> {
     let mut epidemic_keys = EpidemicSettings::SETTINGS.iter().map(|setting| setting.name);
-    if !explicit.contains_key(MARK) {
+    if !explicit.contains_key(SPREAD_KEY) {
         return match epidemic_keys.find(|key| explicit.contains_key(*key)) {
             Some(key) => Err(ScenarioError::conflict(
                 key,
@@ -107,7 +107,7 @@ pub(crate) fn refuse_foreign(explicit: &Table) -> Result<(), ScenarioError> {
             None => Ok(()),
         };
     }
-    match first_of_clusters("", explicit) {
+    match first_cluster_key("", explicit) {
         Some(key) => Err(ScenarioError::conflict(
             &key,
             "does not apply to an epidemic, and spread makes this scenario one".to_owned(),
@@ -118,14 +118,14 @@ pub(crate) fn refuse_foreign(explicit: &Table) -> Result<(), ScenarioError> {
 }
 
 /// The first key that only applies to clusters.
-fn first_of_clusters(prefix: &str, table: &Table) -> Option<String> {
+fn first_cluster_key(prefix: &str, table: &Table) -> Option<String> {
     table.iter().find_map(|(name, value)| {
         let path = if prefix.is_empty() { name.clone() } else { format!("{prefix}.{name}") };
         let is_own = ["name", "seed", "on", "cluster.nodes"].contains(&path.as_str())
             || EpidemicSettings::SETTINGS.iter().any(|setting| setting.name == path);
         match value {
             _ if is_own => None,
-            Value::Table(inner) => first_of_clusters(&path, inner),
+            Value::Table(inner) => first_cluster_key(&path, inner),
             _ => Some(path),
         }
     })

@@ -19,10 +19,10 @@ use crate::{
 const NAME: &str = "1 to 64 letters, digits, dots, hyphens and underscores, a letter or digit first";
 
 /// Amount that the same table adds to the similarity of two keys. Equal names have the similarity 1.
-const SAME_TABLE: f64 = 0.25;
+const SAME_TABLE_BONUS: f64 = 0.25;
 
 /// The least similarity of a key in another table, if the table of the wrong key exists.
-const OTHER_TABLE: f64 = 0.75;
+const OTHER_TABLE_SIMILARITY_MIN: f64 = 0.75;
 
 /// Lists of tables whose keys have a path, such as `fault.nodes`. A matrix can vary them.
 pub(crate) const TABLE_LISTS: [&str; 3] = ["fault", "stage", "write"];
@@ -31,12 +31,14 @@ pub(crate) const TABLE_LISTS: [&str; 3] = ["fault", "stage", "write"];
 pub(crate) const FILE: &str =
     "the name of a file, relative to that of the scenario, or a text with the table itself";
 
-const REGIONS_MEANING: &str = "Table with a latency for each pair of regions, such as latencies.csv. It replaces all zones and the network between them. \
-    The first row and column have the names of the regions, and the first cell has the unit: `ms`, or `ms round trip` for both ways together. \
+const REGIONS_MEANING: &str = "Table with a latency for each pair of regions, such as latencies.csv. \
+    It replaces all zones and the network between them. The first row and column have the names of the regions, \
+    and the first cell has the unit: `ms`, or `ms round trip` for both ways together. \
     A column `nodes` can have the sizes of the regions. More tables below can have `ms jitter`, `% loss` and `mbit/s`.";
 
-const TRACE_MEANING: &str = "Table of nodes that join and leave, with the columns time, node, and `joins` or `leaves`. Times count from the start of the \
-    measured phase, in seconds. A node that leaves first was there from the boot. A node that joins again counts as a new node.";
+const TRACE_MEANING: &str = "Table of nodes that join and leave, with the columns time, node, \
+    and `joins` or `leaves`. Times count from the start of the measured phase, in seconds. \
+    A node that leaves first was there from the boot. A node that joins again counts as a new node.";
 
 /// Names at the top level of a scenario that [`nearest_at_top`] suggests besides the keys.
 const LISTS: [&str; 6] = ["fault", "group", "matrix", "stage", "write", "zones"];
@@ -158,8 +160,8 @@ pub(crate) fn accept(
     accepted.ok_or_else(|| ScenarioError::invalid_value(shown, &value, wanted))
 }
 
-/// Splits the path of a key in a list of tables into the list, the number of the table if there is one, and the name: `fault.2.nodes`
-/// or `fault.nodes`. `None` for other keys.
+/// Splits the path of a key in a list of tables into the list, the number of the table if there is one, and the name:
+/// `fault.2.nodes` or `fault.nodes`. `None` for other keys.
 pub(crate) fn in_list(path: &str) -> Option<(&'static str, Option<usize>, &str)> {
     let (list, rest) = path.split_once('.')?;
     let list = TABLE_LISTS.into_iter().find(|known| *known == list)?;
@@ -190,21 +192,23 @@ pub(crate) fn nearest(path: &str, protocols: &Protocols) -> String {
     }
     let mut nearest = (f64::MIN, String::new());
     for key in paths(protocols) {
-        let mut likeness = likeness(last(path), last(&key));
+        let mut similarity = similarity(last(path), last(&key));
         if table(path) == table(&key) {
-            likeness += SAME_TABLE;
-        } else if (is_table(table(path)) || table(path) == stages::KEY) && likeness < OTHER_TABLE {
+            similarity += SAME_TABLE_BONUS;
+        } else if (is_table(table(path)) || table(path) == stages::KEY)
+            && similarity < OTHER_TABLE_SIMILARITY_MIN
+        {
             continue;
         }
-        if likeness > nearest.0 && key.starts_with("fault.") == path.starts_with("fault.") {
-            nearest = (likeness, key);
+        if similarity > nearest.0 && key.starts_with("fault.") == path.starts_with("fault.") {
+            nearest = (similarity, key);
         }
     }
     nearest.1
 }
 
 /// How similar two names are, from 0 to 1.
-fn likeness(name: &str, other: &str) -> f64 {
+fn similarity(name: &str, other: &str) -> f64 {
     strsim::normalized_damerau_levenshtein(name, other)
 }
 
@@ -212,7 +216,7 @@ fn likeness(name: &str, other: &str) -> f64 {
 pub(crate) fn nearest_at_top(path: &str, protocols: &Protocols) -> String {
     let mut nearest = nearest(path, protocols);
     for name in LISTS {
-        if !path.contains('.') && likeness(path, name) > likeness(path, last(&nearest)) {
+        if !path.contains('.') && similarity(path, name) > similarity(path, last(&nearest)) {
             nearest = name.to_owned();
         }
     }
@@ -284,7 +288,8 @@ pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
             values: topology::all(),
             ..ScenarioKey::new(
                 "topology",
-                "Built-in zones and the network between them. `run --print` shows their latencies as settings that you can change.",
+                "Built-in zones and the network between them. \
+                 `run --print` shows their latencies as settings that you can change.",
                 &topology::expected_text(),
             )
         },
@@ -315,9 +320,12 @@ pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
     }
     all.extend(fault::keys().iter().map(fault_key));
     all.extend(EpidemicSettings::SETTINGS.iter().map(|setting| {
-        let key = describe_setting("", setting);
+        let mut key = describe_setting("", setting);
         // The key `spread` has no default, because it turns a scenario into an epidemic.
-        ScenarioKey { default: key.default.filter(|_| setting.name != epidemic::MARK), ..key }
+        if setting.name == epidemic::SPREAD_KEY {
+            key.default = None;
+        }
+        key
     }));
     all
 }
@@ -332,8 +340,9 @@ fn zone_keys() -> [ScenarioKey; 2] {
         ScenarioKey::new("zones.name", "Name of the zone. Faults and writes name it as \"zone:NAME\".", NAME),
         ScenarioKey::new(
             "zones.nodes",
-            "Size of the zone. The zones together have all nodes of the cluster. The nodes are dealt in turn: first one node \
-             for each zone, the largest zone first, and then in proportion. Three equal zones a, b and c get the nodes 0, 1, 2, and again 3, 4, 5.",
+            "Size of the zone. The zones together have all nodes of the cluster. The nodes are dealt in turn: \
+             first one node for each zone, the largest zone first, and then in proportion. \
+             Three equal zones a, b and c get the nodes 0, 1, 2, and again 3, 4, 5.",
             "a count or a percentage",
         ),
     ]
@@ -342,8 +351,11 @@ fn zone_keys() -> [ScenarioKey; 2] {
 /// The keys of `[[stage]]`.
 fn stage_keys() -> impl Iterator<Item = ScenarioKey> {
     WriteStage::SETTINGS.iter().map(|setting| {
-        let key = describe_setting(stages::KEY, setting);
-        ScenarioKey { default: key.default.filter(|_| !stages::REQUIRED.contains(&setting.name)), ..key }
+        let mut key = describe_setting(stages::KEY, setting);
+        if stages::REQUIRED.contains(&setting.name) {
+            key.default = None;
+        }
+        key
     })
 }
 

@@ -61,7 +61,7 @@ pub use preset::{PRESETS, presets};
 pub use protocols::{DeclaredProtocol, ProtocolSettings, Protocols, RUMORMILL, Taken};
 pub use rate::{ParseRateError, Rate};
 pub use recurrence::Recurrence;
-pub use search::{MatchingKey, NoMatchingKey, search};
+pub use search::{MatchingKeys, NoMatchingKey, search};
 pub use settings::{
     Boot, ClusterSettings, CongestionControl, CountedNodes, Fidelity, NetworkSettings, Owners, Phases,
     RunSettings, Scenario, TYPICAL_CPU_PER_PACKET, WRITES_PER_SECOND_MAX, WorkloadSettings,

@@ -46,24 +46,24 @@ pub(crate) fn groups(value: Value, protocols: &Protocols) -> Result<Value, Scena
     }
     let mut groups = Vec::new();
     for value in list {
-        let Value::Table(mut own) = value.clone() else {
+        let Value::Table(mut unread_keys) = value.clone() else {
             return Err(ScenarioError::invalid_value("group", &value, WANTED));
         };
-        let nodes = own.remove("nodes");
-        let node = own.remove("node");
+        let nodes = unread_keys.remove("nodes");
+        let node = unread_keys.remove("node");
         let mut group = Table::new();
         for (name, common) in KEYS {
-            if let Some(value) = own.remove(name) {
+            if let Some(value) = unread_keys.remove(name) {
                 let path = format!("group.{name}");
                 group.insert(name.to_owned(), keys::accept(common, &path, value, protocols)?);
             }
         }
         let has_changes = node.is_some() || !group.is_empty();
         let node = node.unwrap_or_else(|| Value::Table(Table::new()));
-        let Some(nodes) = nodes.filter(|_| has_changes && own.is_empty()) else {
+        if !has_changes || !unread_keys.is_empty() {
             return Err(ScenarioError::invalid_value("group", &value, WANTED));
-        };
-        let Value::Table(node) = node else {
+        }
+        let (Some(nodes), Value::Table(node)) = (nodes, node) else {
             return Err(ScenarioError::invalid_value("group", &value, WANTED));
         };
         if !matches!(Victims::try_from(nodes.clone()), Ok(victims) if victims != Victims::Leader) {

@@ -88,7 +88,7 @@ impl Axis {
 
     /// Whether this key can turn a cell into the simulation of an epidemic.
     pub(crate) fn makes_epidemics(&self) -> bool {
-        self.key == epidemic::MARK
+        self.key == epidemic::SPREAD_KEY
     }
 }
 
@@ -270,7 +270,8 @@ fn path_without_index(key: &str) -> String {
     in_list(key).map_or_else(|| key.to_owned(), |(list, _, name)| format!("{list}.{name}"))
 }
 
-/// The list to which a key belongs, such as `fault`, the position of the table there, and the name of the key. `None` for other keys.
+/// The list to which a key belongs, such as `fault`, the position of the table there, and the name of the
+/// key. `None` for other keys.
 fn in_list(key: &str) -> Option<(&'static str, usize, &str)> {
     let (list, number, name) = keys::in_list(key)?;
     Some((list, number.unwrap_or(1).saturating_sub(1), name))

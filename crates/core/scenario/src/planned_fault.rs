@@ -34,7 +34,8 @@ impl PlannedFault {
         cluster: usize,
         random: &mut Random,
     ) -> Vec<Self> {
-        let recurrence = fault.recurs().then(|| Recurrence::draw(&fault.settings, nodes.len(), random));
+        let recurrence =
+            if fault.recurs() { Some(Recurrence::draw(&fault.settings, nodes.len(), random)) } else { None };
         let mut planned = Vec::new();
         if fault.kind.stops_nodes()
             && let Some(recurrence) = &recurrence
@@ -154,7 +155,8 @@ impl PlannedFault {
                 || [node, other].iter().all(|node| self.nodes.binary_search(node).is_ok()))
     }
 
-    /// The end of the period in which the fault disturbs a node at this time. `None` if there is no such period, or if it never ends.
+    /// The end of the period in which the fault disturbs a node at this time. `None` if there is no such
+    /// period, or if it never ends.
     pub fn end_of_disturbance(&self, node: NodeId, at: Duration) -> Option<Duration> {
         let index = self.nodes.binary_search(&node).ok()?;
         let since = at.checked_sub(self.at)?;

@@ -360,8 +360,8 @@ impl ProtocolSettings {
         let interval = duration("probe_interval")?;
         (timeout > interval).then(|| {
             format!(
-                "probe_timeout is {timeout:?}, longer than probe_interval of {interval:?}. No time is left for indirect probes, so one lost \
-                 packet can cause a suspicion."
+                "probe_timeout is {timeout:?}, longer than probe_interval of {interval:?}. \
+                 No time is left for indirect probes, so one lost packet can cause a suspicion."
             )
         })
     }

@@ -41,7 +41,7 @@ enum Line {
 }
 
 /// A table of the file. There can be several, one below the other.
-struct RegionShare {
+struct RegionTable {
     quantity: Quantity,
     columns: Vec<Line>,
     /// The rows with their line numbers. The first row has no region.
@@ -61,12 +61,14 @@ struct Regions {
 /// The keys `zones` and `network.between` with the regions of a file.
 pub(crate) fn read(file: TextFile<'_>) -> Result<Table, ScenarioError> {
     let mut regions = Regions::default();
-    let mut parts = Vec::<RegionShare>::new();
+    let mut parts = Vec::<RegionTable>::new();
     for row in file.rows() {
         let (first, rest) = row.split_first().expect("a row has a cell");
         // Each table repeats the names of the regions.
-        let begins = !regions.is_known_region(first) && rest.iter().any(|cell| regions.is_known_region(cell));
-        let Some(part) = parts.last_mut().filter(|_| !begins) else {
+        let begins_table =
+            !regions.is_known_region(first) && rest.iter().any(|cell| regions.is_known_region(cell));
+        let current_part = if begins_table { None } else { parts.last_mut() };
+        let Some(part) = current_part else {
             if rest.is_empty() {
                 let problem = "the row has only one cell: separate columns by commas, semicolons or tabs";
                 return Err(file.error(first, problem));
@@ -75,7 +77,7 @@ pub(crate) fn read(file: TextFile<'_>) -> Result<Table, ScenarioError> {
             let quantity = Quantity::read(&first.text).ok_or_else(|| file.error(first, problem()))?;
             let columns =
                 rest.iter().map(|cell| regions.register_line(file, cell)).collect::<Result<_, _>>()?;
-            parts.push(RegionShare { quantity, columns, rows: vec![(Line::Nothing, first.line)] });
+            parts.push(RegionTable { quantity, columns, rows: vec![(Line::Nothing, first.line)] });
             continue;
         };
         let line = regions.register_line(file, first)?;
@@ -143,7 +145,7 @@ impl Quantity {
     }
 }
 
-impl RegionShare {
+impl RegionTable {
     /// The cell for the value between two regions, or the first cell if there is none.
     fn place(&self, region: usize, other: usize) -> CsvCell {
         let cell = |from, to| {
@@ -212,7 +214,7 @@ impl Regions {
     }
 
     /// Leaves out regions without nodes, and checks that each table has a value for each pair of the others.
-    fn prune_and_check(&mut self, file: TextFile<'_>, parts: &[RegionShare]) -> Result<(), ScenarioError> {
+    fn prune_and_check(&mut self, file: TextFile<'_>, parts: &[RegionTable]) -> Result<(), ScenarioError> {
         if self.sizes.is_empty() {
             self.sizes = (0..self.names.len()).map(|region| (region, 1.0)).collect();
         }

@@ -94,16 +94,16 @@ fn state(scenario: &Scenario) -> Result<(), ScenarioError> {
 fn newcomers(scenario: &Scenario) -> Result<(), ScenarioError> {
     let measure = scenario.phases.measure.as_secs_f64();
     let storms = scenario.faults.iter().filter(|fault| fault.kind == FaultKind::JoinStorm);
-    let mut stormed = 0usize;
+    let mut storm_nodes = 0usize;
     for fault in storms {
         if !matches!(fault.nodes, Victims::Count(_) | Victims::Percent(_)) {
             let problem = "lists nodes, but the nodes of a join_storm do not exist yet".to_owned();
             return conflict("fault.nodes", problem, "give a count, or a percentage of cluster.nodes");
         }
-        stormed = stormed.saturating_add(fault.nodes.count(scenario.cluster.nodes));
+        storm_nodes = storm_nodes.saturating_add(fault.nodes.count(scenario.cluster.nodes));
     }
-    if stormed as f64 > NEWCOMERS_MAX {
-        let problem = format!("makes {stormed} nodes join, over the limit of {NEWCOMERS_MAX}");
+    if storm_nodes as f64 > NEWCOMERS_MAX {
+        let problem = format!("makes {storm_nodes} nodes join, over the limit of {NEWCOMERS_MAX}");
         return conflict("fault.nodes", problem, "lower it");
     }
     for (key, rate) in [
@@ -114,10 +114,10 @@ fn newcomers(scenario: &Scenario) -> Result<(), ScenarioError> {
             let problem = format!("is {rate}, but workload.trace has all joins and leaves");
             return conflict(key, problem, "leave one of them out");
         }
-        let passing = rate * measure;
-        if passing > NEWCOMERS_MAX {
+        let churned_nodes = rate * measure;
+        if churned_nodes > NEWCOMERS_MAX {
             let problem =
-                format!("is {rate}, which gives {passing:.0} nodes, over the limit of {NEWCOMERS_MAX}");
+                format!("is {rate}, which gives {churned_nodes:.0} nodes, over the limit of {NEWCOMERS_MAX}");
             return conflict(key, problem, "lower it or phases.measure");
         }
     }

@@ -66,8 +66,8 @@ static TOPICS: &[Topic] = &[
         words: &["mtu", "packet size", "datagram", "fragment", "fragmentation", "jumbo"],
         keys: &["workload.write_bytes", "cluster.value_bytes", "network.ip"],
         note: Some(
-            "No key sets the maximum size of a packet. Its UDP payload has up to 1,200 bytes over QUIC, 1,400 with memberlist and 1,150 \
-             with foca. These keys change what packets carry:",
+            "No key sets the maximum size of a packet. Its UDP payload has up to 1,200 bytes over QUIC, \
+             1,400 with memberlist and 1,150 with foca. These keys change what packets carry:",
         ),
     },
     topic(
@@ -112,7 +112,7 @@ static TOPICS: &[Topic] = &[
 
 /// The keys that a search found.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct MatchingKey {
+pub struct MatchingKeys {
     /// The keys. The best ones come first.
     pub keys: Vec<ScenarioKey>,
     /// A hint for the reader, which stands before the keys.
@@ -136,13 +136,13 @@ fn topic_names() -> String {
 ///
 /// # Errors
 /// If there are none. The text lists the subjects.
-pub fn search(word: &str, protocols: &Protocols) -> Result<MatchingKey, NoMatchingKey> {
+pub fn search(word: &str, protocols: &Protocols) -> Result<MatchingKeys, NoMatchingKey> {
     let all = keys(protocols);
     let word = normalise(word.trim());
     if word.is_empty() {
-        return Ok(MatchingKey { keys: all, note: None });
+        return Ok(MatchingKeys { keys: all, note: None });
     }
-    let mut found = MatchingKey::default();
+    let mut found = MatchingKeys::default();
     found.add(&all, |key| has_word(&key.path, &word, false));
     for topic in TOPICS.iter().filter(|topic| topic.words.iter().any(|known| is_same(&word, known))) {
         found.add_topic(topic, &all);
@@ -167,7 +167,7 @@ pub fn search(word: &str, protocols: &Protocols) -> Result<MatchingKey, NoMatchi
     Ok(found)
 }
 
-impl MatchingKey {
+impl MatchingKeys {
     /// Adds the keys that fit, each once.
     fn add(&mut self, all: &[ScenarioKey], fits: impl Fn(&ScenarioKey) -> bool) {
         for key in all {

@@ -181,8 +181,8 @@ impl<'a> Selection<'a> {
     }
 }
 
-/// Selects random nodes for a fault, in ascending order. `free` are the nodes that it can hit. It hits those that are not `preferred`
-/// only if the others are too few.
+/// Selects random nodes for a fault from `free`, in ascending order. Nodes outside `preferred` are selected only if
+/// the preferred nodes are too few.
 fn draw(
     scenario: &Scenario,
     fault: &Fault,
@@ -191,17 +191,17 @@ fn draw(
     random: &mut Random,
 ) -> Result<Vec<NodeId>, ScenarioError> {
     let needs_seeds = scenario.cluster.boot == Boot::Join || fault.restarts();
-    let explicit = fault.nodes.count(scenario.cluster.nodes);
+    let requested = fault.nodes.count(scenario.cluster.nodes);
     let left = free.len();
-    if explicit > left {
-        return Err(shortage(fault, explicit, left));
+    if requested > left {
+        return Err(shortage(fault, requested, left));
     }
-    let writer = scenario.lasting_writer().filter(|_| fault.kind.stops_nodes());
+    let writer = if fault.kind.stops_nodes() { scenario.lasting_writer() } else { None };
     let is_needed = |id: NodeId| needs_seeds && scenario.is_seed(id) || writer == Some(id);
     let (mut first, mut rest): (Vec<_>, Vec<_>) =
         free.iter().partition(|id| preferred.contains(id) && !is_needed(**id));
-    let more = explicit.saturating_sub(first.len());
-    let mut nodes: Vec<NodeId> = first.partial_shuffle(random, explicit - more).0.to_vec();
+    let more = requested.saturating_sub(first.len());
+    let mut nodes: Vec<NodeId> = first.partial_shuffle(random, requested - more).0.to_vec();
     nodes.extend_from_slice(rest.partial_shuffle(random, more).0);
     let primaries = scenario.primaries();
     if nodes.iter().all(|node| node.index() >= primaries) {
@@ -214,7 +214,8 @@ fn draw(
     Ok(nodes)
 }
 
-/// The nodes that another fault lists explicitly and needs while this fault would keep them down, and those that have to write later.
+/// The nodes that this fault must not stop: nodes that a pause or block lists for the same time, and nodes
+/// with a later `[[write]]`.
 fn spared_nodes(scenario: &Scenario, fault: &Fault) -> BTreeSet<NodeId> {
     let down = fault.span();
     let until = down.end.saturating_add(fault.over);
@@ -244,10 +245,10 @@ fn leader(nodes: &BTreeSet<NodeId>) -> Option<NodeId> {
 }
 
 /// The error for a fault that needs more nodes than are available.
-fn shortage(fault: &Fault, explicit: usize, left: usize) -> ScenarioError {
+fn shortage(fault: &Fault, requested: usize, left: usize) -> ScenarioError {
     let kind = fault.kind.name();
     let at = format_duration(fault.at);
-    let problem = format!("needs {explicit} nodes for a {kind} at {at}, but other faults leave only {left}");
+    let problem = format!("needs {requested} nodes for a {kind} at {at}, but other faults leave only {left}");
     let fix = format!("use at most {left} nodes, or change the time or the nodes of the other faults");
     ScenarioError::conflict("fault.nodes", problem, &fix)
 }

@@ -70,8 +70,8 @@ const COUNT_MAX: u64 = i64::MAX as u64;
 const SHARE: Range = Range::number(0.0, 1.0);
 pub(crate) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 pub(crate) const PAUSE: Range = Range::Duration { least: Duration::ZERO, most: DAY };
-/// The maximum is low because packets in flight are stored in memory.
 const CPU_PER_PACKET: Range = Range::Duration { least: Duration::ZERO, most: Duration::from_secs(1) };
+/// The maximum is low because packets in flight are stored in memory.
 const DELAY: Range = Range::Duration { least: Duration::ZERO, most: Duration::from_secs(60) };
 const RATE: Range = Range::number(0.0, 1_000.0);
 /// The highest rate of writes in a scenario, per second.
@@ -97,8 +97,8 @@ settings! {
         price_per_gb: f64 = 0.0, Range::number(0.0, 1_000.0);
         /// In virtual time: the unit of simulation.
         fidelity: Fidelity = Fidelity::Message, Fidelity::RANGE;
-        /// The clock of real nodes. Without this key, `compare` uses the stepped clock, and so does `run` if this machine is too small
-        /// for real time. `load`, programs, hosts and several processes always use real time.
+        /// The clock of real nodes. Without this key, `compare` uses the stepped clock, and so does `run` if this
+        /// machine is too small for real time. `load`, programs, hosts and several processes always use real time.
         clock: Clock = Clock::Real, Clock::RANGE;
     }
 }
@@ -120,11 +120,12 @@ settings! {
         nodes: usize = 100, Range::whole(2, NODES_MAX as u64);
         /// How the nodes become a cluster.
         boot: Boot = Boot::Warm, Boot::RANGE;
-        /// Number of seed nodes, or a list of them such as `[0, 1, 2]`. Restarted and new nodes join through them. A number stands for the
-        /// lowest-numbered nodes that no fault shuts down. Listed nodes stay the seed nodes, whatever faults do.
+        /// Number of seed nodes, or a list of them such as `[0, 1, 2]`. Restarted and new nodes join through them. A
+        /// number stands for the lowest-numbered nodes that no fault shuts down. Listed nodes stay the seed nodes,
+        /// whatever faults do.
         seeds: usize = 3, Range::whole(1, SEEDS_MAX as u64);
-        /// Number of random members that each node dials. Only protocols and programs that do not find their peers themselves use it, such as
-        /// gossipsub.
+        /// Number of random members that each node dials. Only protocols and programs that do not find their peers
+        /// themselves use it, such as gossipsub.
         connections: usize = 10, Range::whole(1, 64);
         /// The nodes that start with keys.
         owners: Owners = Owners::All, Owners::RANGE;
@@ -134,18 +135,21 @@ settings! {
         value_bytes: usize = 128, VALUE_BYTES;
         /// Size of one more value of each node, in bytes. It is random and never changes, like the tokens of a hash ring.
         constant_bytes: usize = 0, CONSTANT_BYTES;
-        /// How long the cluster has made its writes before a warm boot. An older cluster has larger versions, so its digests are longer.
+        /// How long the cluster has made its writes before a warm boot. An older cluster has larger versions, so its
+        /// digests are longer.
         age: Duration = Duration::from_secs(60 * 60), AGE;
-        /// CPU time that a simulated node needs for each packet that it sends, and for each packet that it receives. Acknowledgements
-        /// count, and a long message counts as all its packets. A node handles one packet after the other, so it manages 1 s /
-        /// `cpu_per_packet` packets per second, sent and received together. It drops packets while more than 1 s of work waits. With 0,
-        /// nodes need no CPU time. Real nodes need about "25us". Only a simulation has this limit.
+        /// CPU time that a simulated node needs for each packet that it sends, and for each packet that it receives.
+        /// Acknowledgements count, and a long message counts as all its packets. A node handles one packet after the
+        /// other, so it manages 1 s / `cpu_per_packet` packets per second, sent and received together. It drops
+        /// packets while more than 1 s of work waits. With 0, nodes need no CPU time. Real nodes need about "25us".
+        /// Only a simulation has this limit.
         cpu_per_packet: Duration = Duration::ZERO, CPU_PER_PACKET;
     }
 }
 
-/// The CPU time that a real node needs to send a packet, or to receive one. It is a constant, so that no simulated result depends on the
-/// machine. On a Xeon with 2 GHz, 10,000 nodes need 1.5 cores to send and receive 30,000 packets per second.
+/// The CPU time that a real node needs to send a packet, or to receive one. It is a constant, so that no simulated
+/// result depends on the machine. On a Xeon with 2 GHz, 10,000 nodes need 1.5 cores to send and receive 30,000
+/// packets per second.
 pub const TYPICAL_CPU_PER_PACKET: Duration = Duration::from_micros(25);
 
 choices! {
@@ -211,18 +215,19 @@ choices! {
 settings! {
     /// `[workload]`: writes, proposals, joins and leaves.
     pub struct WorkloadSettings {
-        /// Writes per second in the whole cluster. Their number is exact, and each comes at a random time from a random writer. With "/node",
-        /// this is the rate of each node that writes. Another time than the second can follow a slash too.
+        /// Writes per second in the whole cluster. Their number is exact, and each comes at a random time from a
+        /// random writer. With "/node", this is the rate of each node that writes. Another time than the second can
+        /// follow a slash too.
         writes_per_second: f64 = 0.0, WRITE_RATE;
         /// Size of each written value in bytes. If only `cluster.value_bytes` is set, that holds here too.
         write_bytes: usize = 128, VALUE_BYTES;
-        /// Time between two bursts of writes. All writes of this time come in its first fifth, and within 1 s. The time is adjusted so that
-        /// each phase has a whole number of bursts. With 0, writes come evenly.
+        /// Time between two bursts of writes. All writes of this time come in its first fifth, and within 1 s. The
+        /// time is adjusted so that each phase has a whole number of bursts. With 0, writes come evenly.
         burst_interval: Duration = Duration::ZERO, PAUSE;
         /// Whether the writers take turns, so that each one writes at regular intervals.
         in_turn: bool = false, Range::Flag;
-        /// Number of topics. Each write belongs to one of them, and only its subscribers receive it. Needs a protocol with topics, such as
-        /// gossipsub.
+        /// Number of topics. Each write belongs to one of them, and only its subscribers receive it. Needs a protocol
+        /// with topics, such as gossipsub.
         topics: usize = 1, Range::whole(1, Topics::MAX as u64);
         /// Share of the nodes that subscribe to a topic. Each node has the same number of topics, at least one.
         subscribers: f64 = 1.0, SHARE;
@@ -267,8 +272,9 @@ settings! {
         measure: Duration = Duration::from_secs(30), Range::INTERVAL;
         /// Maximum time to wait until all writes and failures are known to all nodes.
         cool_down: Duration = Duration::from_secs(30), PAUSE;
-        /// Rounds of crashes after the cool-down, which measure detection without writes. A round has a tenth of the nodes, and the rounds
-        /// end after 30 crashes. `compare` without a scenario has 3. A scenario with faults, joins or leaves has none.
+        /// Rounds of crashes after the cool-down, which measure detection without writes. A round has a tenth of the
+        /// nodes, and the rounds end after 30 crashes. `compare` without a scenario has 3. A scenario with faults,
+        /// joins or leaves has none.
         crash_rounds: usize = 0, Range::whole(0, 3);
     }
 }
@@ -308,7 +314,9 @@ impl Scenario {
         let mut scenario = Self {
             name,
             names_clock: explicit.contains_key("clock"),
-            epidemic: explicit.contains_key(crate::epidemic::MARK).then(|| values::declared(Some(explicit))),
+            epidemic: explicit
+                .contains_key(crate::epidemic::SPREAD_KEY)
+                .then(|| values::declared(Some(explicit))),
             cluster: read_table(explicit.get("cluster")),
             seeds: Vec::new(),
             node: declared.settings(node)?,

@@ -24,8 +24,8 @@ pub(crate) const REQUIRED: [&str; 2] = ["duration", "writes_per_second"];
 settings! {
     /// `[[stage]]`: a part of the measured phase with its own rate of writes.
     pub struct WriteStage {
-        /// Duration of the stage. The stages follow each other, and together they are the measured phase. The warm-up has the rate
-        /// `workload.writes_per_second`.
+        /// Duration of the stage. The stages follow each other, and together they are the measured phase. The warm-up
+        /// has the rate `workload.writes_per_second`.
         duration: Duration = Duration::ZERO, Range::INTERVAL;
         /// Writes per second in the whole cluster. With `ramp`, this is the rate at the end of the stage.
         writes_per_second: f64 = 0.0, WRITE_RATE;

@@ -162,7 +162,8 @@ mod tests {
 
     #[test]
     fn nodes_join_and_leave_at_the_recorded_times() {
-        let trace = "time in ms,node,event\n9000,peer 1,leaves\n1500,peer 1,joins\n12s,peer 1,joins\n2000,17,leaves\n3000,x,leaves\n";
+        let trace = "time in ms,node,event\n9000,peer 1,leaves\n1500,peer 1,joins\n12s,peer 1,joins\n\
+            2000,17,leaves\n3000,x,leaves\n";
         let scenario = scenario(trace, &["cluster.nodes=20"]).expect("a valid trace");
         let ms = |(at, node): &(Duration, NodeId)| (at.as_millis(), node.0);
         let FaultPlan { joins, leaves, seeds, nodes, .. } = &scenario.plan;

@@ -32,7 +32,8 @@ pub enum Victims {
 
 impl Victims {
     /// The allowed values in a scenario.
-    pub(crate) const WANTED: &str = "a count, a percentage from \"0%\" to \"100%\", \"leader\", a zone such as \"zone:a\", a range such as \"0-9\", or a list of zones, ranges and node numbers";
+    pub(crate) const WANTED: &str = "a count, a percentage from \"0%\" to \"100%\", \"leader\", \
+        a zone such as \"zone:a\", a range such as \"0-9\", or a list of zones, ranges and node numbers";
 
     /// The number of nodes that are hit in a cluster of `nodes` nodes.
     pub fn count(&self, nodes: usize) -> usize {

@@ -19,8 +19,8 @@ pub(crate) const KEYS: [(&str, &str, Range); 4] = [
     ("at", "Time of the writes, counted from the start of the measured phase.", PAUSE),
     (
         "node",
-        "Number of the node that makes the writes, such as the proposer of a block. For a zone such as \"zone:a\", this is the first node of the \
-         zone. Without it, this is a random node.",
+        "Number of the node that makes the writes, such as the proposer of a block. For a zone such as \"zone:a\", \
+         this is the first node of the zone. Without it, this is a random node.",
         Range::whole(0, NODES_MAX as u64 - 1),
     ),
     (
@@ -211,7 +211,8 @@ mod tests {
     #[test]
     fn the_first_node_of_a_zone_can_write() {
         let mut builder = testing::builder();
-        let text = "zones = [{ name = \"a\", nodes = \"20%\" }, { name = \"b\", nodes = \"20%\" }, { name = \"c\", nodes = \"60%\" }]\n\
+        let text = "zones = [{ name = \"a\", nodes = \"20%\" }, { name = \"b\", nodes = \"20%\" }, \
+            { name = \"c\", nodes = \"60%\" }]\n\
                     write = [{ at = \"1s\", node = \"zone:b\" }]";
         builder.overlay(text).expect("a valid file");
         let scenario = builder.finish().expect("a valid scenario");

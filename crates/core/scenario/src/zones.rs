@@ -9,7 +9,7 @@ use toml::{Table, Value};
 use crate::{NetworkSettings, Rate, Scenario, ScenarioError, Victims, values, victims::UnknownZone};
 
 /// The sum of all percentages can differ from 100 % by this much, because a third has no exact percentage.
-const ROUNDING: f64 = 0.05;
+const SUM_TOLERANCE_PERCENT: f64 = 0.05;
 
 /// The keys of `[network]` that can be set for a pair of zones.
 pub(crate) const PAIR_KEYS: [&str; 4] = ["latency", "jitter", "loss", "rate"];
@@ -36,7 +36,7 @@ pub struct Between {
 pub(crate) fn accept(value: Value) -> Result<Value, ScenarioError> {
     const WANTED: &str = "a list of up to 64 tables such as [{name = \"a\", nodes = \"50%\"}, …]";
     match value.as_array() {
-        Some(list) if list.len() <= ZONES_MAX && list.iter().all(Zone::is_fit) => Ok(value),
+        Some(list) if list.len() <= ZONES_MAX && list.iter().all(Zone::is_valid) => Ok(value),
         _ => Err(ScenarioError::invalid_value("zones", &value, WANTED)),
     }
 }
@@ -60,7 +60,7 @@ pub(crate) fn keep(topology: &mut Table, own: &Value) -> Result<(), ScenarioErro
 
 impl Zone {
     /// Whether a value has a name and a size, and nothing else.
-    fn is_fit(value: &Value) -> bool {
+    fn is_valid(value: &Value) -> bool {
         let Some(Self { name, nodes }) = Self::read(value) else { return false };
         let is_size = matches!(nodes, Victims::Count(_) | Victims::Percent(_));
         values::is_name(&name) && is_size && value.as_table().is_some_and(|table| table.len() == 2)
@@ -293,8 +293,9 @@ fn sizes(zones: &[Zone], nodes: usize) -> Result<Vec<usize>, f64> {
     let mut rest: Vec<usize> =
         (0..zones.len()).filter(|zone| matches!(zones[*zone].nodes, Victims::Percent(_))).collect();
     rest.sort_by(|a, b| exact[*b].fract().total_cmp(&exact[*a].fract()));
-    let missing = nodes.checked_sub(sizes.iter().sum()).filter(|_| (sum - 100.0).abs() <= ROUNDING);
-    let fits = missing.is_some_and(|missing| missing == 0 || !rest.is_empty());
+    let missing = nodes.checked_sub(sizes.iter().sum());
+    let adds_up = (sum - 100.0).abs() <= SUM_TOLERANCE_PERCENT;
+    let fits = adds_up && missing.is_some_and(|missing| missing == 0 || !rest.is_empty());
     if !fits {
         return Err((sum * 100.0).round() / 100.0);
     }
@@ -360,7 +361,10 @@ mod tests {
     fn a_scenario_with_zones_reads_back_the_same() {
         let settings = [
             "topology=three-regions",
-            r#"fault=[{at="1s", kind="partition", for="5s", between=["zone:a", ["zone:b", 2]]}, {at="9s", kind="crash", nodes="zone:c"}]"#,
+            concat!(
+                r#"fault=[{at="1s", kind="partition", for="5s", between=["zone:a", ["zone:b", 2]]}, "#,
+                r#"{at="9s", kind="crash", nodes="zone:c"}]"#
+            ),
         ];
         let first = scenario(&settings).expect("a valid scenario");
         let mut builder = testing::builder();

@@ -1,7 +1,8 @@
 //! Many runs of a scenario, with its matrix and repetitions, and the files of their results. The crate prints nothing.
 //!
-//! A [`Plan`] lists the runs. [`measure_and_save`] measures them into a [`Destination`], and returns an [`Outcome`]. Analyses that only need values
-//! call [`results`] or [`metrics`]. All three report to a [`SweepProgress`]. Simulated runs share the cores of the machine.
+//! A [`Plan`] lists the runs. [`measure_and_save`] measures them into a [`Destination`], and returns an [`Outcome`].
+//! Analyses that only need values call [`results`] or [`metrics`]. All three report to a [`SweepProgress`]. Simulated
+//! runs share the cores of the machine.
 
 mod destination;
 pub mod files;

@@ -13,6 +13,9 @@ use rumormill_metrics::{Record, RunResult};
 
 use crate::SweepProgress;
 
+/// The highest progress that a running variant reports. A share of 1 means that it has ended.
+const RUNNING_SHARE_MAX: f64 = 0.99;
+
 /// An experiment whose last variant has ended.
 pub(crate) struct FinishedRun {
     /// The index of the experiment.
@@ -56,15 +59,15 @@ pub(crate) fn measure(
     let interrupted = progress.interruption();
     let mut work = Work::new(experiments, registry, finish);
     let has_failed = AtomicBool::new(false);
-    let run = |number: usize, tell: &dyn Fn(WorkerUpdate)| {
+    let run = |number: usize, send_update: &dyn Fn(WorkerUpdate)| {
         if interrupted() || has_failed.load(Ordering::Relaxed) {
             return;
         }
         let job = jobs[number];
-        let mut teller =
-            WorkerProgress { job, send_update: tell, interrupted: &interrupted, time_left: None };
-        let measured = experiments[job.experiment].variants[job.variant].measure(&mut teller);
-        tell(WorkerUpdate::Done(job, Box::new(measured)));
+        let mut worker_progress =
+            WorkerProgress { job, send_update, interrupted: &interrupted, time_left: None };
+        let measured = experiments[job.experiment].variants[job.variant].measure(&mut worker_progress);
+        send_update(WorkerUpdate::Done(job, Box::new(measured)));
     };
     pool(threads, jobs.len(), run, |message| {
         if let Some(message) = message {
@@ -93,7 +96,7 @@ fn jobs(experiments: &[Experiment]) -> Vec<Job> {
 struct Work<'a, F> {
     registry: &'a Registry,
     began_at: Instant,
-    states: Vec<State<'a>>,
+    states: Vec<ExperimentState<'a>>,
     /// Receives the results.
     on_finished: F,
     /// The first failure that ends the work.
@@ -101,7 +104,7 @@ struct Work<'a, F> {
 }
 
 /// The state of one experiment.
-struct State<'a> {
+struct ExperimentState<'a> {
     experiment: &'a Experiment,
     /// The estimated time of each variant.
     seconds: Vec<f64>,
@@ -117,10 +120,10 @@ impl<'a, F> Work<'a, F>
 where
     F: FnMut(FinishedRun, &mut dyn SweepProgress) -> Result<(), Error>,
 {
-    fn new(experiments: &'a [Experiment], registry: &'a Registry, pass_on: F) -> Self {
+    fn new(experiments: &'a [Experiment], registry: &'a Registry, on_finished: F) -> Self {
         let mut states = Vec::new();
         for experiment in experiments {
-            states.push(State {
+            states.push(ExperimentState {
                 experiment,
                 seconds: experiment.wall_seconds(),
                 shares: vec![0.0; experiment.variants.len()],
@@ -128,7 +131,7 @@ where
                 failure: None,
             });
         }
-        Self { registry, began_at: Instant::now(), states, on_finished: pass_on, failure: None }
+        Self { registry, began_at: Instant::now(), states, on_finished, failure: None }
     }
 
     /// Handles a message of a thread.
@@ -169,17 +172,17 @@ where
     /// Reports the share of all work that is done, and the estimated remaining time.
     fn report(&self, progress: &mut dyn SweepProgress) {
         let mut done = 0.0;
-        let mut all = 0.0;
+        let mut total = 0.0;
         for (seconds, share) in self.states.iter().flat_map(|state| state.seconds.iter().zip(&state.shares)) {
             done += seconds * share;
-            all += seconds;
+            total += seconds;
         }
-        let left = self.began_at.elapsed().as_secs_f64() * (all - done) / done;
-        progress.share(done / all, Duration::try_from_secs_f64(left).ok(), self.began_at.elapsed());
+        let left = self.began_at.elapsed().as_secs_f64() * (total - done) / done;
+        progress.share(done / total, Duration::try_from_secs_f64(left).ok(), self.began_at.elapsed());
     }
 }
 
-impl State<'_> {
+impl ExperimentState<'_> {
     /// A variant has ended.
     fn end(&mut self, variant: usize, measured: Result<MeasuredVariant, Error>) {
         self.shares[variant] = 1.0;
@@ -206,10 +209,10 @@ struct WorkerProgress<'a> {
 impl Progress for WorkerProgress<'_> {
     fn tick(&mut self, snapshot: &LiveStatus) {
         let Some(left) = snapshot.left else { return };
-        let all = *self.time_left.get_or_insert(left);
-        let share = 1.0 - left.as_secs_f64() / all.as_secs_f64().max(f64::MIN_POSITIVE);
+        let total = *self.time_left.get_or_insert(left);
+        let share = 1.0 - left.as_secs_f64() / total.as_secs_f64().max(f64::MIN_POSITIVE);
         // Stay below 100 % until the variant ends, because the length of the cool-down is not known in advance.
-        (self.send_update)(WorkerUpdate::Share(self.job, share.min(0.99)));
+        (self.send_update)(WorkerUpdate::Share(self.job, share.min(RUNNING_SHARE_MAX)));
     }
 
     fn interrupted(&self) -> bool {

@@ -8,8 +8,8 @@ use rumormill_report::Parameter;
 
 /// Receives the progress of many runs, besides that of each run.
 pub trait SweepProgress: Progress {
-    /// A run begins that has the machine for itself. [`Progress::directory`] must return `directory` until the run ends. The receiver can
-    /// add observers to the experiment.
+    /// A run begins that has the machine for itself. [`Progress::directory`] must return `directory` until the run
+    /// ends. The receiver can add observers to the experiment.
     fn begin_run(&mut self, experiment: &mut Experiment, directory: &Path);
 
     /// The run of [`begin_run`](Self::begin_run) has ended.
@@ -49,17 +49,19 @@ pub fn announcement<'a>(
     runs: usize,
     seconds: f64,
 ) -> String {
-    let mut lists = Vec::new();
+    let mut sentences = Vec::new();
     for parameter in Parameter::of_cells(cells) {
         let labels: Vec<_> = parameter.values.iter().map(|value| parameter.label(value)).collect();
-        lists.push(format!("{} is {}. ", parameter.key, list(&labels)));
+        sentences.push(format!("{} is {}. ", parameter.key, list(&labels)));
     }
-    lists.extend((seeds > 1).then(|| format!("There are {seeds} seeds. ")));
+    if seeds > 1 {
+        sentences.push(format!("There are {seeds} seeds. "));
+    }
     let of_variants = if variants > 1 { format!(" of {variants} variants") } else { String::new() };
     let time = match seconds {
         ..100.0 => format!("{} s", seconds.ceil()),
         ..7_200.0 => format!("{:.0} min", seconds / 60.0),
         _ => format!("{:.0} h", seconds / 3_600.0),
     };
-    format!("{}{} runs{of_variants} take about {time}.", lists.concat(), units::count(runs as u64))
+    format!("{}{} runs{of_variants} take about {time}.", sentences.concat(), units::count(runs as u64))
 }

@@ -58,7 +58,7 @@ pub(crate) fn latest_directory(plan: &Plan<'_>, home: &RunDirectory) -> Result<R
     for aside in home.all_aside().into_iter().rev() {
         if inside::path(aside.path(), SCENARIO)
             .and_then(fs::read_to_string)
-            .is_ok_and(|there| there == plan.file)
+            .is_ok_and(|saved_scenario| saved_scenario == plan.file)
         {
             return Ok(aside);
         }
@@ -70,8 +70,8 @@ pub(crate) fn latest_directory(plan: &Plan<'_>, home: &RunDirectory) -> Result<R
 /// Returns an error if the directory contains the runs of another scenario.
 fn check_same_scenario(plan: &Plan<'_>, directory: &RunDirectory) -> Result<(), Error> {
     let path = directory.path();
-    let there = match inside::path(path, SCENARIO).and_then(fs::read_to_string) {
-        Ok(there) => there,
+    let saved_scenario = match inside::path(path, SCENARIO).and_then(fs::read_to_string) {
+        Ok(saved_scenario) => saved_scenario,
         Err(error)
             if error.kind() == ErrorKind::NotFound && directory.is_empty().is_ok_and(|empty| empty) =>
         {
@@ -81,12 +81,12 @@ fn check_same_scenario(plan: &Plan<'_>, directory: &RunDirectory) -> Result<(), 
             return Err(cannot_resume(path, &format!("cannot read its scenario.toml: {error}")));
         }
     };
-    if there == plan.file {
+    if saved_scenario == plan.file {
         return Ok(());
     }
-    let found = differences(&there, &plan.file, true, ["there", "here"], plan.registry.protocols());
+    let found = differences(&saved_scenario, &plan.file, true, ["there", "here"], plan.registry.protocols());
     let mut differ: Vec<String> = found.into_iter().map(|difference| difference.text).collect();
-    let old = head(&there);
+    let old = head(&saved_scenario);
     let new = head(&plan.file);
     if old != new {
         differ.push(format!("it says \"{old}\" there and \"{new}\" here"));

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use rumormill_harness::Error;
 use rumormill_metrics::{Record, RunResult, VerdictStatus};
-use rumormill_report::{Choice, Index, MergedHistograms, choices, junit::Suite, kept};
+use rumormill_report::{Choice, Index, MergedHistograms, choices, junit::Suite, read_exports};
 
 use crate::{
     Destination, SweepProgress,
@@ -28,7 +28,8 @@ pub struct SweepSummary {
     pub directory: RunDirectory,
     /// The worst status of a run. It is invalid if a run has not finished.
     pub status: VerdictStatus,
-    /// A sentence for each limit that a run exceeds. A search for settings has one for each case without any instead.
+    /// A sentence for each limit that a run exceeds. A search for settings instead has a sentence for each case in
+    /// which no settings keep the limits.
     pub broken_limits: Vec<String>,
     /// The limits of each variant of each finished run, or the cases of a search, as tests.
     pub suites: Vec<Suite>,
@@ -88,7 +89,7 @@ pub(crate) fn collect(
                     .ok()
                     .map(String::into_bytes))
             };
-            let records = kept(&result, file)
+            let records = read_exports(&result, file)
                 .map_or_else(|_| vec![Record::default(); result.variants.len()], |kept| kept.records);
             let earlier = result.clone();
             plan.judge_limits(&mut result);
@@ -167,7 +168,7 @@ impl Collected<'_> {
         self.suites.extend(choices.iter().map(|choice| choice.suite(&self.index.scenario)));
     }
 
-    /// Writes the summary files, unless they are new.
+    /// Writes the summary files, at most once per [`REWRITTEN_EVERY`].
     fn update_files(&mut self, directory: &RunDirectory) -> Result<(), Error> {
         if self.written_at.is_none_or(|at| at.elapsed() >= REWRITTEN_EVERY) {
             directory.write_all(self.index.exports(&self.merged))?;

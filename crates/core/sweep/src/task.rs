@@ -35,15 +35,21 @@ impl<'a> Task<'a> {
 pub(crate) fn announce(plan: &Plan<'_>, tasks: &[Task<'_>], progress: &mut dyn SweepProgress) {
     let seconds: Vec<_> = tasks.iter().flat_map(|task| task.experiment.wall_seconds()).collect();
     let threads = if plan.first().on_one_thread().is_some() { jobs(plan, tasks).max(1) } else { 1 };
-    let all = seconds.iter().copied().fold(seconds.iter().sum::<f64>() / threads as f64, f64::max);
+    let total_seconds = seconds.iter().copied().fold(seconds.iter().sum::<f64>() / threads as f64, f64::max);
     if tasks.len() > 1 {
         let cells = plan.cells.iter().map(|cell| cell.name.as_str());
-        progress.say(&announcement(cells, plan.repetitions, plan.first().variants.len(), tasks.len(), all));
+        progress.say(&announcement(
+            cells,
+            plan.repetitions,
+            plan.first().variants.len(),
+            tasks.len(),
+            total_seconds,
+        ));
     }
 }
 
-/// Measures these runs, several variants at the same time if possible. Their directories are below `home`. Calls `finish` for each
-/// result.
+/// Measures these runs, several variants at the same time if possible. Their directories are below `home`. Calls
+/// `finish` for each result.
 pub(crate) fn schedule(
     plan: &Plan<'_>,
     tasks: &[Task<'_>],
@@ -55,31 +61,35 @@ pub(crate) fn schedule(
         logs::forget_new(&home.path().join(task.directory))?;
     }
     let jobs = jobs(plan, tasks);
-    let single: Option<Vec<_>> = tasks.iter().map(|task| task.experiment.on_one_thread()).collect();
-    if let Some(single) = single.filter(|_| jobs > 1) {
+    let single_threaded: Option<Vec<_>> = tasks.iter().map(|task| task.experiment.on_one_thread()).collect();
+    if jobs > 1
+        && let Some(single_threaded) = single_threaded
+    {
         info!(runs = tasks.len(), jobs, "simulating variants at the same time");
-        return parallel::measure(&single, jobs, plan.registry, progress, |finished, progress| {
+        return parallel::measure(&single_threaded, jobs, plan.registry, progress, |finished, progress| {
             finish(&tasks[finished.experiment], finished.result, finished.records, progress)
         });
     }
     info!(runs = tasks.len(), "measuring one variant after the other");
     let begun = Instant::now();
-    let all: f64 = tasks.iter().flat_map(|task| task.experiment.wall_seconds()).sum();
-    let mut done = 0.0;
+    let total_seconds: f64 = tasks.iter().flat_map(|task| task.experiment.wall_seconds()).sum();
+    let mut done_seconds = 0.0;
     for (index, task) in tasks.iter().enumerate() {
         if progress.interrupted() {
             break;
         }
         if tasks.len() > 1 {
-            let left = Duration::try_from_secs_f64(begun.elapsed().as_secs_f64() * (all - done) / done);
+            let left = Duration::try_from_secs_f64(
+                begun.elapsed().as_secs_f64() * (total_seconds - done_seconds) / done_seconds,
+            );
             let run = format!("run {} of {}, {}", index + 1, tasks.len(), task.directory);
             progress.say(&(run + &in_words(left.ok())));
         }
         let mut ends = Vec::new();
         // The last variant runs first.
         for seconds in task.experiment.wall_seconds().iter().rev() {
-            done += seconds;
-            ends.push(done / all);
+            done_seconds += seconds;
+            ends.push(done_seconds / total_seconds);
         }
         progress.plan_shares(&ends);
         let mut experiment = task.experiment.clone();

@@ -30,8 +30,8 @@ pub fn metrics(plan: &Plan<'_>, others: &[Metric], progress: &mut dyn SweepProgr
     Ok(index)
 }
 
-/// Measures all runs, and returns their results in the order of the plan. Writes the files of all runs to `home`, and replaces earlier
-/// ones. Without `home`, it writes no files.
+/// Measures all runs, and returns their results in the order of the plan. Writes the files of all runs to `home`, and
+/// replaces earlier ones. Without `home`, it writes no files.
 ///
 /// # Errors
 /// If a run fails, a file cannot be written, or the user interrupts the sweep.

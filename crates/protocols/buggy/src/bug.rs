@@ -37,7 +37,8 @@ choices! {
         ListsOnlyLive = "lists-only-live",
         /// Partition of the seed node, and a join during it: a new node asks its seed node only once.
         JoinsOnce = "joins-once",
-        /// Restart after minutes: nodes ignore a heartbeat with a lower number than the last one, and a restarted node begins at 0.
+        /// Restart after minutes: nodes ignore a heartbeat with a lower number than the last one,
+        /// and a restarted node begins at 0.
         IgnoresLowerNumbers = "ignores-lower-numbers",
         /// Pause, or a node that cannot send: a node that others declare dead stops, and does not refute it.
         StopsWhenAccused = "stops-when-accused",

@@ -21,6 +21,12 @@ const ANSWER_MAX: usize = 20;
 
 /// With the bug `expires-writes`, a node passes on a missing write for this long.
 const EXPIRY: Duration = Duration::from_secs(10);
+/// The number of heartbeat intervals of silence after which a member is suspected.
+const SUSPECT_AFTER_PERIODS: u32 = 3;
+/// The number of heartbeat intervals of silence after which a suspect is declared dead.
+const DEAD_AFTER_PERIODS: u32 = 6;
+/// The lower bits of a write's counter. The bits above them hold the writer's generation.
+const COUNTER_BITS: u32 = 32;
 
 /// A node.
 pub(crate) struct Heartbeats {
@@ -33,8 +39,7 @@ pub(crate) struct Heartbeats {
     /// Seed nodes that have not answered yet.
     seeds: Vec<NodeId>,
     members: BTreeMap<NodeId, Member>,
-    /// All writes that this node has, with the time at which it got them. Those of one writer have no gaps, but a restarted writer begins
-    /// again.
+    /// All writes of this node's store, with their arrival times. The writes of one generation of a writer have no gaps.
     writes: BTreeMap<Dot, (Time, HeartbeatWrite)>,
     /// The last member that this node asked for writes.
     last_peer: NodeId,
@@ -103,7 +108,7 @@ impl Protocol for Heartbeats {
             Command::Put { number, key, value } => {
                 let writer = self.start.me;
                 let generation = u64::from(self.start.generation);
-                let dot = Dot { writer, counter: self.version(writer).max(generation << 32) + 1 };
+                let dot = Dot { writer, counter: self.version(writer).max(generation << COUNTER_BITS) + 1 };
                 self.outputs.push_back(Output::Event(Event::Wrote { number, dot }));
                 self.store(now, (dot, key.clone(), value.clone()));
                 self.pass_on(&(dot, key, value));
@@ -133,7 +138,7 @@ impl Protocol for Heartbeats {
             HeartbeatMessage::Accuse(member) => self.handle_accusation(member),
             HeartbeatMessage::Leave(generation) => {
                 if self.life(from) <= generation {
-                    self.set(from, Status::Left);
+                    self.set_status(from, Status::Left);
                 }
             }
             HeartbeatMessage::Join(generation) => {
@@ -171,13 +176,13 @@ impl Protocol for Heartbeats {
     fn handle_timeout(&mut self, now: Time) {
         let Some(due) = self.next.filter(|due| *due <= now) else { return };
         let period = self.settings.heartbeat_interval;
-        let stood_still = now - due > period;
-        if stood_still && self.settings.bug == Bug::LosesTimer {
+        let was_paused = now - due > period;
+        if was_paused && self.settings.bug == Bug::LosesTimer {
             self.next = None;
             return;
         }
-        self.next = Some(if stood_still { now } else { due } + period);
-        if stood_still {
+        self.next = Some(if was_paused { now } else { due } + period);
+        if was_paused {
             // This node was paused and has missed heartbeats. Restart all timeouts, so that it suspects nobody wrongly.
             for member in self.members.values_mut() {
                 member.heard_at = now;
@@ -242,26 +247,28 @@ impl Heartbeats {
         list
     }
 
-    /// Suspects members after 3 periods of silence, and declares them dead after 6.
+    /// Suspects silent members, and later declares them dead.
     fn detect_failures(&mut self, now: Time) {
         let period = self.settings.heartbeat_interval;
         for id in self.other_members() {
             let Some(member) = self.members.get_mut(&id) else { continue };
             let silence = now - member.heard_at;
             match member.status {
-                Status::Suspect if silence > 6 * period => {
-                    self.set(id, Status::Dead);
+                Status::Suspect if silence > DEAD_AFTER_PERIODS * period => {
+                    self.set_status(id, Status::Dead);
                     self.send_to_others(&HeartbeatMessage::Accuse(id));
                     let next = self.other_members().into_iter().find(|other| *other > id);
-                    if let Some(next) = next.filter(|_| self.settings.bug == Bug::BlamesNeighbour) {
-                        self.set(next, Status::Dead);
+                    if let Some(next) = next
+                        && self.settings.bug == Bug::BlamesNeighbour
+                    {
+                        self.set_status(next, Status::Dead);
                     }
                 }
-                Status::Alive | Status::Suspect if silence > 3 * period => {
+                Status::Alive | Status::Suspect if silence > SUSPECT_AFTER_PERIODS * period => {
                     if self.settings.bug == Bug::AsksForEver {
                         member.heard_at = now;
                     }
-                    self.set(id, Status::Suspect);
+                    self.set_status(id, Status::Suspect);
                     self.send(id, HeartbeatMessage::Ask);
                 }
                 _ => {}
@@ -307,11 +314,11 @@ impl Heartbeats {
         let status = self.status(member);
         let believes = self.settings.bug == Bug::BelievesAccuser && status == Status::Alive;
         if member != self.start.me && (status == Status::Suspect || believes) {
-            self.set(member, Status::Dead);
+            self.set_status(member, Status::Dead);
         }
     }
 
-    fn set(&mut self, id: NodeId, status: Status) {
+    fn set_status(&mut self, id: NodeId, status: Status) {
         let Some(member) = self.members.get_mut(&id).filter(|member| member.status != status) else { return };
         member.status = status;
         self.outputs.push_back(Output::Event(match status {
@@ -463,7 +470,7 @@ impl Heartbeats {
 
 /// The ID before the first write of the same generation. A counter has the generation of its writer in its upper half.
 const fn generation_start(dot: Dot) -> Dot {
-    Dot { counter: dot.counter >> 32 << 32, ..dot }
+    Dot { counter: dot.counter >> COUNTER_BITS << COUNTER_BITS, ..dot }
 }
 
 impl View for Heartbeats {

@@ -28,36 +28,36 @@ use tracing::{debug, info};
 use crate::InterruptCheck;
 
 /// The longest time in which the process reads its inputs and answers.
-const ANSWER_MAX: Duration = Duration::from_secs(60);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Maximum length of an answer in bytes.
 const ANSWER_BYTES_MAX: usize = 256 << 20;
 
-/// While the process does not answer, it is checked this often whether the user interrupts the run.
-const LOOK_EVERY_MS: u8 = 100;
+/// The interval between two checks for an interruption by the user, while the process does not answer.
+const INTERRUPT_CHECK_INTERVAL_MS: u8 = 100;
 
 /// The number of bytes on stderr that are kept. The older ones are dropped.
 const ERRORS_BYTES_MAX: usize = 64 << 10;
 
 /// The longest wait for the end of stderr and of the process.
-const ERRORS_MAX: Duration = Duration::from_secs(1);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The number of lines on stderr that an error repeats.
 const LAST_LINES: usize = 5;
 
 /// Maximum length of a line that an error repeats, in characters.
-pub(crate) const SHOWN_MAX: usize = 200;
+pub(crate) const QUOTED_CHARS_MAX: usize = 200;
 
 /// The process groups of all libraries that run.
 static GROUPS: Mutex<BTreeSet<i32>> = Mutex::new(BTreeSet::new());
 
-fn groups() -> MutexGuard<'static, BTreeSet<i32>> {
+fn lock_groups() -> MutexGuard<'static, BTreeSet<i32>> {
     GROUPS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Ends all libraries, for a caller that is about to end without destructors.
 pub fn end_all() {
-    for group in groups().iter() {
+    for group in lock_groups().iter() {
         kill(*group);
     }
 }
@@ -78,7 +78,7 @@ pub(crate) struct ChildProcess {
     /// The duration and the length of the present answer.
     waited: Duration,
     answer_bytes: usize,
-    pub(crate) answer_max: Duration,
+    pub(crate) answer_timeout: Duration,
     interrupted: InterruptCheck,
     /// The last bytes on stderr.
     errors: Arc<Mutex<Vec<u8>>>,
@@ -113,7 +113,7 @@ impl ChildProcess {
         shell.args(["-c", &format!("exec {command}")]).process_group(0);
         let mut child = shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
         info!(pid = child.id(), "started the library {command}");
-        groups().insert(child.id().cast_signed());
+        lock_groups().insert(child.id().cast_signed());
         let input = child.stdin.take();
         let output = child.stdout.take();
         let stderr = child.stderr.take().expect("it is piped");
@@ -131,7 +131,7 @@ impl ChildProcess {
             unsent: VecDeque::new(),
             waited: Duration::ZERO,
             answer_bytes: 0,
-            answer_max: ANSWER_MAX,
+            answer_timeout: ANSWER_TIMEOUT,
             interrupted,
             errors,
             errors_end,
@@ -191,13 +191,13 @@ impl ChildProcess {
             // A pipe with room is always ready, so it would end the wait at once.
             let used = if self.unsent.is_empty() { 1 } else { 2 };
             // After a signal, no pipe is ready.
-            let _ = poll(&mut pipes[..used], LOOK_EVERY_MS);
+            let _ = poll(&mut pipes[..used], INTERRUPT_CHECK_INTERVAL_MS);
             let has_output = pipes[0].any() != Some(false);
             let has_room = pipes[1].any() != Some(false);
             // If this process was stopped for a while, that time does not count.
-            self.waited += begun.elapsed().min(Duration::from_millis(LOOK_EVERY_MS.into()));
-            if self.waited > self.answer_max {
-                return Err(Stopped::TooSlow(self.answer_max));
+            self.waited += begun.elapsed().min(Duration::from_millis(INTERRUPT_CHECK_INTERVAL_MS.into()));
+            if self.waited > self.answer_timeout {
+                return Err(Stopped::TooSlow(self.answer_timeout));
             }
             if has_output {
                 return Ok(());
@@ -221,17 +221,18 @@ impl ChildProcess {
     }
 
     /// Ends the process, and returns what it has left.
-    pub(crate) fn finish(mut self) -> Remains {
+    pub(crate) fn finish(mut self) -> ExitReport {
         self.input = None;
         // Give the process time to write its last errors before it is killed.
-        let until = Instant::now() + ERRORS_MAX;
-        let _ = self.errors_end.recv_timeout(ERRORS_MAX);
+        let until = Instant::now() + EXIT_TIMEOUT;
+        let _ = self.errors_end.recv_timeout(EXIT_TIMEOUT);
         let status = self.wait_until(until).and_then(describe_failure);
         self.end();
         let errors = self.errors.lock().unwrap_or_else(PoisonError::into_inner);
         let errors = String::from_utf8_lossy(&errors);
-        let lines: Vec<_> = errors.lines().map(|line| line.chars().take(SHOWN_MAX).collect()).collect();
-        Remains { status, last_lines: lines[lines.len().saturating_sub(LAST_LINES)..].to_vec() }
+        let lines: Vec<_> =
+            errors.lines().map(|line| line.chars().take(QUOTED_CHARS_MAX).collect()).collect();
+        ExitReport { status, last_lines: lines[lines.len().saturating_sub(LAST_LINES)..].to_vec() }
     }
 
     /// The status of the process, if it ends by itself until this time. A process can close its pipes a moment before its end.
@@ -248,7 +249,7 @@ impl ChildProcess {
     /// Ends the process, and all processes that it has started.
     fn end(&mut self) {
         let group = self.child.id().cast_signed();
-        if groups().remove(&group) {
+        if lock_groups().remove(&group) {
             debug!(pid = group, "ending a library");
             kill(group);
             let _ = self.child.wait();
@@ -256,9 +257,9 @@ impl ChildProcess {
     }
 }
 
-/// The last signs of a process.
+/// The exit status and the last error output of a process.
 #[derive(Default)]
-pub(crate) struct Remains {
+pub(crate) struct ExitReport {
     /// Its signal or exit code, unless it has reported success.
     pub(crate) status: Option<String>,
     /// Its last lines on stderr.

@@ -1,8 +1,8 @@
 //! Nodes of another program in virtual time, in any language.
 //!
-//! One process runs all nodes of a cluster. It has no sockets and reads no clock: rumormill is its network, its clock and its faults. Both
-//! sides send lines of text over stdin and stdout, which `docs/guide/library.md` describes. The simulator lets the process continue until its next
-//! event, and the process stops as soon as a node has something to say.
+//! One process runs all nodes of a cluster. It has no sockets and reads no clock: rumormill is its network, its clock
+//! and its faults. Both sides send lines of text over stdin and stdout, which `docs/guide/library.md` describes.
+//! The process runs until the simulator's next event, or until a node has an output.
 
 mod child;
 mod lines;
@@ -46,9 +46,9 @@ impl Settings for LibrarySettings {
 /// The names of the protocols if several libraries are compared.
 const NAMES: [&str; 4] = [LIBRARY, "library-2", "library-3", "library-4"];
 
-/// Returns a protocol for each of these commands, which a shell starts: `library`, `library-2` and so on, at most four. After an
-/// interruption, the nodes are silent, and the observer of the run must end it. A scenario does not contain the command, so a foreign result
-/// cannot start a program.
+/// Returns a protocol for each of these commands, which a shell starts: `library`, `library-2` and so on,
+/// at most four. After an interruption, the nodes are silent, and the observer of the run must end it.
+/// A scenario does not contain the command, so a foreign result cannot start a program.
 pub fn all(commands: &[String], interrupted: &InterruptCheck) -> Vec<Arc<dyn AnySpec>> {
     let mut libraries: Vec<Arc<dyn AnySpec>> = Vec::new();
     for (name, command) in NAMES.into_iter().zip(commands) {

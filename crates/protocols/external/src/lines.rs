@@ -1,4 +1,4 @@
-//! The lines that a library says.
+//! The output lines of a library.
 
 use std::{str::SplitAsciiWhitespace, sync::Arc};
 
@@ -10,8 +10,8 @@ use rumormill_protocol::{Cause, NodeId, Time, Unreported};
 pub(crate) enum NodeOutput {
     /// It sends bytes.
     Send { to: NodeId, carrier: LineTransport, cause: Cause, bytes: Arc<[u8]> },
-    /// It has a new opinion of a member.
-    Believes { member: NodeId, opinion: ReportedStatus },
+    /// It reports a new status of a member.
+    MemberStatus { member: NodeId, reported: ReportedStatus },
     /// It has a write. With `is_ordered`, it also has all earlier ones of this writer.
     Has { writer: NodeId, count: u64, is_ordered: bool },
     /// It does not have a write any more.
@@ -76,7 +76,7 @@ pub(crate) fn read(line: &str, nodes: usize) -> Option<LibraryLine> {
     }
     let me = node(&mut words, nodes)?;
     let other = node(&mut words, nodes)?;
-    let believes = |opinion| NodeOutput::Believes { member: other, opinion };
+    let member_status = |reported| NodeOutput::MemberStatus { member: other, reported };
     let output = match kind {
         "packet" => send(other, LineTransport::Datagram, &mut words)?,
         "request" => {
@@ -87,10 +87,12 @@ pub(crate) fn read(line: &str, nodes: usize) -> Option<LibraryLine> {
             let connection = number(&mut words)?;
             send(other, LineTransport::Answer(connection), &mut words)?
         }
-        "alive" => believes(ReportedStatus::Alive(number(&mut words).unwrap_or_default().try_into().ok()?)),
-        "suspected" => believes(ReportedStatus::Suspected),
-        "dead" => believes(ReportedStatus::Dead),
-        "left" => believes(ReportedStatus::Left),
+        "alive" => {
+            member_status(ReportedStatus::Alive(number(&mut words).unwrap_or_default().try_into().ok()?))
+        }
+        "suspected" => member_status(ReportedStatus::Suspected),
+        "dead" => member_status(ReportedStatus::Dead),
+        "left" => member_status(ReportedStatus::Left),
         "applied" | "received" => {
             NodeOutput::Has { writer: other, count: number(&mut words)?, is_ordered: kind == "applied" }
         }
@@ -127,7 +129,7 @@ mod tests {
         let output =
             NodeOutput::Send { to: NodeId(17), carrier: LineTransport::Datagram, cause: Cause::Probe, bytes };
         assert_eq!(read("packet 1 17 probe aGVsbG8=", 20), Some(LibraryLine::Node(NodeId(1), output)));
-        let output = NodeOutput::Believes { member: NodeId(2), opinion: ReportedStatus::Alive(1) };
+        let output = NodeOutput::MemberStatus { member: NodeId(2), reported: ReportedStatus::Alive(1) };
         assert_eq!(read("alive 3 2 1", 20), Some(LibraryLine::Node(NodeId(3), output)));
         assert_eq!(read("at 120344000", 20), Some(LibraryLine::At(Time(120_344_000))));
         assert_eq!(read("lacks suspected", 20), Some(LibraryLine::Lacks(Unreported::Suspicions)));

@@ -228,7 +228,9 @@ impl Protocol for LibraryNode {
                     if carrier == LineTransport::Datagram { Channel::Datagram } else { Channel::Stream };
                 Output::Send { to, channel, cause, message: Parcel { carrier, bytes } }
             }
-            NodeOutput::Believes { member, opinion } => Output::Event(self.apply_status(member, opinion)),
+            NodeOutput::MemberStatus { member, reported } => {
+                Output::Event(self.apply_status(member, reported))
+            }
             NodeOutput::Lost { writer, count } => Output::Event(Event::Lost(Dot { writer, counter: count })),
             NodeOutput::Has { writer, count, is_ordered } => {
                 let dot = Dot { writer, counter: count };
@@ -250,9 +252,9 @@ impl Protocol for LibraryNode {
 }
 
 impl LibraryNode {
-    fn apply_status(&mut self, member: NodeId, opinion: ReportedStatus) -> Event {
+    fn apply_status(&mut self, member: NodeId, reported: ReportedStatus) -> Event {
         let known = &mut self.members[member.index()];
-        let (status, event) = match opinion {
+        let (status, event) = match reported {
             ReportedStatus::Alive(generation) => {
                 known.generation = generation;
                 (Status::Alive, Event::Alive(member))

@@ -12,21 +12,22 @@ use tracing::debug;
 
 use crate::{
     InterruptCheck,
-    child::{ChildProcess, Remains, SHOWN_MAX, Stopped},
+    child::{ChildProcess, ExitReport, QUOTED_CHARS_MAX, Stopped},
     lines::{LibraryLine, NodeOutput, read},
 };
 
-/// The version of the lines.
+/// The version of the line protocol.
 const VERSION: u32 = 1;
 
-/// The number of answers at the same time, without an input between them. A library can answer once for each node that acts at this time.
+/// The limit for consecutive answers at one virtual time, without an input between them.
 const REPEATS_MAX: usize = 10_000;
-const REPEATS_OF_NODE: usize = 100;
+/// Each node raises that limit by this number, because a library can answer once for each node that acts.
+const REPEATS_PER_NODE: usize = 100;
 
 /// The declarations of a library before its first answer.
 #[derive(Clone)]
 pub(crate) struct LibraryTraits {
-    /// The things that the nodes never report.
+    /// The kinds of data that the nodes never report.
     pub(crate) unreported: Vec<Unreported>,
     /// Whether the nodes report writes that disappear.
     pub(crate) reports_losses: bool,
@@ -162,14 +163,14 @@ impl LibraryProcess {
                     return self.fail(DriverFailureKind::Unusable, &why);
                 }
                 None => {
-                    let shown: String = line.chars().take(SHOWN_MAX).collect();
+                    let shown: String = line.chars().take(QUOTED_CHARS_MAX).collect();
                     let why = format!("said a line that has no meaning: {}", shown.escape_debug());
                     return self.fail(DriverFailureKind::Unusable, &why);
                 }
             }
         }
         self.repeats = if had_input || self.now > begun { 0 } else { self.repeats + 1 };
-        if self.repeats > REPEATS_MAX + REPEATS_OF_NODE * self.nodes {
+        if self.repeats > REPEATS_MAX + REPEATS_PER_NODE * self.nodes {
             let times = self.repeats;
             let now = self.now.nanos();
             let why = format!("does not let time pass: it answered {times} times at the time {now}");
@@ -180,7 +181,8 @@ impl LibraryProcess {
     /// Ends the process, and keeps the reason with its last lines. A crash gets the status of the process.
     fn fail(&mut self, mut kind: DriverFailureKind, why: &str) {
         debug!(at = ?self.now, "the library {why}");
-        let Remains { status, last_lines } = self.child.take().map(ChildProcess::finish).unwrap_or_default();
+        let ExitReport { status, last_lines } =
+            self.child.take().map(ChildProcess::finish).unwrap_or_default();
         let mut sentence = format!("the library \"{}\" {why}", self.command);
         if let (DriverFailureKind::Crash(known), Some(status)) = (&mut kind, status) {
             sentence += &format!(" ({status})");
@@ -195,7 +197,9 @@ impl LibraryProcess {
 
 impl Drop for LibraryProcess {
     fn drop(&mut self) {
-        if let Some(child) = self.child.take().filter(|_| self.declared.is_reusable) {
+        if let Some(child) = self.child.take()
+            && self.declared.is_reusable
+        {
             let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
             idle.push((child, self.declared.clone()));
         }
@@ -213,7 +217,7 @@ mod tests {
     fn a_process_that_reads_nothing_is_ended() {
         let mut process =
             LibraryProcess::start(&"sleep 1000".into(), &Idle::default(), 1, &[], Arc::new(|| false));
-        process.child.as_mut().expect("it started").answer_max = Duration::from_millis(200);
+        process.child.as_mut().expect("it started").answer_timeout = Duration::from_millis(200);
         process.send_line(format_args!("{}", "x".repeat(1 << 20)));
         process.run(Time(1));
         let failure = process.failure.clone().expect("a failure");

@@ -20,7 +20,7 @@ const MEMBERS_PER_MESSAGE: usize = 16_384;
 /// protocol period. It trusts only its own observations.
 ///
 /// # Checks
-/// Each node's protocol periods start at a random offset, which distributes the load over the period. N nodes
+/// Each node's protocol periods start at a random offset, which spreads the traffic over the period. N nodes
 /// send N·(N−1) pings per period. Dead members are pinged as well, so that their return is detected. Members
 /// that left are not pinged.
 ///
@@ -96,8 +96,9 @@ const REAL_NODES_MAX: usize = 250;
 /// The maximum number of simulated nodes in a full mesh.
 const SIMULATED_NODES_MAX: usize = 2_000;
 
-/// Memory of a simulated node: a fixed part, and a part for each member of the cluster.
+/// Fixed memory of a simulated node.
 const BYTES_PER_NODE: f64 = 0.0;
+/// Additional memory of a simulated node for each member of the cluster.
 const BYTES_PER_MEMBER: f64 = 2_800.0;
 
 impl ProtocolSpec for AllToAll {
@@ -144,7 +145,7 @@ impl Protocol for AllToAll {
 
     fn handle_message(&mut self, _now: Time, from: NodeId, message: AllToAllMessage) {
         let AllToAllMessage { life: generation, body } = message;
-        if !self.core.is_started() || from == self.core.start.me || self.core.is_over(from, generation) {
+        if !self.core.is_started() || from == self.core.start.me || self.core.is_outdated(from, generation) {
             return;
         }
         if let Some(known) = self.core.roster.member(from).filter(|known| known.life < generation) {
@@ -297,7 +298,7 @@ impl AllToAll {
             if member.status == Status::Alive && !self.awaiting_connection.contains(id) {
                 self.core.deadlines.set(id, due);
             }
-            if !member.is_in() && self.awaiting_writes.contains(id) {
+            if !member.is_up() && self.awaiting_writes.contains(id) {
                 self.ask_for_writes(id);
             }
         }

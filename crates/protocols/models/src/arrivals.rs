@@ -1,4 +1,5 @@
-//! The measurements of a phi accrual detector, as in Cassandra and chitchat. Each protocol has its own first interval and threshold.
+//! The measurements of a phi accrual detector, as in Cassandra and chitchat.
+//! Each protocol has its own first interval and threshold.
 
 use std::time::Duration;
 
@@ -62,7 +63,10 @@ impl Arrivals {
 
     /// The time since the last heartbeat, divided by the mean interval. `None` before the first interval.
     pub(crate) fn missed_intervals(&self, now: Time, prior: Prior) -> Option<f64> {
-        let silence = now - self.last.filter(|_| self.count > 0)?;
+        if self.count == 0 {
+            return None;
+        }
+        let silence = now - self.last?;
         let sum = self.sum_seconds + prior.count * prior.interval.as_secs_f64();
         Some(silence.as_secs_f64() * (self.count as f64 + prior.count) / sum)
     }

@@ -26,33 +26,37 @@ use message::Verb;
 /// Time between the end of a round of gossip and the next one (`Gossiper.intervalInMillis`).
 const GOSSIP_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A round takes a random time up to this one. So two rounds take longer than 2 s, and this interval does not count for the mean.
+/// The longest duration of a round. Two rounds thus take more than 2 s, which exceeds the default `fd_max_interval`.
 const ROUND_TIME_MAX: Duration = Duration::from_millis(2);
 
 /// The maximum number of nodes. Each message lists all members, so a run of twice as many nodes takes 4 times as long.
 const NODES_MAX: usize = 4_000;
 
-/// Memory of a simulated node: a fixed part, and a part for each member of the cluster.
+/// Fixed memory of a simulated node.
 const BYTES_PER_NODE: f64 = 0.0;
+/// Additional memory of a simulated node for each member of the cluster.
 const BYTES_PER_MEMBER: f64 = 100.0;
 
 /// Simulates the gossip of Apache Cassandra 5.0 (the package `org.apache.cassandra.gms`).
 ///
 /// # Protocol
-/// Once per second, a node increases its heartbeat, and sends a SYN with the versions of all members to one random live member. Sometimes it
-/// also sends the SYN to an unreachable member and to a seed node. The ACK has the states that the node lacks, and asks for those that the
-/// receiver lacks. The ACK2 has these states. Each node sends its own state whole, with all its tokens.
+/// Once per second, a node increases its heartbeat, and sends a SYN with the versions of all members to one random
+/// live member. Sometimes it also sends the SYN to an unreachable member and to a seed node.
+/// The ACK has the states that the node lacks, and asks for those that the receiver lacks. The ACK2 has these states.
+/// Each node sends its own state whole, with all its tokens.
 ///
-/// A node learns the mean interval between a member's heartbeats. It declares the member dead after 2.3 × `phi_convict_threshold` such
-/// intervals. Each node decides this alone, and there are no suspicions. A new or dead member is up when it has answered an echo.
-/// After a warm boot, a node has the 1,000 intervals of each member that a long time without faults would give.
+/// A node learns the mean interval between a member's heartbeats. It declares the member dead after
+/// 2.3 × `phi_convict_threshold` such intervals. Each node decides this alone, and there are no suspicions.
+/// A new or dead member is up when it has answered an echo. After a warm boot, a node has the 1,000 intervals
+/// of each member that a long time without faults would give.
 ///
 /// # Writes
 /// A write sets an application state of its node, such as the version of its schema. A restart replaces all states of a node.
 ///
 /// # Differences
-/// A node starts without a shadow round, and streams no data. A leaving node only announces its shutdown, so members are never removed. The
-/// state `LOAD` does not change. A connection ends only if its member is declared dead or restarts, and has no handshake besides that of TCP.
+/// A node starts without a shadow round, and streams no data. A leaving node only announces its shutdown,
+/// so members are never removed. The state `LOAD` does not change. A connection ends only if its member
+/// is declared dead or restarts, and has no handshake besides that of TCP.
 pub struct Cassandra {
     start: Start,
     config: CassandraConfig,
@@ -241,7 +245,7 @@ impl Cassandra {
         }
     }
 
-    /// The other members with such a liveness.
+    /// The other members whose liveness passes the test `fits`.
     fn others(&self, fits: impl Fn(Liveness) -> bool) -> Vec<NodeId> {
         let fitting = (0..).zip(&self.members).filter(|(_, member)| fits(member.liveness));
         fitting.map(|(node, _)| NodeId(node)).filter(|node| *node != self.start.me).collect()

@@ -150,8 +150,9 @@ impl MemberRecord {
     }
 }
 
-/// Memory of a simulated node: a fixed part, and a part for each member of the cluster.
+/// Fixed memory of a simulated node.
 const BYTES_PER_NODE: f64 = 16e3;
+/// Additional memory of a simulated node for each member of the cluster.
 const BYTES_PER_MEMBER: f64 = 0.0;
 
 impl ProtocolSpec for Central {
@@ -193,7 +194,7 @@ impl Protocol for Central {
 
     fn handle_message(&mut self, now: Time, from: NodeId, message: CentralMessage) {
         let CentralMessage { life: generation, body } = message;
-        if !self.core.is_started() || from == self.core.start.me || self.core.is_over(from, generation) {
+        if !self.core.is_started() || from == self.core.start.me || self.core.is_outdated(from, generation) {
             return;
         }
         match body {
@@ -246,7 +247,7 @@ impl Protocol for Central {
             (Command::Leave, _) => {
                 let others = self.core.other_members().into_iter();
                 let members = others.filter(|(id, member)| {
-                    *id == self.coordinator || self.is_coordinator() && member.is_in()
+                    *id == self.coordinator || self.is_coordinator() && member.is_up()
                 });
                 for (id, _) in members.collect::<Vec<_>>() {
                     self.core.send(id, Channel::Stream, Cause::Leave, CentralBody::Leave);
@@ -374,7 +375,7 @@ impl Central {
         let known = self.core.roster.member(id);
         self.core.set_member(id, member);
         // Other members do not learn of suspicions, so the end of one is no change for them.
-        if known.is_none_or(|known| !known.is_in() || known.with(Status::Alive) != member) {
+        if known.is_none_or(|known| !known.is_up() || known.with(Status::Alive) != member) {
             self.record_member(id);
             self.core.out.connect(id);
         }

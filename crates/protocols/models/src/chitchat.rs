@@ -35,9 +35,10 @@ use packet::{Content, PACKET_BYTES_MAX};
 /// Simulates [chitchat](https://github.com/quickwit-oss/chitchat) 0.13, the library with which Quickwit's nodes find each other.
 ///
 /// # Protocol
-/// Once per `gossip_interval`, a node sends a digest to three random live members. The digest has the heartbeat and the version of all
-/// members. The receiver answers with its own digest and the writes that the sender lacks, and gets the writes that it lacks itself
-/// (scuttlebutt reconciliation). From time to time, a node also contacts a dead member and a seed node.
+/// Once per `gossip_interval`, a node sends a digest to three random live members. The digest has the heartbeat
+/// and the version of all members. The receiver answers with its own digest and the writes that the
+/// sender lacks, and gets the writes that it lacks itself (scuttlebutt reconciliation).
+/// From time to time, a node also contacts a dead member and a seed node.
 ///
 /// A node learns the mean interval between a member's heartbeats, and declares the member dead after 8 times this interval (phi
 /// accrual). There are no suspicions. A leaving node just stops, so other nodes declare it dead. After a warm boot, a node has
@@ -48,11 +49,12 @@ use packet::{Content, PACKET_BYTES_MAX};
 /// single UDP datagram, which limits the cluster ([`Chitchat::nodes_max`]).
 ///
 /// # Writes
-/// A write sets a key of its node. The library's values are text, so a value that is not UTF-8 travels as Base64. Deletes are missing.
+/// A write sets a key of its node. The library's values are text, so a value that is not UTF-8 travels as Base64.
+/// Deletes are missing.
 ///
 /// # Differences
-/// After a warm boot, nodes have no seed nodes. When a detector has all
-/// `sampling_window_size` intervals, a new one replaces an average one instead of the oldest one.
+/// After a warm boot, nodes have no seed nodes. When a detector has all `sampling_window_size` intervals,
+/// a new one replaces an average one instead of the oldest one.
 pub struct Chitchat {
     start: Start,
     config: ChitchatConfig,
@@ -81,8 +83,9 @@ const WRITE_BYTES_MAX: usize = 65_000;
 /// The data in a fragment of a long datagram (RFC 791).
 const FRAGMENT_BYTES: usize = 1_480;
 
-/// Memory of a simulated node: a fixed part, and a part for each member of the cluster.
+/// Fixed memory of a simulated node.
 const BYTES_PER_NODE: f64 = 0.0;
+/// Additional memory of a simulated node for each member of the cluster.
 const BYTES_PER_MEMBER: f64 = 135.0;
 
 impl ProtocolSpec for Chitchat {
@@ -106,8 +109,8 @@ impl ProtocolSpec for Chitchat {
         let restarts = cluster.restarts;
         if cluster.nodes_ever + restarts > nodes_max {
             return Err(Unsupported(format!(
-                "the scenario has {restarts} restarts, and chitchat lists each node once more after a restart. At most {nodes_max} fit into a \
-                 UDP datagram: lower cluster.nodes"
+                "the scenario has {restarts} restarts, and chitchat lists each node once more after a restart. \
+                 At most {nodes_max} fit into a UDP datagram: lower cluster.nodes"
             )));
         }
         Ok(LinkConfig::default())
@@ -250,8 +253,8 @@ impl Chitchat {
         self.begin(now);
     }
 
-    /// Gives each member the window that it has in a cluster that has run for a long time. Rounds keep their order for ever, so each pair
-    /// of nodes has its own mean interval.
+    /// Gives each member the window that it has in a cluster that has run for a long time.
+    /// Rounds keep their order for ever, so each pair of nodes has its own mean interval.
     fn fill_windows(&mut self, now: Time, roster: &[Contact], past: ClusterPast) {
         // One lost fragment loses the digest.
         let fragments = self.digest(now).bytes.div_ceil(FRAGMENT_BYTES);
@@ -427,8 +430,8 @@ impl Chitchat {
         delta.finish()
     }
 
-    /// The place of a node in a delta. Nodes without known writes come first, and among them those with few writes. Of the others,
-    /// those with many missing writes come first.
+    /// The place of a node in a delta. Nodes without known writes come first, and among them those
+    /// with few writes. Of the others, those with many missing writes come first.
     fn rank(&self, node: &NodeDigest) -> (bool, u64, Reverse<usize>) {
         if node.version > 0 {
             return (true, 0, Reverse(self.writes_after(node.id, node.version).count()));

@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 /// change can exceed it.
 pub(crate) const CHUNK_BYTES: usize = 64 * 1024;
 
+/// The room for the counter of a write, and for the lengths of its key and value.
+const WRITE_OVERHEAD_BYTES_MAX: usize = 16;
+
 /// A message of a baseline.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BaselineMessage<B> {
@@ -39,7 +42,7 @@ impl KeyWrite {
 
     /// The greatest length of this write in a message.
     pub(crate) fn bytes_max(&self) -> usize {
-        self.key.len() + self.value.len() + 16
+        self.key.len() + self.value.len() + WRITE_OVERHEAD_BYTES_MAX
     }
 }
 

@@ -85,7 +85,7 @@ impl<M> Core<M> {
     }
 
     /// Whether a message is outdated, because its sender has restarted or left since.
-    pub(crate) fn is_over(&self, from: NodeId, generation: u32) -> bool {
+    pub(crate) fn is_outdated(&self, from: NodeId, generation: u32) -> bool {
         self.roster.member(from).is_some_and(|known| {
             generation < known.life || (generation == known.life && known.status == Status::Left)
         })

@@ -72,22 +72,22 @@ pub struct Foca {
     config: FocaConfig,
     swim: Option<Swim>,
     /// For a warm boot, the time at which this node starts to probe, and the data that it then knows.
-    begins: Option<(Time, Arc<WarmBoot>)>,
-    /// The nodes through which this node joins, or joins again. It asks the next one at the time `asks`.
+    pending_boot: Option<(Time, Arc<WarmBoot>)>,
+    /// The nodes through which this node joins, or joins again. It announces itself to the next one at `announce_at`.
     seeds: VecDeque<Contact>,
-    asks: Time,
+    announce_at: Time,
     timers: BTreeMap<(Time, u64), Timer<Peer>>,
     timers_set: u64,
     /// For each member that died, the timer after which foca forgets it.
     removals: BTreeMap<NodeId, (Time, u64)>,
     /// Suspected members. foca does not report the end of a suspicion, so this node checks them.
-    accused: BTreeSet<NodeId>,
+    suspects: BTreeSet<NodeId>,
     /// Members that joined after the boot. This node has passed their addresses to its runtime (`Output::Introduce`).
     introduced: NodeSet,
-    heard: Option<Receiver<(Dot, bool)>>,
+    write_receiver: Option<Receiver<(Dot, bool)>>,
     /// `None` if foca spreads writes itself.
     spreader: Option<Spreader>,
-    /// Members that the spreader does not know to have come or gone.
+    /// Members whose status has changed since the last update of the spreader.
     changed: Vec<NodeId>,
 }
 
@@ -96,14 +96,15 @@ pub(crate) const PACKET_BYTES: usize = 1_150;
 
 /// The room for a write in a packet with the longest header, which has IPv6 addresses.
 const WRITE_BYTES_MAX: usize = PACKET_BYTES - 90;
-/// The room for the key of a write. The keys of a load are shorter.
+/// The room for the key of a write. The keys of a workload are shorter.
 const KEY_BYTES: usize = 12;
 
 /// The maximum number of nodes. The time of their boot grows with the cube.
 const NODES_MAX: usize = 2_000;
 
-/// Memory of a simulated node: a fixed part, and a part for each member of the cluster.
+/// Fixed memory of a simulated node.
 const BYTES_PER_NODE: f64 = 0.0;
+/// Additional memory of a simulated node for each member of the cluster.
 const BYTES_PER_MEMBER: f64 = 85.0;
 
 impl ProtocolSpec for Foca {
@@ -142,15 +143,15 @@ impl Protocol for Foca {
             core: Core { stores_all_writes: false, ..Core::new(*start, config.timing()) },
             config: config.clone(),
             swim: None,
-            begins: None,
+            pending_boot: None,
             seeds: VecDeque::new(),
-            asks: Time::ZERO,
+            announce_at: Time::ZERO,
             timers: BTreeMap::new(),
             timers_set: 0,
             removals: BTreeMap::new(),
-            accused: BTreeSet::new(),
+            suspects: BTreeSet::new(),
             introduced: NodeSet::default(),
-            heard: None,
+            write_receiver: None,
             spreader: Spreader::new(config, start),
             changed: Vec::new(),
         }
@@ -177,10 +178,10 @@ impl Protocol for Foca {
     fn handle_link(&mut self, _now: Time, _peer: NodeId, _link: LinkEvent) {}
 
     fn handle_timeout(&mut self, now: Time) {
-        if self.begins.as_ref().is_some_and(|(at, _)| *at <= now) {
+        if self.pending_boot.as_ref().is_some_and(|(at, _)| *at <= now) {
             self.begin(now);
         }
-        if self.core.stage == Stage::Joining && self.asks <= now {
+        if self.core.stage == Stage::Joining && self.announce_at <= now {
             self.announce(now);
         }
         while let Some(timer) = self.timers.first_entry().filter(|timer| timer.key().0 <= now) {
@@ -198,7 +199,7 @@ impl Protocol for Foca {
             (Command::Warm(warm), Stage::Idle) => {
                 self.core.begin(Some(&warm));
                 self.start(Some(&warm));
-                self.begins = Some((now + self.core.phase(), warm));
+                self.pending_boot = Some((now + self.core.phase(), warm));
             }
             (Command::Join { seeds }, Stage::Idle) => {
                 self.core.begin(None);
@@ -226,11 +227,11 @@ impl Protocol for Foca {
         if !self.core.is_started() {
             return None;
         }
-        let begins = self.begins.as_ref().map(|(at, _)| *at);
-        let asks = (self.core.stage == Stage::Joining).then_some(self.asks);
+        let boot_at = self.pending_boot.as_ref().map(|(at, _)| *at);
+        let announce_at = (self.core.stage == Stage::Joining).then_some(self.announce_at);
         let timer = self.timers.first_key_value().map(|((at, _), _)| *at);
         let broadcast = self.spreader.as_ref().and_then(Spreader::next);
-        [begins, asks, timer, broadcast].into_iter().flatten().min()
+        [boot_at, announce_at, timer, broadcast].into_iter().flatten().min()
     }
 
     fn view(&self) -> &dyn View {
@@ -241,20 +242,20 @@ impl Protocol for Foca {
 impl Foca {
     fn start(&mut self, warm: Option<&Arc<WarmBoot>>) {
         let Start { me, address, generation, seed } = self.core.start;
-        let (heard_of, heard) = channel();
-        self.heard = Some(heard);
+        let (write_sender, write_receiver) = channel();
+        self.write_receiver = Some(write_receiver);
         self.swim = Some(foca::Foca::with_custom_broadcast(
             Peer::from_parts(me, address, generation),
             self.config.swim(),
             generator(seed),
             Format,
-            ReceivedWrites::new(warm.cloned(), heard_of),
+            ReceivedWrites::new(warm.cloned(), write_sender),
         ));
     }
 
     /// Passes the members of the warm boot to foca. It then starts to probe.
     fn begin(&mut self, now: Time) {
-        let Some((_, warm)) = self.begins.take() else { return };
+        let Some((_, warm)) = self.pending_boot.take() else { return };
         let me = self.core.start.me;
         let others = warm.roster.iter().filter(|contact| contact.id != me);
         let known = others.map(|contact| Update::alive(Peer::from_parts(contact.id, contact.address, 0)));
@@ -262,7 +263,7 @@ impl Foca {
     }
 
     /// This node considers all others dead. foca then ignores all its timers, so it stays alone until a message arrives.
-    fn be_alone(&mut self, now: Time) {
+    fn handle_isolation(&mut self, now: Time) {
         if self.config.settings.announce_when_alone == AnnounceWhenAlone::Off {
             self.core.stage = Stage::Running;
             return;
@@ -270,12 +271,12 @@ impl Foca {
         let me = self.core.start.me;
         let others = self.core.roster.iter().filter(|(id, _)| *id != me);
         self.seeds = others.map(|(id, member)| Contact { id, address: member.address }).collect();
-        self.asks = now + self.core.timing.protocol_period;
+        self.announce_at = now + self.core.timing.protocol_period;
     }
 
     /// Asks the next seed to accept this node as a member.
     fn announce(&mut self, now: Time) {
-        self.asks = now + self.core.timing.protocol_period;
+        self.announce_at = now + self.core.timing.protocol_period;
         self.seeds.rotate_left(usize::from(!self.seeds.is_empty()));
         let Some(&Contact { id, address }) = self.seeds.back() else { return };
         // The seed answers, even if the generation in the request is wrong.
@@ -327,21 +328,21 @@ impl Foca {
     fn call_swim(
         &mut self,
         now: Time,
-        what: impl FnOnce(&mut Swim, &mut FocaRuntime<'_>) -> Result<(), foca::Error>,
+        call: impl FnOnce(&mut Swim, &mut FocaRuntime<'_>) -> Result<(), foca::Error>,
     ) {
         let Some(swim) = &mut self.swim else { return };
         let was_running = self.core.stage == Stage::Running;
-        let Self { core, timers, timers_set, removals, accused, introduced, changed, .. } = self;
+        let Self { core, timers, timers_set, removals, suspects, introduced, changed, .. } = self;
         let mut runtime =
-            FocaRuntime { now, core, timers, timers_set, removals, accused, introduced, changed };
+            FocaRuntime { now, core, timers, timers_set, removals, suspects, introduced, changed };
         // These errors need no reaction. foca reports invalid packets, which it drops, and probes that were
         // interrupted because this node was paused.
-        let _ = what(swim, &mut runtime);
-        if !accused.is_empty() {
-            let known = swim.iter_membership_state().filter(|member| accused.contains(&member.id().id));
+        let _ = call(swim, &mut runtime);
+        if !suspects.is_empty() {
+            let known = swim.iter_membership_state().filter(|member| suspects.contains(&member.id().id));
             for member in known.cloned().collect::<Vec<_>>() {
                 if member.state() != State::Suspect {
-                    accused.remove(&member.id().id);
+                    suspects.remove(&member.id().id);
                 }
                 match member.state() {
                     State::Suspect => member.id().set_status(core, Status::Suspect),
@@ -353,16 +354,16 @@ impl Foca {
         }
         for member in changed.drain(..) {
             if let Some(spreader) = &mut self.spreader {
-                let is_alive = core.roster.member(member).is_some_and(|member| member.is_in());
+                let is_alive = core.roster.member(member).is_some_and(|member| member.is_up());
                 spreader.member_changed(now, member, is_alive);
             }
         }
         let me = self.core.start.me;
         if was_running && self.core.stage == Stage::Joining {
-            self.be_alone(now);
+            self.handle_isolation(now);
         }
         // foca also reports this node's own writes. The first such report is no received copy.
-        for (dot, is_news) in self.heard.iter().flat_map(Receiver::try_iter) {
+        for (dot, is_news) in self.write_receiver.iter().flat_map(Receiver::try_iter) {
             let is_own = dot.writer == me;
             if !is_own || !is_news {
                 self.core.received += 1;
@@ -381,7 +382,7 @@ struct FocaRuntime<'a> {
     timers: &'a mut BTreeMap<(Time, u64), Timer<Peer>>,
     timers_set: &'a mut u64,
     removals: &'a mut BTreeMap<NodeId, (Time, u64)>,
-    accused: &'a mut BTreeSet<NodeId>,
+    suspects: &'a mut BTreeSet<NodeId>,
     introduced: &'a mut NodeSet,
     changed: &'a mut Vec<NodeId>,
 }
@@ -392,7 +393,7 @@ impl Runtime<Peer> for FocaRuntime<'_> {
             Notification::MemberUp(peer) => self.set_status(peer, Status::Alive),
             Notification::MemberDown(peer) => self.set_status(peer, Status::Dead),
             // For a member that was down, foca reports next that it is up.
-            Notification::Rename(_, peer) if self.core.roster.member(peer.id).is_some_and(|m| m.is_in()) => {
+            Notification::Rename(_, peer) if self.core.roster.member(peer.id).is_some_and(|m| m.is_up()) => {
                 self.set_status(peer, Status::Alive);
             }
             Notification::Active if self.core.stage == Stage::Joining => self.core.stage = Stage::Running,
@@ -411,7 +412,7 @@ impl Runtime<Peer> for FocaRuntime<'_> {
 
     fn submit_after(&mut self, timer: Timer<Peer>, after: Duration) {
         if let Timer::ChangeSuspectToDown { member_id, .. } = &timer {
-            self.accused.insert(member_id.id);
+            self.suspects.insert(member_id.id);
         }
         *self.timers_set += 1;
         let key = (self.now + after, *self.timers_set);

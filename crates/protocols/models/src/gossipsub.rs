@@ -32,18 +32,21 @@ use rpc::DATA_BYTES_MIN;
 /// Simulates gossipsub 1.1 and 1.2 as in rust-libp2p 0.57, or as in go-libp2p.
 ///
 /// # Protocol
-/// A node keeps long-lived connections to random members. Some of these peers form its mesh, one for each of its topics. A node forwards
-/// each new message to the mesh of its topic. At each heartbeat, it announces recent messages to some other peers (IHAVE), and these ask
-/// for the ones that they lack (IWANT). With version 1.2, a node that receives a long message immediately tells its mesh that it does not
-/// want another copy (IDONTWANT).
+/// A node keeps long-lived connections to random members. Some of these peers form its mesh, one for each
+/// of its topics. A node forwards each new message to the mesh of its topic. At each heartbeat, it announces
+/// recent messages to some other peers (IHAVE), and these ask for the ones that they lack (IWANT).
+/// With version 1.2, a node that receives a long message immediately tells its mesh that it does not want
+/// another copy (IDONTWANT).
 ///
 /// # Writes
-/// A write is a message of one of the writer's topics ([`Topics`](rumormill_protocol::Topics)). Each subscriber reports it when it receives the first copy ([`Event::Received`]). Nodes do not store the
-/// content.
+/// A write is a message of one of the writer's topics ([`Topics`](rumormill_protocol::Topics)).
+/// Each subscriber reports it when it receives the first copy ([`Event::Received`]).
+/// Nodes do not store the content.
 ///
 /// # Discovery
-/// Real nodes find their peers with a discovery service. Here the backend plays this service: `Command::Join` names random members, also to a
-/// node that already runs. A node dials `cluster.connections` of them. They subscribe to its topics, each in turn.
+/// Real nodes find their peers with a discovery service. Here the backend plays this service: `Command::Join`
+/// names random members, also to a node that already runs. A node dials `cluster.connections` of them.
+/// They subscribe to its topics, each in turn.
 ///
 /// # Differences
 /// Peer scoring is missing, so a node trusts all peers equally.
@@ -62,12 +65,12 @@ pub struct Gossipsub {
     /// Messages that are validated until these times.
     validating: VecDeque<(Time, Dot)>,
     /// The time of the next heartbeat. `None` before the node starts, and after it has left.
-    heartbeat: Option<Time>,
+    next_heartbeat: Option<Time>,
     /// The counter of this node's last write.
     written: u64,
     /// The end of the wait for a first peer. `None` if the node does not wait.
     waits_until: Option<Time>,
-    /// The numbers and lengths of the writes that wait with it.
+    /// The numbers and lengths of the writes that wait for the first peer.
     early_writes: Vec<(u64, usize)>,
 }
 
@@ -77,8 +80,9 @@ const FIRST_PEER_TIMEOUT: Duration = Duration::from_secs(3);
 /// A message is longer than its write by at most this many bytes, for the topic and some lengths.
 const OVERHEAD_BYTES_MAX: usize = 64;
 
-/// Memory of a simulated node: a fixed part, and a part for each member of the cluster.
+/// Fixed memory of a simulated node.
 const BYTES_PER_NODE: f64 = 78e3;
+/// Additional memory of a simulated node for each member of the cluster.
 const BYTES_PER_MEMBER: f64 = 0.0;
 
 impl ProtocolSpec for Gossipsub {
@@ -93,8 +97,8 @@ impl ProtocolSpec for Gossipsub {
         }
     }
 
-    /// A member can be dialled by many others. rust-libp2p gives a dial 10 s, and does not limit their number. The nodes of the example
-    /// libp2p-gossipsub repeat a failed dial after 1 s.
+    /// A member can be dialled by many others. rust-libp2p gives a dial 10 s, and does not limit their number.
+    /// The nodes of the example libp2p-gossipsub repeat a failed dial after 1 s.
     fn limits(settings: &GossipsubSettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
         let connections = 8 * cluster.connections_max + LinkConfig::SPARE_CONNECTIONS;
         let longest = settings.traits().write_bytes_max.unwrap_or(MAX_MESSAGE_BYTES);
@@ -133,7 +137,7 @@ impl Protocol for Gossipsub {
             cache: Cache::default(),
             promises: BTreeMap::new(),
             validating: VecDeque::new(),
-            heartbeat: None,
+            next_heartbeat: None,
             written: written_before(start.generation),
             waits_until: None,
             early_writes: Vec::new(),
@@ -141,7 +145,7 @@ impl Protocol for Gossipsub {
     }
 
     fn handle_message(&mut self, now: Time, from: NodeId, message: Rpc) {
-        if self.heartbeat.is_none() || !self.peers.contains_key(&from) {
+        if self.next_heartbeat.is_none() || !self.peers.contains_key(&from) {
             return;
         }
         match message {
@@ -165,7 +169,7 @@ impl Protocol for Gossipsub {
     }
 
     fn handle_link(&mut self, now: Time, peer: NodeId, link: LinkEvent) {
-        if self.heartbeat.is_none() {
+        if self.next_heartbeat.is_none() {
             return;
         }
         if link == LinkEvent::Up {
@@ -193,20 +197,21 @@ impl Protocol for Gossipsub {
             self.validating.pop_front();
             self.forward(id);
         }
-        if let Some(due) = self.heartbeat.filter(|due| *due <= now) {
-            let every = self.config.settings.heartbeat_interval;
+        if let Some(due) = self.next_heartbeat.filter(|due| *due <= now) {
+            let interval = self.config.settings.heartbeat_interval;
             // After a pause of the node, the heartbeats that it missed are left out.
-            self.heartbeat = Some(if due + every > now { due + every } else { now + every });
+            self.next_heartbeat = Some(if due + interval > now { due + interval } else { now + interval });
             self.run_heartbeat(now);
         }
     }
 
     fn handle_command(&mut self, now: Time, command: Command) {
         match command {
-            Command::Warm(warm) if self.heartbeat.is_none() => {
+            Command::Warm(warm) if self.next_heartbeat.is_none() => {
                 let me = self.start.me;
-                self.dials
-                    .find(warm.roster.iter().map(|contact| contact.id).filter(|id| *id != me).collect());
+                self.dials.set_contacts(
+                    warm.roster.iter().map(|contact| contact.id).filter(|id| *id != me).collect(),
+                );
                 self.begin(now);
             }
             Command::Join { seeds } => {
@@ -217,19 +222,19 @@ impl Protocol for Gossipsub {
                         contacts.push(seed.id);
                     }
                 }
-                self.dials.find(contacts);
-                if self.heartbeat.is_none() {
+                self.dials.set_contacts(contacts);
+                if self.next_heartbeat.is_none() {
                     self.begin(now);
                 }
             }
-            Command::Leave if self.heartbeat.is_some() => self.leave(),
+            Command::Leave if self.next_heartbeat.is_some() => self.leave(),
             Command::Put { number, value, .. } if self.waits_until.is_some() => {
                 self.early_writes.push((number, value.len()));
             }
-            Command::Put { number, value, .. } if self.heartbeat.is_some() => {
+            Command::Put { number, value, .. } if self.next_heartbeat.is_some() => {
                 self.publish(now, number, value.len());
             }
-            Command::Delete { number, .. } if self.heartbeat.is_some() => {
+            Command::Delete { number, .. } if self.next_heartbeat.is_some() => {
                 self.out.emit(Event::Refused { number, refusal: Refusal::Unsupported });
             }
             Command::Warm(_)
@@ -244,9 +249,10 @@ impl Protocol for Gossipsub {
         let Rpc::Publish(post) = message else { return true };
         let settings = &self.config.settings;
         let is_own = post.id.writer == self.start.me;
-        let lasts = if is_own { settings.publish_queue_duration } else { settings.forward_queue_duration };
+        let queue_duration =
+            if is_own { settings.publish_queue_duration } else { settings.forward_queue_duration };
         let is_refused = settings.idontwant_unqueues && !self.wants(to, post.id);
-        !is_refused && (lasts.is_zero() || waited < lasts)
+        !is_refused && (queue_duration.is_zero() || waited < queue_duration)
     }
 
     fn is_urgent(message: &Rpc) -> bool {
@@ -263,8 +269,8 @@ impl Protocol for Gossipsub {
     }
 
     fn poll_timeout(&self) -> Option<Time> {
-        let validated = self.validating.front().map(|(until, _)| *until);
-        [self.heartbeat, validated].into_iter().flatten().min()
+        let validated_at = self.validating.front().map(|(until, _)| *until);
+        [self.next_heartbeat, validated_at].into_iter().flatten().min()
     }
 
     fn view(&self) -> &dyn View {
@@ -275,7 +281,7 @@ impl Protocol for Gossipsub {
 impl Gossipsub {
     fn begin(&mut self, now: Time) {
         let phase = self.config.settings.heartbeat_interval.mul_f64(self.random.random());
-        self.heartbeat = Some(now + phase);
+        self.next_heartbeat = Some(now + phase);
         self.waits_until = Some(now + FIRST_PEER_TIMEOUT);
         // Some draws find nobody. Each heartbeat draws another member if necessary.
         for _ in 0..2 * self.config.connections {
@@ -298,7 +304,7 @@ impl Gossipsub {
         for peer in std::mem::take(&mut self.dials).into_dialled() {
             self.out.disconnect(peer);
         }
-        self.heartbeat = None;
+        self.next_heartbeat = None;
         self.validating.clear();
     }
 
@@ -453,6 +459,6 @@ impl View for Gossipsub {
     fn meshes(&self) -> Option<Meshes> {
         let peers = self.peers.values().map(|peer| peer.mesh.len()).sum();
         // A node that has left has no mesh.
-        self.heartbeat.map(|_| Meshes { count: self.topics().len(), peers })
+        if self.next_heartbeat.is_some() { Some(Meshes { count: self.topics().len(), peers }) } else { None }
     }
 }

@@ -159,7 +159,7 @@ pub struct Iroh {
     topic: Option<State<Peer, Random>>,
     random: Random,
     /// When a node of a warm boot joins.
-    joins: Option<Time>,
+    join_at: Option<Time>,
     warm: Option<Arc<WarmBoot>>,
     timers: BTreeMap<(Time, u64), Timer<Peer>>,
     timers_set: u64,
@@ -196,7 +196,7 @@ impl Protocol for Iroh {
             settings: settings.clone(),
             topic: None,
             random: generator(start.seed),
-            joins: None,
+            join_at: None,
             warm: None,
             timers: BTreeMap::new(),
             timers_set: 0,
@@ -220,7 +220,7 @@ impl Protocol for Iroh {
     }
 
     fn handle_timeout(&mut self, now: Time) {
-        if self.joins.take_if(|at| *at <= now).is_some() {
+        if self.join_at.take_if(|at| *at <= now).is_some() {
             let members = self.warm.as_ref().map_or(0, |warm| warm.roster.len() as u32);
             let seeds = (0..WARM_SEEDS).map(|_| NodeId(self.random.random_range(0..members.max(1))));
             let seeds: BTreeSet<_> = seeds.filter(|seed| *seed != self.start.me).map(Peer).collect();
@@ -243,7 +243,7 @@ impl Protocol for Iroh {
             Command::Warm(warm) if self.topic.is_none() => {
                 self.open();
                 self.written = warm.log(self.start.me).last().map_or(self.written, |entry| entry.dot.counter);
-                self.joins = Some(now + WARM_JOINS_WITHIN.mul_f64(self.random.random()));
+                self.join_at = Some(now + WARM_JOINS_WITHIN.mul_f64(self.random.random()));
                 self.warm = Some(warm);
             }
             Command::Join { seeds } if self.topic.is_none() => {
@@ -278,7 +278,7 @@ impl Protocol for Iroh {
 
     fn poll_timeout(&self) -> Option<Time> {
         let timer = self.timers.first_key_value().map(|((at, _), _)| *at);
-        [self.joins, timer, self.closing.values().min().copied()].into_iter().flatten().min()
+        [self.join_at, timer, self.closing.values().min().copied()].into_iter().flatten().min()
     }
 
     fn view(&self) -> &dyn View {
@@ -314,9 +314,10 @@ impl Iroh {
         for out in topic.handle(event, instant(now)) {
             match out {
                 OutEvent::SendMessage(Peer(to), message) => {
-                    let Some(message) = IrohMessage::new(message).filter(|_| to != self.start.me) else {
+                    if to == self.start.me {
                         continue;
-                    };
+                    }
+                    let Some(message) = IrohMessage::new(message) else { continue };
                     self.closing.remove(&to);
                     let channel = Channel::Stream;
                     let cause = message.cause;
@@ -332,7 +333,7 @@ impl Iroh {
                 }
                 OutEvent::PeerData(Peer(id), data) => {
                     let is_known = self.warm.as_ref().is_some_and(|warm| id.index() < warm.roster.len());
-                    if let Some(address) = Reader::new(data.as_bytes()).address().ok().filter(|_| !is_known) {
+                    if !is_known && let Ok(address) = Reader::new(data.as_bytes()).address() {
                         self.outputs.push_back(Output::Introduce { id, address });
                     }
                 }

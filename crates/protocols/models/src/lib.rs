@@ -1,5 +1,5 @@
-//! Protocols for comparison: baselines without gossip, memberlist with and without Serf, gossipsub, Cassandra, chitchat, Valkey, and the
-//! library foca. They implement the same trait as rumormill's own node.
+//! Protocols for comparison: baselines without gossip, memberlist with and without Serf, gossipsub, Cassandra,
+//! chitchat, Valkey, and the library foca. They implement the same trait as rumormill's own node.
 //!
 //! [`all`] lists them. Read [`AllToAll`] and [`Central`] first. Their documentation explains how each works, how fast it detects
 //! failures, and what it cannot do. Both are as simple as possible. They compress nothing, because their

@@ -64,8 +64,8 @@ use suspicion::Suspicion;
 use table::MemberlistTable;
 use user_message::UserMessages;
 
-/// Simulates HashiCorp's memberlist 0.2.2, alone or with Serf 0.9.4. Agents of Serf, Consul and Nomad run Serf. Alertmanager and Grafana's
-/// dskit use memberlist alone.
+/// Simulates HashiCorp's memberlist 0.2.2, alone or with Serf 0.9.4.
+/// Agents of Serf, Consul and Nomad run Serf. Alertmanager and Grafana's dskit use memberlist alone.
 ///
 /// # Protocol
 /// Each node probes one member per `probe_interval`, in random order. It asks others to probe a member that
@@ -82,15 +82,16 @@ use user_message::UserMessages;
 /// `name` is the pattern of the names. [`Tags`] selects the tags of a Serf or of a Consul agent.
 ///
 /// # Writes
-/// With Serf, a write is a user event of up to 512 bytes. Otherwise it is a user message, which must fit into a packet. Alertmanager sends a
-/// long one to each member over TCP instead. A node that misses a write may get it with the next push/pull, in any order
-/// ([`Event::Received`]). There are no deletes.
+/// With Serf, a write is a user event of up to 512 bytes. Otherwise it is a user message, which must fit into
+/// a packet. Alertmanager sends a long one to each member over TCP instead. A node that misses a write
+/// may get it with the next push/pull, in any order ([`Event::Received`]). There are no deletes.
 ///
 /// # Differences
 /// Messages are processed when they arrive. The queues between the goroutines of an agent are not simulated.
 /// Failed members are never removed, while Serf removes them after 24 h. Queries are missing.
-/// Members that left are forgotten as early as dead ones, as in memberlist 0.3.1 and later. A Serf agent that returns at a new address
-/// asks the others who owns its name, and can stop. Here it goes on, as in Consul and Nomad.
+/// Members that left are forgotten as early as dead ones, as in memberlist 0.3.1 and later. A Serf agent
+/// that returns at a new address asks the others who owns its name, and can stop.
+/// Here it goes on, as in Consul and Nomad.
 pub struct Memberlist {
     start: Start,
     /// The member that this node is. It differs from the node after a restart with a new name.
@@ -145,8 +146,9 @@ enum Stage {
     Gone,
 }
 
-/// Memory of a simulated node: a fixed part, and a part for each member of the cluster.
+/// Fixed memory of a simulated node.
 const BYTES_PER_NODE: f64 = 15e3;
+/// Additional memory of a simulated node for each member of the cluster.
 const BYTES_PER_MEMBER: f64 = 13.0;
 /// Further memory for each member with a ring: its heartbeat, and its messages in the queue and in the network.
 const RING_BYTES_PER_MEMBER: f64 = 100.0;
@@ -200,8 +202,10 @@ impl Protocol for Memberlist {
     fn new(config: &MemberlistConfig, start: &Start, _now: Time) -> Self {
         let mut random = generator(start.seed);
         let MemberlistConfig { settings, zones, seeds, renaming } = config;
-        let coordinate =
-            (settings.coordinates == Coordinates::On).then(|| Coordinate::new(|| random.random()));
+        let coordinate = match settings.coordinates {
+            Coordinates::On => Some(Coordinate::new(|| random.random())),
+            Coordinates::Off => None,
+        };
         Self {
             start: *start,
             me: renaming.member(start.me, start.generation),
@@ -253,11 +257,11 @@ impl Protocol for Memberlist {
                     self.handle_ack(now, self.table.latest(from), sequence, is_on_stream);
                 }
                 MemberlistMessage::Nack { sequence } => self.prober.handle_nack(sequence),
-                MemberlistMessage::Suspect(verdict) => self.suspect(now, verdict),
+                MemberlistMessage::Suspect(accusation) => self.suspect(now, accusation),
                 MemberlistMessage::Alive { incarnation, node, generation } => {
                     self.handle_alive(now, incarnation, node, generation);
                 }
-                MemberlistMessage::Dead(verdict) => self.declare_dead(now, verdict),
+                MemberlistMessage::Dead(accusation) => self.declare_dead(now, accusation),
                 MemberlistMessage::Join { time, node } => {
                     if self.handle_join(now, time, node) {
                         self.serf.pass_on_intent(MemberlistMessage::Join { time, node }, self.encoding());
@@ -275,13 +279,13 @@ impl Protocol for Memberlist {
                 MemberlistMessage::PushPull(state) => self.handle_push_pull(now, from, &state),
             }
         }
-        self.settle(now);
+        self.after_input(now);
     }
 
     fn handle_link(&mut self, now: Time, peer: NodeId, link: LinkEvent) {
         if link == LinkEvent::DialFailed && self.is_started() {
             self.handle_failed_exchange(now, peer);
-            self.settle(now);
+            self.after_input(now);
         }
     }
 
@@ -295,11 +299,11 @@ impl Protocol for Memberlist {
         self.send_nacks(now);
         self.probe(now);
         self.exchange(now);
-        self.beat(now);
+        self.send_ring_heartbeat(now);
         self.gossip(now);
         self.check_queues(now);
-        self.find_services(now);
-        self.settle(now);
+        self.restore_services(now);
+        self.after_input(now);
     }
 
     fn handle_command(&mut self, now: Time, command: Command) {
@@ -313,8 +317,8 @@ impl Protocol for Memberlist {
                 self.begin(now);
                 // The cluster is already running in a warm boot. So the next push/pull comes after a random
                 // part of the interval.
-                let every = self.config.push_pull_every(self.table.listed());
-                let push_pull_at = now + every.mul_f64(self.random.random());
+                let interval = self.config.push_pull_every(self.table.listed());
+                let push_pull_at = now + interval.mul_f64(self.random.random());
                 self.exchanges.begin(now, push_pull_at, &self.config, &mut self.random);
                 self.exchanges.set_joined_seeds(&std::mem::take(&mut self.seeds));
             }
@@ -335,7 +339,7 @@ impl Protocol for Memberlist {
                 self.out.emit(Event::Refused { number, refusal: Refusal::Unsupported });
             }
         }
-        self.settle(now);
+        self.after_input(now);
     }
 
     fn handle_blocked(&mut self, now: Time, is_blocked: bool) {
@@ -357,16 +361,16 @@ impl Protocol for Memberlist {
             Stage::Leaving(leaving) => Some(leaving.until),
             _ => None,
         };
-        let sends = [self.exchanges.next(), self.next_gossip].into_iter().flatten().min();
+        let next_send = [self.exchanges.next(), self.next_gossip].into_iter().flatten().min();
         let others = [
             self.suspicions_end.next(),
             self.prober.next(),
-            self.prober.ends(),
+            self.prober.next_relay_timeout(),
             leaving,
             self.queue_checks.next,
             self.ring.next_heartbeat,
             self.missing_services.next(),
-            sends.filter(|_| !self.is_blocked),
+            if self.is_blocked { None } else { next_send },
         ];
         others.into_iter().flatten().min()
     }
@@ -410,7 +414,7 @@ impl Memberlist {
     }
 
     /// Continues a leave, and schedules gossip and the check of the queues if there is news. Any input can make this necessary.
-    fn settle(&mut self, now: Time) {
+    fn after_input(&mut self, now: Time) {
         self.continue_leaving(now);
         self.plan_gossip(now);
         self.plan_queue_check(now);

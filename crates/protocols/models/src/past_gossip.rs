@@ -16,8 +16,9 @@ const SKIPPED_ROUNDS: usize = 8;
 
 /// A cluster without faults, in which each node regularly exchanges all heartbeats with random members.
 ///
-/// The mean interval between the heartbeats that a node receives has no formula. Gossip skips some heartbeats, and the detector ignores
-/// long intervals. So this type follows the heartbeats of one member through a small cluster. Exchanges take no time.
+/// The mean interval between the heartbeats that a node receives has no formula. Gossip skips some heartbeats,
+/// and the detector ignores long intervals. So this type follows the heartbeats of one member through
+/// a small cluster. Exchanges take no time.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PastGossip {
     pub(crate) nodes: usize,
@@ -106,8 +107,9 @@ impl PastIntervals {
         self.mean_of(&self.observers)
     }
 
-    /// The mean of an observer whose round always has the same place among all others. `place` ranges from 0, directly after the round of the
-    /// member, to 1. An observer late in this order receives more heartbeats through other nodes, so its intervals are shorter.
+    /// The mean of an observer whose round always has the same place among all others. `place` ranges from 0,
+    /// directly after the round of the member, to 1. An observer late in this order receives more heartbeats
+    /// through other nodes, so its intervals are shorter.
     pub(crate) fn mean_at(&self, place: f64) -> Duration {
         let observers = self.observers.len();
         let pooled = observers.div_ceil(PLACES_MAX);
@@ -115,7 +117,7 @@ impl PastIntervals {
         self.mean_of(&self.observers[first..first + pooled])
     }
 
-    /// It is one period if no interval counts.
+    /// The mean interval of these observers. It is one period if no interval counts.
     fn mean_of(&self, observers: &[Intervals]) -> Duration {
         let sum: f64 = observers.iter().map(|intervals| intervals.sum).sum();
         let count: f64 = observers.iter().map(|intervals| intervals.count).sum();

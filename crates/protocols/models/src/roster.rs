@@ -23,7 +23,7 @@ impl RosterEntry {
     }
 
     /// Whether the member is alive or only suspected.
-    pub(crate) const fn is_in(&self) -> bool {
+    pub(crate) const fn is_up(&self) -> bool {
         matches!(self.status, Status::Alive | Status::Suspect)
     }
 }
@@ -68,10 +68,10 @@ impl Roster {
         if before.is_none() {
             self.known_count += 1;
         }
-        if member.is_in() {
+        if member.is_up() {
             self.alive_count += 1;
         }
-        if before.is_some_and(|before| before.is_in()) {
+        if before.is_some_and(|before| before.is_up()) {
             self.alive_count -= 1;
         }
         self.changed.insert(id, member);

@@ -25,27 +25,30 @@ use member::{Answered, Health, Link, Member, Millis};
 use message::{BusBody, Sender};
 
 /// Interval of the regular work of a node (`clusterCron`).
-const CRON: Duration = Duration::from_millis(100);
-/// A node pings a random member each time that it has worked this often.
+const CRON_INTERVAL: Duration = Duration::from_millis(100);
+/// Number of cron runs between two pings to a random member.
 const CRONS_PER_PING: u32 = 10;
 /// Number of random members of which a node pings the one that has not answered for longest.
-const CANDIDATES: usize = 5;
+const PING_CANDIDATES: usize = 5;
 /// How long a cluster was up before the run. This is longer than any interval between two pings.
 const INITIAL_UPTIME: Millis = 1_000_000;
 /// A restarted primary waits before it serves its slots (`CLUSTER_WRITABLE_DELAY`).
 const SERVES_AFTER: Millis = 2_000;
-/// A primary that was in a minority refuses queries for another `node_timeout`, within these limits (`CLUSTER_MIN_REJOIN_DELAY` and
-/// `CLUSTER_MAX_REJOIN_DELAY`).
+/// A primary that was in a minority refuses queries for another `node_timeout`, within these limits
+/// (`CLUSTER_MIN_REJOIN_DELAY` and `CLUSTER_MAX_REJOIN_DELAY`).
 const REJOIN_MIN: Millis = 500;
 const REJOIN_MAX: Millis = 5_000;
 
 /// Simulates the cluster bus of Valkey 9.1 (`src/cluster_legacy.c`) and Redis 7.2 (`src/cluster.c`).
 ///
 /// # Protocol
-/// All nodes have TCP connections to each other. A node pings a random member each second, and each one that it knows no answer of for half of
-/// `node_timeout`. Pings and answers have a gossip section with a tenth of all members, so a node learns when others got an answer. A
-/// member that does not answer for `node_timeout` is silent (`PFAIL`). If most primaries say so, it has failed (`FAIL`), and all nodes learn of
-/// it at once. Then its replicas ask the primaries for their votes, and the winner serves the slots.
+/// All nodes have TCP connections to each other. A node pings a random member each second. It also pings each member
+/// whose last known pong is older than half of `node_timeout`. Pings and pongs have a gossip section with a tenth of
+/// all members, so a node learns when others got a pong.
+///
+/// A member that does not answer for `node_timeout` is silent (`PFAIL`). If most primaries say so, it has failed
+/// (`FAIL`), and all nodes learn of it immediately. Then its replicas ask the primaries for their votes, and the
+/// winner serves the slots.
 ///
 /// # Queries
 /// A node refuses all queries while it knows a failed primary without a successor, or while it does not reach most primaries.
@@ -54,12 +57,12 @@ const REJOIN_MAX: Millis = 5_000;
 /// A write is a text that a client sends with `PUBLISH`. The node sends it to all others.
 ///
 /// # Restarts
-/// A node keeps the list of members on disk, so it does not have to join again. A restarted primary believes that it still serves its slots,
-/// until another node tells it the present primary.
+/// A node keeps the list of members on disk, so it does not have to join again. A restarted primary believes that
+/// it still serves its slots, until another node tells it the present primary.
 ///
 /// # Differences
-/// Slots never move to another shard, and replicas never move to a primary that has none. All replicas have the same data. The connections
-/// between a primary and its replicas are missing, and so are manual failovers.
+/// Slots never move to another shard, and replicas never move to a primary that has none. All replicas have
+/// the same data. The connections between a primary and its replicas are missing, and so are manual failovers.
 pub struct Valkey {
     start: Start,
     config: ValkeyConfig,
@@ -67,17 +70,18 @@ pub struct Valkey {
     out: Outbox<BusMessage>,
     /// All nodes by number.
     members: Vec<Member>,
-    /// When each member needs attention. This can be too early.
+    /// The time of the next `maintain_link` for each member. It can be earlier than necessary.
     due: Vec<Millis>,
     /// When each node last answered.
     answered_at: Vec<Answered>,
     /// The number of nodes that this one knows, with itself.
     known: usize,
-    /// Those that do not answer, but have not failed.
+    /// The members that do not answer, but have not failed (`PFAIL`).
     silent: Vec<NodeId>,
-    /// The nodes that are not chosen for the gossip section: unknown and silent ones, replicas without a connection, and this node.
+    /// The nodes that are not chosen for the gossip section:
+    /// unknown and silent ones, replicas without a connection, and this node.
     excluded_from_gossip: NodeSet,
-    /// The same, with those that the present message already has.
+    /// The nodes of `excluded_from_gossip`, and those that the present message already has.
     gossiped: NodeSet,
     /// The number of known nodes that have not failed.
     alive: usize,
@@ -101,12 +105,12 @@ pub struct Valkey {
     serves: Option<bool>,
     serves_from: Millis,
     /// The numbers of primaries that do not answer, and of those that have failed.
-    doubtful: usize,
-    failed: usize,
+    doubtful_primaries: usize,
+    failed_primaries: usize,
     /// Whether this node refuses all queries, and when it last did not reach most primaries.
     refuses: bool,
     minority_at: Millis,
-    crons: u32,
+    cron_runs: u32,
     /// `None` before the start, and after the node has left.
     next_cron: Option<Time>,
     /// The counter of this node's last write.
@@ -126,8 +130,9 @@ const PRIMARIES_MIN: usize = 3;
 /// The maximum number of nodes. All know each other, and a run of twice as many nodes takes 8 times as long.
 const NODES_MAX: usize = 4_000;
 
-/// Memory of a simulated node: a fixed part, and a part for each member of the cluster.
+/// Fixed memory of a simulated node.
 const BYTES_PER_NODE: f64 = 0.0;
+/// Additional memory of a simulated node for each member of the cluster.
 const BYTES_PER_MEMBER: f64 = 100.0;
 
 impl ProtocolSpec for Valkey {
@@ -147,7 +152,8 @@ impl ProtocolSpec for Valkey {
         let nodes_min = PRIMARIES_MIN * (settings.replicas + 1);
         if cluster.nodes < nodes_min {
             return Err(Unsupported(format!(
-                "{size}, but Valkey needs a majority after a crash, so at least {PRIMARIES_MIN} primaries: use {nodes_min} nodes or more"
+                "{size}, but Valkey needs a majority after a crash, so at least {PRIMARIES_MIN} primaries: \
+                 use {nodes_min} nodes or more"
             )));
         }
         if cluster.nodes_ever > NODES_MAX {
@@ -202,11 +208,11 @@ impl Protocol for Valkey {
             has_news: false,
             serves: None,
             serves_from: 0,
-            doubtful: 0,
-            failed: 0,
+            doubtful_primaries: 0,
+            failed_primaries: 0,
             refuses: false,
             minority_at: 0,
-            crons: 0,
+            cron_runs: 0,
             next_cron: None,
             written: written_before(start.generation),
         }
@@ -260,13 +266,14 @@ impl Protocol for Valkey {
             }
             BusBody::Publish(dot, _) | BusBody::LightPublish(dot, _) => self.out.emit(Event::Received(dot)),
         }
-        self.finish(now);
+        self.before_sleep(now);
     }
 
     fn handle_link(&mut self, now: Time, peer: NodeId, link: LinkEvent) {
-        let Some(member) = self.members.get_mut(peer.index()).filter(|_| self.next_cron.is_some()) else {
+        if self.next_cron.is_none() {
             return;
-        };
+        }
+        let Some(member) = self.members.get_mut(peer.index()) else { return };
         let now = millis(now);
         if link != LinkEvent::Up {
             member.link = Link::Down;
@@ -290,7 +297,8 @@ impl Protocol for Valkey {
             self.ask_for_votes();
         }
         let Some(due) = self.next_cron.filter(|due| *due <= now) else { return };
-        self.next_cron = Some(if due + CRON > now { due + CRON } else { now + CRON });
+        self.next_cron =
+            Some(if due + CRON_INTERVAL > now { due + CRON_INTERVAL } else { now + CRON_INTERVAL });
         self.run_cron(millis(now));
     }
 
@@ -301,10 +309,11 @@ impl Protocol for Valkey {
                 let now = millis(now);
                 for index in 0..warm.roster.len() {
                     self.add(NodeId(index as u32));
-                    // Gossip has told all nodes when each one last answered. So they ping most members at the same time. The seed decides when.
-                    let half = u64::from(self.timeout / 2);
-                    let age =
-                        ((mix(self.config.seed) % half + mix(index as u64) % half / 2) % half) as Millis;
+                    // Gossip has spread the time of each member's last pong, so all nodes ping most members
+                    // at the same time. The seed decides when.
+                    let half_timeout = u64::from(self.timeout / 2);
+                    let age = ((mix(self.config.seed) % half_timeout + mix(index as u64) % half_timeout / 2)
+                        % half_timeout) as Millis;
                     let is_me = index == self.start.me.index();
                     let member = &mut self.members[index];
                     member.link_since = now;
@@ -313,7 +322,7 @@ impl Protocol for Valkey {
                     self.answered_at[index] = Answered::new(now.saturating_sub(age), true);
                     self.refresh_member(NodeId(index as u32));
                 }
-                self.finish(now);
+                self.before_sleep(now);
             }
             Command::Join { seeds } if self.next_cron.is_none() => self.join(now, &seeds),
             Command::Leave => {
@@ -358,7 +367,7 @@ impl Protocol for Valkey {
 impl Valkey {
     fn begin(&mut self, now: Time) {
         let nodes = self.config.nodes;
-        self.next_cron = Some(now + CRON.mul_f64(self.random.random()));
+        self.next_cron = Some(now + CRON_INTERVAL.mul_f64(self.random.random()));
         self.members.resize_with(nodes, Member::default);
         self.due.resize(nodes, 0);
         self.answered_at.resize(nodes, Answered::new(0, false));
@@ -400,7 +409,7 @@ impl Valkey {
         self.refresh_member(node);
     }
 
-    /// Updates what depends on the state of a member.
+    /// Updates `answered_at` and `excluded_from_gossip` after a change of a member.
     fn refresh_member(&mut self, node: NodeId) {
         let member = &self.members[node.index()];
         let answered = &mut self.answered_at[node.index()];
@@ -441,7 +450,8 @@ impl Valkey {
     fn send(&mut self, to: NodeId, body: BusBody) {
         let shard = self.shard.map(|shard| self.table[shard as usize]);
         let Shard { primary, epoch } = shard.unwrap_or(Shard { primary: self.start.me, epoch: 0 });
-        // A request for votes names the epoch of this node's election, even if another election has raised the current epoch since.
+        // A request for votes names the epoch of this node's election,
+        // even if another election has raised the current epoch since.
         let current = if body == BusBody::AskVote { self.election.epoch } else { self.epoch };
         let sender =
             Sender { generation: self.start.generation, epoch: current, config_epoch: epoch, primary };
@@ -473,8 +483,8 @@ impl Valkey {
 
     /// The regular work of a node (`clusterCron`).
     fn run_cron(&mut self, now: Millis) {
-        self.crons += 1;
-        if self.crons.is_multiple_of(CRONS_PER_PING) {
+        self.cron_runs += 1;
+        if self.cron_runs.is_multiple_of(CRONS_PER_PING) {
             self.ping_oldest(now);
         }
         for index in 0..self.due.len() {
@@ -483,13 +493,13 @@ impl Valkey {
             }
         }
         self.hold_election(now);
-        self.finish(now);
+        self.before_sleep(now);
     }
 
     /// Pings one of some random members: the one that has not answered for longest.
     fn ping_oldest(&mut self, now: Millis) {
         let mut oldest = None;
-        for _ in 0..CANDIDATES {
+        for _ in 0..PING_CANDIDATES {
             let node = NodeId(self.random.random_range(0..self.members.len() as u32));
             let Member { link, ping_sent, .. } = &self.members[node.index()];
             let answered = self.answered_at[node.index()].time();
@@ -507,27 +517,28 @@ impl Valkey {
     /// Opens or closes the connection to a member, pings it, or notices its silence.
     fn maintain_link(&mut self, now: Millis, node: NodeId) {
         let timeout = self.timeout;
-        let half = self.timeout / 2;
+        let half_timeout = self.timeout / 2;
+        let redial_delay = half_timeout / 10;
         let answered = self.answered_at[node.index()].time();
         let member = &mut self.members[node.index()];
         if !member.is_known || node == self.start.me {
             self.due[node.index()] = Millis::MAX;
             return;
         }
-        if member.link == Link::Down && now >= member.link_since + half / 10 {
+        if member.link == Link::Down && now >= member.link_since + redial_delay {
             member.link = Link::Opening;
             member.link_since = now;
             self.out.connect(node);
         }
-        let waits = if member.ping_sent > 0 { now - member.ping_sent } else { 0 };
-        let silent_for = waits.min(now - member.heard_at);
-        if member.link != Link::Down && now - member.link_since > timeout && silent_for > half {
+        let ping_age = if member.ping_sent > 0 { now - member.ping_sent } else { 0 };
+        let silent_for = ping_age.min(now - member.heard_at);
+        if member.link != Link::Down && now - member.link_since > timeout && silent_for > half_timeout {
             // The next connection can begin at once.
             member.link = Link::Down;
-            member.link_since = now - half / 10;
+            member.link_since = now - redial_delay;
             self.out.release(node);
         }
-        if member.ping_sent == 0 && now.saturating_sub(answered) > half {
+        if member.ping_sent == 0 && now.saturating_sub(answered) > half_timeout {
             match member.link {
                 Link::Up => self.ping(now, node),
                 // The ping leaves as soon as the connection is open.
@@ -549,18 +560,18 @@ impl Valkey {
     /// The next time at which a member can need attention.
     fn next_due(&self, now: Millis, node: NodeId) -> Millis {
         let timeout = self.timeout;
-        let half = self.timeout / 2;
+        let half_timeout = self.timeout / 2;
         let member = &self.members[node.index()];
         if member.link == Link::Down {
             return now;
         }
         if member.ping_sent == 0 {
-            return self.answered_at[node.index()].time() + half + 1;
+            return self.answered_at[node.index()].time() + half_timeout + 1;
         }
         let heard = member.ping_sent.max(member.heard_at);
-        let closes = (heard + half).max(member.link_since + timeout);
+        let closes_at = (heard + half_timeout).max(member.link_since + timeout);
         let is_silent = member.health != Health::Good;
-        if is_silent { closes + 1 } else { closes.min(heard + timeout) + 1 }
+        if is_silent { closes_at + 1 } else { closes_at.min(heard + timeout) + 1 }
     }
 
     /// A member has answered a ping of this node.
@@ -568,13 +579,13 @@ impl Valkey {
         let is_primary = self.is_shard_primary(node);
         let member = &mut self.members[node.index()];
         member.ping_sent = 0;
-        let returns = match member.health {
+        let recovers = match member.health {
             Health::Good => false,
             Health::Silent => true,
             // A failed primary stays failed for two timeouts, so that a replica has time to take its place.
-            Health::Failed => !is_primary || now - member.failed > 2 * self.timeout,
+            Health::Failed => !is_primary || now - member.failed_at > 2 * self.timeout,
         };
-        if returns {
+        if recovers {
             if member.health == Health::Failed {
                 self.alive += 1;
             }
@@ -606,8 +617,8 @@ impl Valkey {
         }
     }
 
-    /// Does what a change has made necessary (`clusterBeforeSleep`).
-    fn finish(&mut self, now: Millis) {
+    /// Continues an election, announces a new role, and updates the cluster state (`clusterBeforeSleep`).
+    fn before_sleep(&mut self, now: Millis) {
         if std::mem::take(&mut self.may_failover) {
             self.hold_election(now);
         }
@@ -618,20 +629,22 @@ impl Valkey {
             }
         }
         let serves = self.is_primary() && now >= self.serves_from;
-        if let Some(shard) = self.shard.filter(|_| self.serves != Some(serves)) {
+        if let Some(shard) = self.shard
+            && self.serves != Some(serves)
+        {
             self.serves = Some(serves);
             self.out.emit(if serves { Event::Serves(shard) } else { Event::Yields(shard) });
         }
-        self.weigh_queries(now);
+        self.update_cluster_state(now);
     }
 
     /// Decides whether this node answers queries (`clusterUpdateState`).
-    fn weigh_queries(&mut self, now: Millis) {
-        let is_minority = self.table.len() - self.doubtful < self.quorum();
+    fn update_cluster_state(&mut self, now: Millis) {
+        let is_minority = self.table.len() - self.doubtful_primaries < self.quorum();
         if is_minority {
             self.minority_at = now;
         }
-        let lacks_slots = self.config.settings.require_full_coverage && self.failed > 0;
+        let lacks_slots = self.config.settings.require_full_coverage && self.failed_primaries > 0;
         let returns_at = self.serves_from.max(self.minority_at + self.timeout.clamp(REJOIN_MIN, REJOIN_MAX));
         let has_to_wait = self.refuses && self.is_primary() && now < returns_at;
         self.set_refuses(is_minority || lacks_slots || has_to_wait);
@@ -657,8 +670,8 @@ impl Valkey {
     /// Adds a primary in this state to the doubtful or failed ones, or removes it.
     fn count_primary(&mut self, health: Health, change: isize) {
         let is = |wanted: bool| if wanted { change } else { 0 };
-        self.doubtful = self.doubtful.wrapping_add_signed(is(health != Health::Good));
-        self.failed = self.failed.wrapping_add_signed(is(health == Health::Failed));
+        self.doubtful_primaries = self.doubtful_primaries.wrapping_add_signed(is(health != Health::Good));
+        self.failed_primaries = self.failed_primaries.wrapping_add_signed(is(health == Health::Failed));
     }
 }
 

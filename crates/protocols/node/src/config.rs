@@ -6,7 +6,8 @@ use rumormill_protocol::{NodeId, choices};
 
 use crate::pool::Pool;
 
-/// Replaces log10 n in the length of a suspicion that partners have confirmed. With the defaults, a node then survives a pause of 7 s.
+/// Replaces log10 n in the length of a suspicion that partners have confirmed.
+/// With the defaults, a node then survives a pause of 7 s.
 const CONFIRMED_SCALE: f64 = 1.55;
 
 /// The configuration of a node. All nodes of a variant have the same.
@@ -18,8 +19,8 @@ pub struct Config {
     pub probe_timeout: Duration,
     /// The number of helpers, which ping a silent member for this node (SWIM's k).
     pub indirect_probes: usize,
-    /// SWIM's suspicion lasts `suspicion_mult` · max(1, log10 n) · `protocol_period`. A suspicion that the partners of a member have
-    /// confirmed lasts `suspicion_mult` · 1.55 · `protocol_period`.
+    /// SWIM's suspicion lasts `suspicion_mult` · max(1, log10 n) · `protocol_period`.
+    /// A suspicion that the partners of a member have confirmed lasts `suspicion_mult` · 1.55 · `protocol_period`.
     pub suspicion_mult: f64,
     /// The parts of Lifeguard that are in use.
     pub lifeguard: Lifeguard,
@@ -55,8 +56,8 @@ pub struct Config {
     pub zones: Option<Arc<[u8]>>,
     /// The seed nodes of the cluster. A node never stops trying to reach them, nor those through which it has joined.
     pub seed_nodes: Vec<NodeId>,
-    /// Data that the nodes of one process share, to save memory and time. Nothing else depends on it. Without a pool, each node has its own
-    /// copy, as a real one does.
+    /// Data that the nodes of one process share, to save memory and time. Nothing else depends on it.
+    /// Without a pool, each node has its own copy, as a real one does.
     pub pool: Option<Arc<Pool>>,
 }
 
@@ -67,8 +68,8 @@ impl Config {
         self.protocol_period.mul_f64(self.suspicion_mult * scale)
     }
 
-    /// The shortest time from a suspicion to a death among `members`. If the partners of a member decide, it does not grow with the
-    /// cluster: each of them has a connection over which the member can refute.
+    /// The shortest time from a suspicion to a death among `members`. If the partners of a member decide, this time
+    /// does not grow with the cluster: each partner has a connection over which the member can refute.
     pub fn shortest_suspicion(&self, members: usize) -> Duration {
         if self.partners_decide() {
             self.protocol_period.mul_f64(self.suspicion_mult * CONFIRMED_SCALE)
@@ -88,7 +89,8 @@ impl Config {
         self.retransmit_mult * (members.max(1).ilog10() as usize + 1)
     }
 
-    /// The number of gossip rounds for which a node passes on a write. Uniform peers then receive it as often as any other update.
+    /// The number of gossip rounds for which a node passes on a write.
+    /// Uniform peers then receive it as often as any other update.
     pub(crate) fn rounds(&self, members: usize) -> usize {
         match self.peers {
             Peers::Sticky => self.retransmissions(members),
@@ -161,7 +163,8 @@ pub enum Dissemination {
     PushPull,
     /// A node sends new writes immediately along a tree, and announces them to its other partners.
     Tree,
-    /// A node regularly meets one random partner. Both tell the versions that have changed since they last met, and request what they lack.
+    /// A node regularly contacts one random partner.
+    /// Both send the versions that have changed since their last exchange, and request the writes that they lack.
     Periodic {
         /// The interval.
         every: Duration,
@@ -188,8 +191,8 @@ impl Dissemination {
 /// The parts of Lifeguard that are in use. Without any of them, the detector is plain SWIM.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lifeguard {
-    /// LHA-Probe: in poor local health a node probes less often and waits longer. Helpers report missing acks, and a node that slept
-    /// ignores the silence of that time.
+    /// LHA-Probe: in poor local health a node probes less often and waits longer.
+    /// Helpers report missing acks, and a node that slept ignores the silence of that time.
     pub probe: bool,
     /// LHA-Suspicion: a suspicion lasts longer until others confirm it.
     pub suspicion: bool,
@@ -209,12 +212,12 @@ impl Lifeguard {
 pub enum StateTransfer {
     /// Each partner receives the writes that it lacks.
     Delta,
-    /// A node regularly meets one random peer. Both tell all their versions, and request what they lack.
+    /// A node regularly contacts one random peer. Both send all their versions, and request the writes that they lack.
     Digest {
         /// The interval.
         every: Duration,
     },
-    /// A node regularly meets one random peer, and both send their whole state.
+    /// A node regularly contacts one random peer, and both send their whole state.
     Full {
         /// The interval.
         every: Duration,
@@ -228,8 +231,8 @@ pub enum ElectionMode {
     Off,
     /// A leader has the votes of a majority of all members, including dead ones.
     Majority {
-        /// The time for which a vote lasts. A leader renews its votes at each quarter of it. Without a leader, the first node stands for
-        /// election after an eighth of it.
+        /// The time for which a vote lasts. A leader renews its votes at each quarter of it.
+        /// Without a leader, the first node stands for election after an eighth of it.
         lease: Duration,
     },
 }

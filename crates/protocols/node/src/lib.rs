@@ -6,10 +6,10 @@
 //! - `replication` holds the writes of all nodes and sends them to others.
 //! - `quorum` elects a leader and agrees on values.
 //!
-//! `node` passes each input to the part that handles it. All parts share one `Context` with the time, the member table, the connections
-//! and the queue of outputs. `wire` defines the messages. `node::spec` has the limits and the estimates of resources.
-//! `pool` holds data that the nodes of one process share, so that thousands of
-//! them fit into memory.
+//! `node` passes each input to the part that handles it. All parts share one `Context` with the time, the member
+//! table, the connections and the queue of outputs. `wire` defines the messages. `node::spec` has the limits
+//! and the estimates of resources. `pool` holds data that the nodes of one process share,
+//! so that thousands of them fit into memory.
 
 use std::sync::Arc;
 

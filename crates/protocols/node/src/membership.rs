@@ -100,7 +100,7 @@ impl Membership {
                 cx.output(Output::Connect(peer));
             }
             if cx.partners.concerns(peer, cx.start.me, cx.now) && cx.members.state(peer).is_member() {
-                cx.partners.read_soon(cx.now);
+                cx.partners.recompute_soon(cx.now);
             }
         }
         self.acquit(cx, peer);
@@ -113,8 +113,8 @@ impl Membership {
         self.accuse_openly(cx, peer);
     }
 
-    /// A dial failed. While no member is dead, the likely cause is a machine that is busy with handshakes. Otherwise the peer may have
-    /// crashed together with all its earlier partners, and only its new ones can find that out.
+    /// A dial failed. While no member is dead, the likely cause is a machine that is busy with handshakes. Otherwise the
+    /// peer may have crashed together with all its earlier partners, and only its new partners can detect the crash.
     pub(crate) fn handle_failed_dial(&mut self, cx: &mut Context, peer: NodeId) {
         cx.partners.record_failed_dial(peer, !cx.reconnect.is_empty());
     }
@@ -131,8 +131,8 @@ impl Membership {
             let is_new_death = update.state.status() == Status::Dead
                 && update.member != cx.start.me
                 && cx.members.state(update.member).is_member();
-            if is_new_death && let Some(term) = self.doubt_death(cx, from, update.member) {
-                self.apply_doubted_death(cx, from, *update, term);
+            if is_new_death && let Some(timeout) = self.doubt_death(cx, from, update.member) {
+                self.apply_doubted_death(cx, from, *update, timeout);
             } else {
                 self.apply_update(cx, source, *update);
             }
@@ -151,12 +151,14 @@ impl Membership {
         if member == cx.start.me {
             return self.handle_own_state(cx, source, state);
         }
-        if let Some(accuser) = accuser.filter(|_| is_among_partners(cx, state)) {
+        if let Some(accuser) = accuser
+            && is_among_partners(cx, state)
+        {
             return self.handle_accusation(cx, member, state, accuser);
         }
         let merged = cx.members.merge(member, state);
         if cx.members.status(member) == Status::Left {
-            time_goodbye(cx, source, update, merged.is_some());
+            sync_goodbye_expiry(cx, source, update, merged.is_some());
         }
         let Some(before) = merged else {
             self.link_queue.record_duplicate(member, state, source.link);
@@ -201,19 +203,21 @@ impl Membership {
         if before.status() == Status::Dead && state.is_member() && !restarted {
             self.record_return(cx, member);
         }
-        follow(cx, member, before, state);
-        // An isolated node does not queue its verdicts for others. They are probably wrong, and would leave as soon as a connection
-        // returns.
+        handle_state_change(cx, member, before, state);
+        // An isolated node does not queue its verdicts for others.
+        // They are probably wrong, and would leave as soon as a connection returns.
         if !(is_own_verdict && self.is_isolated(cx)) {
             self.pass_on(cx, update, source);
         }
     }
 
-    /// Another node says something about this node.
+    /// Handles an update about this node itself.
     fn handle_own_state(&mut self, cx: &mut Context, source: Source, state: MemberState) {
-        if let Some(from) = source.from.filter(|_| state.is_doubtful()) {
-            // If each declares the other dead, a cut separated them. Uniform peers then exchange Hellos again. Partners have a new
-            // connection and do so anyway.
+        if let Some(from) = source.from
+            && state.is_doubtful()
+        {
+            // If each declares the other dead, a cut separated them.
+            // Uniform peers then exchange Hellos again. Partners have a new connection and do so anyway.
             let is_mutual = state.status() == Status::Dead && cx.members.status(from) == Status::Dead;
             if is_mutual && !cx.config.is_sticky() && cx.links.has_greeted(from) {
                 cx.send_hello(from, false);
@@ -223,8 +227,8 @@ impl Membership {
         self.refute(cx, state);
     }
 
-    /// Refutes what others say about this node: a higher incarnation replaces it. A node that repeats an old state has not received
-    /// the last refutation, so this node spreads it again.
+    /// Refutes a reported state of this node with a higher incarnation.
+    /// A peer that repeats an old state has not received the last refutation, so this node spreads it again.
     fn refute(&mut self, cx: &mut Context, reported: MemberState) {
         let me = cx.start.me;
         let mut mine = cx.members.state(me);
@@ -241,7 +245,7 @@ impl Membership {
         self.enqueue(cx, Update::new(me, mine), Source::default());
     }
 
-    /// Adds an update to those that this node spreads. A node that joins spreads nothing, because it learns only what others know.
+    /// Queues an update for dissemination. A joining node spreads nothing, because it learns only what others know.
     fn pass_on(&mut self, cx: &mut Context, update: Update, source: Source) {
         if cx.stage == Stage::Running {
             self.enqueue(cx, update, source);
@@ -274,7 +278,7 @@ impl Membership {
 }
 
 /// An update names a member that has left. This node and the sender agree on the expiry of the goodbye.
-fn time_goodbye(cx: &mut Context, source: Source, update: Update, is_new: bool) {
+fn sync_goodbye_expiry(cx: &mut Context, source: Source, update: Update, is_new: bool) {
     let member = update.member;
     let remaining = cx.config.expire_after.saturating_sub(Duration::from_millis(update.age_ms.into()));
     if is_new || update.state == cx.members.state(member) && remaining.is_zero() {
@@ -287,7 +291,7 @@ fn time_goodbye(cx: &mut Context, source: Source, update: Update, is_new: bool) 
 }
 
 /// The state of a member changed: adapts the list of dead members, and the partners if they depend on this member.
-fn follow(cx: &mut Context, member: NodeId, before: MemberState, after: MemberState) {
+fn handle_state_change(cx: &mut Context, member: NodeId, before: MemberState, after: MemberState) {
     match after.status() {
         Status::Dead => cx.reconnect.add(member, cx.now),
         _ => cx.reconnect.remove(member),
@@ -298,7 +302,7 @@ fn follow(cx: &mut Context, member: NodeId, before: MemberState, after: MemberSt
         _ => false,
     };
     if concerned && cx.has_partners() {
-        cx.partners.read_soon(cx.now);
+        cx.partners.recompute_soon(cx.now);
     }
 }
 

@@ -124,7 +124,7 @@ impl Protocol for Node {
             Body::Run { after, entries } => self.replication.handle_run(cx, from, after, &entries),
             Body::AskReceipt => send_receipt(cx, from),
             Body::Receipt { arrived_at_us } => self.replication.handle_receipt(cx, from, arrived_at_us),
-            Body::Exchange => self.replication.tell(cx, from),
+            Body::Exchange => self.replication.send_exchange(cx, from),
             Body::Have(dots) | Body::Changes(dots) => self.replication.handle_have(cx, from, &dots),
             Body::Closed { hash } => self.replication.handle_closed_hash(cx, from, hash),
             Body::Inventory { answer, dots } => self.replication.handle_inventory(cx, from, answer, dots),
@@ -188,7 +188,7 @@ impl Protocol for Node {
             if self.cx.stall.release() && self.cx.is_started() {
                 // Messages to this node waited too. So it is not isolated, although it received none.
                 self.membership.end_isolation(now);
-                // Delayed messages leave before the node reads new ones. The new ones may show that the delayed ones are out of date.
+                // Send delayed messages before reading new messages, which could make them out of date.
                 self.run_timers();
             }
         }

@@ -14,9 +14,10 @@ use crate::{
 /// The smallest number of logs at which the pool removes those that no node holds.
 const CLEANUP_THRESHOLD: usize = 1024;
 
-/// The number of new logs that the pool holds itself, and the longest such log. Without that, a log would vanish as soon as the first nodes
+/// The number of new logs that the pool keeps alive itself. Otherwise a log would be freed as soon as the first nodes
 /// have the next write, and each slower node would build it again.
 const HELD_LOGS: usize = 2_048;
+/// The pool keeps no log with more entries alive.
 const HELD_LOG_ENTRIES_MAX: usize = 128;
 /// The pool holds no log whose last value is longer, because it would keep that value after its replacement.
 const HELD_VALUE_BYTES_MAX: usize = 4_096;
@@ -26,13 +27,14 @@ const MAX_SPANS: usize = 4;
 
 /// Data that the nodes of one process share, because each of them would compute the same.
 ///
-/// [`Config::pool`](crate::Config::pool) gives one pool to all nodes with the same configuration and the same [`WarmBoot`]. That saves
-/// memory and time, and changes nothing else: each value depends only on the arguments of its function, not on the node or the thread.
+/// [`Config::pool`](crate::Config::pool) gives one pool to all nodes with the same configuration and the same
+/// [`WarmBoot`]. That saves memory and time, and changes nothing else: each value depends only on the arguments
+/// of its function, not on the node or the thread.
 #[derive(Default)]
 pub struct Pool {
     boot: OnceLock<Arc<BootState>>,
     logs: Mutex<Logs>,
-    places: Mutex<BTreeMap<Time, Arc<RingIndex>>>,
+    ring_indexes: Mutex<BTreeMap<Time, Arc<RingIndex>>>,
 }
 
 /// The logs that some node holds, by their last writes. The entry of a log that no node holds stays until the pool has doubled.
@@ -73,18 +75,18 @@ impl Pool {
     /// The ring index of a roster of this length, for the time span that contains `now`.
     pub(crate) fn ring_index(&self, rings: &Rings, roster: usize, now: Time) -> Arc<RingIndex> {
         let begin = rings.span_of(now);
-        let mut places = lock(&self.places);
-        match places.get(&begin) {
+        let mut ring_indexes = lock(&self.ring_indexes);
+        match ring_indexes.get(&begin) {
             Some(known) if known.matches(rings, roster) => return Arc::clone(known),
             Some(_) => return Arc::new(RingIndex::new(rings.clone(), roster, begin)),
             None => {}
         }
-        let made = Arc::new(RingIndex::new(rings.clone(), roster, begin));
-        places.insert(begin, Arc::clone(&made));
-        if places.len() > MAX_SPANS {
-            places.pop_first();
+        let new_index = Arc::new(RingIndex::new(rings.clone(), roster, begin));
+        ring_indexes.insert(begin, Arc::clone(&new_index));
+        if ring_indexes.len() > MAX_SPANS {
+            ring_indexes.pop_first();
         }
-        made
+        new_index
     }
 }
 

@@ -98,8 +98,9 @@ impl Quorum {
     }
 }
 
-/// The receivers of a wave that came from `parent`, and whether the node waits for their answers. They are all connected peers. With
-/// uniform peers they are random members, so many that on average less than one node misses the wave.
+/// The receivers of a wave that came from `parent`, and whether the node waits for their answers.
+/// They are all connected peers. With uniform peers they are random members,
+/// so many that on average less than one node misses the wave.
 fn receivers(cx: &mut Context, parent: Option<NodeId>) -> Vec<(NodeId, bool)> {
     let mut peers: Vec<NodeId> = cx.links.peers().collect();
     if !cx.config.is_sticky() {

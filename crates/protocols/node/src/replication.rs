@@ -40,6 +40,11 @@ use crate::{
     wire::Hello,
 };
 
+/// The number of mean round trips that a peer has to answer a request for writes.
+const REQUEST_TIMEOUT_ROUND_TRIPS: u32 = 8;
+/// The shortest time that a peer has to answer a request for writes.
+const REQUEST_TIMEOUT_MIN: Duration = Duration::from_secs(1);
+
 /// The part of a node that holds the state and sends writes to others.
 ///
 /// A writer's writes arrive in the order of their counters, and only replaced ones are skipped. So one version per writer
@@ -61,7 +66,7 @@ pub(crate) struct Replication {
     /// Peers that receive writes after the next Hello.
     peers_awaiting_writes: BTreeSet<NodeId>,
     /// The peer of the last exchange that this node began.
-    last_met: Option<NodeId>,
+    last_exchange_peer: Option<NodeId>,
     missing: Missing,
     catch_up: CatchUp,
     /// The earliest time for the next comparison of closed writes.
@@ -130,7 +135,8 @@ impl Replication {
         self.summarize(cx);
     }
 
-    /// Applies writes. They skip only replaced ones after the last write that this node has of each writer. Returns whether any filled a gap.
+    /// Applies writes, and returns whether any filled a gap.
+    /// After this node's last write of each writer, `entries` may omit only writes that have been replaced.
     fn apply(&mut self, cx: &mut Context, from: NodeId, entries: &[Entry]) -> bool {
         self.mark_recent(cx);
         self.received += entries.len() as u64;
@@ -228,8 +234,8 @@ impl Replication {
         }
     }
 
-    /// Ends the wait for this node's earlier writes if a peer holds the same state. Two nodes that have just started know nothing of
-    /// earlier writes.
+    /// Ends the wait for this node's earlier writes if a peer holds the same state.
+    /// Two nodes that have just started know nothing of earlier writes.
     pub(crate) fn end_recall_if_equal(&mut self, cx: &mut Context, theirs: &Hello) {
         let knows = theirs.generation == 0 && !theirs.joining || self.store.logs().next().is_some();
         if knows && cx.config.carries_deltas() && theirs.state == cx.summary.state {
@@ -253,7 +259,7 @@ fn reject_expired<'a>(cx: &mut Context, from: NodeId, run: &'a [Entry]) -> Cow<'
 
 /// The time that a peer has to answer a request for writes, and to send the next ones. After it, the node asks another peer.
 fn request_timeout(cx: &Context) -> Duration {
-    (8 * cx.round_trip).max(Duration::from_secs(1))
+    (REQUEST_TIMEOUT_ROUND_TRIPS * cx.round_trip).max(REQUEST_TIMEOUT_MIN)
 }
 
 /// The node still passes on the writes that it applied after this time.

@@ -21,7 +21,8 @@ settings! {
         probe_timeout: Duration = Duration::from_millis(500), Range::INTERVAL;
         /// Number of other nodes that are asked to probe a node that does not answer.
         indirect_probes: usize = 3, Range::whole(0, 32);
-        /// Length of a suspicion: suspicion_mult × log10(nodes) × protocol_period, with log10(nodes) at least 1. If partners confirm it, 1.55 replaces log10(nodes).
+        /// Length of a suspicion: suspicion_mult × log10(nodes) × protocol_period, with log10(nodes) at least 1.
+        /// If partners confirm it, 1.55 replaces log10(nodes).
         suspicion_mult: f64 = 4.0, MULTIPLIER;
         /// With Lifeguard's suspicion, a suspicion that no other node confirms lasts this many times as long.
         suspicion_max_mult: f64 = 6.0, MULTIPLIER;
@@ -39,7 +40,8 @@ settings! {
         partners: usize = 8, Range::whole(2, 64);
         /// Number of children of a node in the tree of writes. More children make the tree faster, and the busiest uplink fuller.
         children: usize = 3, Range::whole(2, 64);
-        /// Under load, the time between two batches of writes over a link of the tree. The first writes after a quiet time do not wait.
+        /// Under load, the time between two batches of writes over a link of the tree.
+        /// The first writes after a quiet time do not wait.
         batch_interval: Duration = Duration::from_millis(20), Range::Duration {
             least: Duration::ZERO,
             most: Duration::from_secs(1),
@@ -53,7 +55,8 @@ settings! {
             least: Duration::from_secs(1),
             most: Duration::from_secs(86_400),
         }, Cluster;
-        /// With state = "full" or "digest", or a periodic dissemination: time between two exchanges that a node begins. A slow exchange delays the next one.
+        /// With state = "full" or "digest", or a periodic dissemination: time between two exchanges that a node begins.
+        /// A slow exchange delays the next one.
         full_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
         /// Compression of large messages.
         compression: Compression = Compression::Zstd, Compression::RANGE;
@@ -122,7 +125,8 @@ choices! {
         PushPull = "push-pull",
         /// A node sends a write at once along a tree, and announces it to its other partners.
         Tree = "tree",
-        /// Once in each full_interval, a node meets one random partner. Both tell the versions that have changed since they last met, and request what they lack.
+        /// Once in each full_interval, a node meets one random partner.
+        /// Both tell the versions that have changed since they last met, and request what they lack.
         Periodic = "periodic",
         /// Once in each full_interval, a node sends one random partner the writes that have not crossed their link.
         PeriodicPush = "periodic-push",
@@ -237,7 +241,7 @@ impl Settings for NodeSettings {
         },
     ];
 
-    /// Sets `probe_timeout` to half of `protocol_period`, if the user has not set it and it is not shorter than `protocol_period`.
+    /// Sets `probe_timeout` to half of `protocol_period`, unless the user has set it or it is shorter than the period.
     fn fit(&mut self, is_set: impl Fn(&str) -> bool) {
         if !is_set("probe_timeout") && self.probe_timeout >= self.protocol_period {
             self.probe_timeout = self.protocol_period / 2;

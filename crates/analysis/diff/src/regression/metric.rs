@@ -19,8 +19,11 @@ const TIME_ERROR_MIN: f64 = 0.01;
 /// The smallest number of repetitions on each side that shows how much runs differ by chance.
 const REPETITIONS_MIN: usize = 3;
 
-/// The smallest number of pairs whose differences show more than the runs by themselves.
+/// The smallest number of pairs for a paired test.
 const PAIRS_MIN: usize = 5;
+
+/// The share of all cases that count as evidence for a 99th percentile.
+const P99_CASE_SHARE: f64 = 0.02;
 
 /// The degrees of freedom of a run's own error estimate.
 pub(super) const RUN_DEGREES_OF_FREEDOM: f64 = (BATCHES - 1) as f64;
@@ -73,9 +76,9 @@ impl Samples {
         let sides = runs.map(|side| side.iter().map(|(_, variant)| *variant).collect::<Vec<_>>());
         let sides = sides.as_ref().map(Vec::as_slice);
         let all = [sides.old, sides.new].concat();
-        let usual_writes =
+        let mean_writes =
             all.iter().map(|variant| writes_per_node(variant)).sum::<f64>() / all.len().max(1) as f64;
-        let mut values = sides.map(|side| values(&metric, side, usual_writes)).transpose()?;
+        let mut values = sides.map(|side| values(&metric, side, mean_writes)).transpose()?;
         let kind = match machine_obstacle(runs) {
             Some(why) if metric.is_machine_cost() => Kind::Machine(why.to_owned()),
             _ => kind(&metric, sides, &mut values),
@@ -85,25 +88,25 @@ impl Samples {
     }
 }
 
-/// Whether there are enough runs with different seeds, and each has a counterpart with the same seed. Both then have the same writes
-/// and faults.
+/// Whether there are enough runs with different seeds, and each has a counterpart with the same seed. Both then have
+/// the same writes and faults.
 fn are_pairs(Sides { old: olds, new: news }: Sides<&Side<'_>>) -> bool {
     let seeds = |side: &Side<'_>| side.iter().map(|(run, _)| run.seed).collect::<Vec<_>>();
     let olds = seeds(olds);
     olds.len() >= PAIRS_MIN && olds.iter().collect::<BTreeSet<_>>().len() == olds.len() && olds == seeds(news)
 }
 
-/// In a larger cluster, more nodes apply each write, but the bytes of a node stay the same.
+/// The applied writes per node. Unlike the total, this number does not grow with the size of the cluster.
 fn writes_per_node(variant: &VariantResult) -> f64 {
     variant.bandwidth.writes_applied as f64 / variant.nodes.max(1) as f64
 }
 
 /// The values of a metric in all runs of one side. `None` if a run lacks it.
-fn values(metric: &Metric, side: &[&VariantResult], usual_writes: f64) -> Option<Vec<SampleValue>> {
-    side.iter().map(|variant| value(metric, variant, usual_writes)).collect()
+fn values(metric: &Metric, side: &[&VariantResult], mean_writes: f64) -> Option<Vec<SampleValue>> {
+    side.iter().map(|variant| value(metric, variant, mean_writes)).collect()
 }
 
-fn value(metric: &Metric, variant: &VariantResult, usual_writes: f64) -> Option<SampleValue> {
+fn value(metric: &Metric, variant: &VariantResult, mean_writes: f64) -> Option<SampleValue> {
     let measured = metric.compared(variant)?;
     let mut write_bytes = 0.0;
     for cause in CAUSES_OF_WRITES {
@@ -112,11 +115,12 @@ fn value(metric: &Metric, variant: &VariantResult, usual_writes: f64) -> Option<
         }
     }
     // Bytes that are never sent have the error 0. A run that is too short has no errors at all.
-    let never = measured == 0.0 && metric.family == Family::Bandwidth && !variant.standard_errors.is_empty();
+    let is_never_sent =
+        measured == 0.0 && metric.family == Family::Bandwidth && !variant.standard_errors.is_empty();
     Some(SampleValue {
         measured,
-        adjusted: total_without(measured, write_bytes, writes_per_node(variant), usual_writes),
-        error: metric.standard_error(variant).or(never.then_some(0.0)),
+        adjusted: total_without(measured, write_bytes, writes_per_node(variant), mean_writes),
+        error: metric.standard_error(variant).or(is_never_sent.then_some(0.0)),
         is_bound: metric.get(variant).is_some_and(|measured| measured.is_bound),
     })
 }
@@ -159,18 +163,19 @@ fn kind(metric: &Metric, sides: Sides<&[&VariantResult]>, values: &mut Sides<Vec
         });
     }
     // The 99th percentile depends only on the slowest cases. Medians and means depend on all.
-    let share = if metric.statistic == Some(Statistic::P99) { 0.02 } else { 1.0 };
+    let share = if metric.statistic == Some(Statistic::P99) { P99_CASE_SHARE } else { 1.0 };
     // Writes that wait for the same new nodes have dependent times.
-    let waits = metric.family == Family::Convergence
+    let waits_for_joins = metric.family == Family::Convergence
         && sides.iter().copied().flatten().any(|variant| variant.churn.joined > 0);
-    let few = waits || cases.iter().any(|cases| cases.iter().sum::<f64>() * share < FEW_FAILURES as f64);
+    let has_few_cases =
+        waits_for_joins || cases.iter().any(|cases| cases.iter().sum::<f64>() * share < FEW_FAILURES as f64);
     for value in values.old.iter_mut().chain(&mut values.new) {
-        let known = value.error.filter(|_| !few);
-        value.error = known.map(|error| error.max(TIME_ERROR_MIN * value.measured));
+        let usable_error = if has_few_cases { None } else { value.error };
+        value.error = usable_error.map(|error| error.max(TIME_ERROR_MIN * value.measured));
     }
-    if hides_behind_the_end(values) {
+    if lower_bounds_hide_order(values) {
         Kind::Unreached("had not happened when the runs ended. Make phases.cool_down longer".into())
-    } else if few && sides.iter().any(|side| side.len() < REPETITIONS_MIN) {
+    } else if has_few_cases && sides.iter().any(|side| side.len() < REPETITIONS_MIN) {
         Kind::Few(format!(
             "depends on fewer than {FEW_FAILURES} independent times. Make at least {REPETITIONS_MIN} repetitions"
         ))
@@ -208,7 +213,7 @@ fn machine(result: &RunResult) -> (&str, f64, bool) {
 
 /// Whether lower bounds hide which side has the longer times. A lower bound only tells that the true time is
 /// longer.
-fn hides_behind_the_end(sides: &Sides<Vec<SampleValue>>) -> bool {
+fn lower_bounds_hide_order(sides: &Sides<Vec<SampleValue>>) -> bool {
     let Sides { old, new } = sides
         .as_ref()
         .map(|side| median(&side.iter().map(|value| value.adjusted).collect::<Vec<_>>()).unwrap_or(0.0));

@@ -2,6 +2,9 @@
 
 use rumormill_metrics::statistics::{student_quantile, student_tail};
 
+/// The two-sided tail probability of a 95 % confidence interval.
+const NOISE_LEVEL: f64 = 0.05;
+
 /// The standard deviation of one run. It combines the error estimates of the runs with the differences
 /// between repetitions.
 ///
@@ -36,8 +39,9 @@ impl Moderated {
         })
     }
 
-    /// Like [`new`](Self::new), for runs of which each has a counterpart with the same writes and faults. Only the differences between
-    /// the counterparts count, so `deviation` excludes what both have in common. `None` with fewer than two pairs.
+    /// Like [`new`](Self::new), for runs of which each has a counterpart with the same writes and faults. Only the
+    /// differences between the counterparts count, so `deviation` excludes what both have in common. `None` with
+    /// fewer than two pairs.
     pub(crate) fn from_pairs(first: &[f64], second: &[f64]) -> Option<Self> {
         let differences: Vec<f64> = first.iter().zip(second).map(|(first, second)| second - first).collect();
         let pairs = differences.len();
@@ -64,7 +68,7 @@ impl Moderated {
 
     /// The difference between the means that equal programs stay below in 95 of 100 comparisons.
     pub(crate) fn noise(&self) -> f64 {
-        student_quantile(0.05, self.freedom) * self.error()
+        student_quantile(NOISE_LEVEL, self.freedom) * self.error()
     }
 }
 
@@ -90,7 +94,8 @@ mod tests {
         assert!((moderated.tail(difference) - 0.07919).abs() < 1e-5);
     }
 
-    /// Student gave both drugs to the same people. R's `t.test(paired = TRUE)` gives t = −4.0621 and p = 0.002833 for 9 degrees of freedom.
+    /// Student gave both drugs to the same people. R's `t.test(paired = TRUE)` gives t = −4.0621 and p = 0.002833 for
+    /// 9 degrees of freedom.
     #[test]
     fn pairs_are_tested_by_their_differences() {
         let first = [0.7, -1.6, -0.2, -1.2, -0.1, 3.4, 3.7, 0.8, 0.0, 2.0];

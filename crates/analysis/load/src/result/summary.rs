@@ -77,13 +77,18 @@ impl LoadResult {
         let is_named = parameters.is_empty()
             || self.variants.iter().any(|other| other.cell == variant.cell && other.name != variant.name);
         let values = parameters.iter().map(|parameter| parameter.phrase(parameter.value_in(&variant.cell)));
-        is_named.then(|| variant.name.clone()).into_iter().chain(values).collect::<Vec<_>>().join(", ")
+        let mut parts = if is_named { vec![variant.name.clone()] } else { Vec::new() };
+        parts.extend(values);
+        parts.join(", ")
     }
 
     /// The growth of the sustained rate, if the test has one list of numbers.
     fn curve(&self) -> Option<String> {
         let parameters = self.parameters();
-        let parameter = Parameter::axis(&parameters).filter(|_| parameters.len() == 1)?;
+        if parameters.len() != 1 {
+            return None;
+        }
+        let parameter = Parameter::axis(&parameters)?;
         let show = &|rate: &Estimate| {
             format!(
                 "{}{}",

@@ -55,7 +55,7 @@ const CSV_COLUMNS: [&str; 17] = [
 impl LoadResult {
     /// The finding, a table and the notes, for the terminal. With lists, only the page has the steps.
     pub fn text(&self) -> String {
-        let mut tables = Vec::from_iter((self.variants.len() > 1).then(|| self.table().render()));
+        let mut tables = if self.variants.len() > 1 { vec![self.table().render()] } else { Vec::new() };
         let rows = self.rows();
         if rows.len() > 1 && self.parameters().is_empty() {
             tables.push(format!(
@@ -74,13 +74,13 @@ impl LoadResult {
     pub(super) fn rows(&self) -> Vec<Vec<String>> {
         let columns: Vec<_> = COLUMNS.iter().filter(|column| self.any_step_has(column.cell)).collect();
         let has_names = self.variants.len() > 1;
-        let mut titles = Vec::from_iter(has_names.then(String::new));
+        let mut titles = if has_names { vec![String::new()] } else { Vec::new() };
         titles.extend(columns.iter().map(|column| column.title.to_owned()));
         titles.push("result".to_owned());
         let mut rows = vec![titles];
         for variant in &self.variants {
             for step in variant.steps_by_rate() {
-                let mut row = Vec::from_iter(has_names.then(|| printable(&self.name(variant))));
+                let mut row = if has_names { vec![printable(&self.name(variant))] } else { Vec::new() };
                 row.extend(
                     columns.iter().map(|column| (column.cell)(step).unwrap_or_else(|| "-".to_owned())),
                 );
@@ -94,9 +94,10 @@ impl LoadResult {
     /// Explains the columns.
     pub(super) fn legend(&self) -> String {
         let mut legend = format!(
-            "A step is kept if {}, its backlog is steady, 99 % of its deliveries arrive, and at most 5 % are skipped. Rates are writes per second. p50 and p99 are \
-             times until all nodes have a write. Bandwidth is sent per node. A write is skipped if a later one replaces it on its way. \
-             The backlog grows if writes arrive more slowly than they are offered. The cluster has recovered when all writes have arrived.",
+            "A step is kept if {}, its backlog is steady, 99 % of its deliveries arrive, and at most 5 % are \
+             skipped. Rates are writes per second. p50 and p99 are times until all nodes have a write. Bandwidth is \
+             sent per node. A write is skipped if a later one replaces it on its way. The backlog grows if writes \
+             arrive more slowly than they are offered. The cluster has recovered when all writes have arrived.",
             printable(&self.limits.join(", "))
         );
         if self.any_step_has(|step| (step.lost_writes > 0).then_some(())) {
@@ -106,7 +107,8 @@ impl LoadResult {
             legend += " Link is the busiest link.";
         }
         if self.any_step_has(|step| step.deliveries_per_cpu_second) {
-            legend += " The nodes ran in real time. CPU is the load of the machine, and \"per CPU-s\" the deliveries per CPU-second.";
+            legend += " The nodes ran in real time. \
+                       CPU is the load of the machine, and \"per CPU-s\" the deliveries per CPU-second.";
         } else if self.any_step_has(|step| step.cpu_share) {
             legend += " CPU is that of the busiest node.";
         }

@@ -124,7 +124,8 @@ pub(super) fn encryption(libraries: &[LeagueLibrary]) -> String {
     let encrypting = libraries.iter().filter(|library| library.encryption.is_some());
     let names: Vec<_> = encrypting.map(|library| escape(&library.name)).collect();
     format!(
-        "{} encrypt their traffic, and their bytes include this cost. The others ran without encryption, which memberlist, Serf and Consul offer as an option.",
+        "{} encrypt their traffic, and their bytes include this cost. \
+         The others ran without encryption, which memberlist, Serf and Consul offer as an option.",
         list(&names)
     )
 }

@@ -11,28 +11,37 @@ use super::{
 use crate::{Store, found, shipped::REAL_NODES};
 
 const METHOD: &str = "\
-Each section answers one question. All libraries run in the same scenarios in virtual time. Values are means of three runs with 95 % confidence
+Each section answers one question. All libraries run in the same scenarios in virtual time. \
+Values are means of three runs with 95 % confidence
 intervals. Clusters of 10,000 nodes ran once. A `>` marks a lower bound, because the run ended first.
 
-**Places.** The size of the cluster in the table above decides the places. A library beats another one only if their confidence intervals do not
-overlap. So a place can be a range, such as \"2 to 5\", and chance can explain any order within it. The first metric with different values decides.
+**Places.** The size of the cluster in the table above decides the places. \
+A library beats another one only if their confidence intervals do not
+overlap. So a place can be a range, such as \"2 to 5\", and chance can explain any order within it. \
+The first metric with different values decides.
 
-**Whose code runs.** foca and iroh-gossip run their own protocol code, with rumormill's transport. The rows of memberlist, Serf, Consul, chitchat
-and gossipsub are rumormill's models of these libraries ([protocols.md](../reference/protocols.md)). The end of this page compares some
+**Whose code runs.** foca and iroh-gossip run their own protocol code, with rumormill's transport. \
+The rows of memberlist, Serf, Consul, chitchat
+and gossipsub are rumormill's models of these libraries ([protocols.md](../reference/protocols.md)). \
+The end of this page compares some
 models with real nodes. Only the question about short faults runs the own code of each library.
 
-**Rules.** rumormill compares its own node with the libraries of others, and all follow the same rules. A library has its default settings,
+**Rules.** rumormill compares its own node with the libraries of others, and all follow the same rules. \
+A library has its default settings,
 unless [Versions and settings](#versions-and-settings) names others. Authors can correct the settings of their library in
-`scenarios/league/libraries.toml`. If a library is left out, the page says whether the limit is that of the library or of rumormill.";
+`scenarios/league/libraries.toml`. If a library is left out, the page says whether the limit is that of the library \
+or of rumormill.";
 
 const COMMANDS: &str = "\
-`rumormill reproduce league` measures everything again in 20 minutes. `--quick` leaves out the load test and clusters of 10,000 nodes.
+`rumormill reproduce league` measures everything again in 20 minutes. \
+`--quick` leaves out the load test and clusters of 10,000 nodes.
 `rumormill reproduce league crash` answers a single question: quiet, crash, pause, mass-crash, loss, zones, large or throughput.
-`--protocols foca` measures only the libraries with this protocol. With `--out DIR --overwrite`, the others keep the metrics that DIR has.
+`--protocols foca` measures only the libraries with this protocol. \
+With `--out DIR --overwrite`, the others keep the metrics that DIR has.
 `--picture FILE` draws the chart of the question `pause`.";
 
-/// The rankings as a Markdown page. It also shows the smallest faults that the store has kept. `chart` is the link to the file with
-/// [`Ranking::chart`], if there is one.
+/// The rankings as a Markdown page. It also shows the smallest faults that the store has kept. `chart` is the link to
+/// the file with [`Ranking::chart`], if there is one.
 ///
 /// # Errors
 /// If the kept faults cannot be read.

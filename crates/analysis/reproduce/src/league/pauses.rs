@@ -68,8 +68,8 @@ impl Pauses {
         [0, u64::from(self.count.get() / 2)]
     }
 
-    /// Crashes the nodes of each cluster in one run, and then bisects the length of the pauses. All clusters advance together, so that
-    /// their runs share the cores.
+    /// Crashes the nodes of each cluster in one run, and then bisects the length of the pauses. All clusters advance
+    /// together, so that their runs share the cores.
     pub(super) fn search(
         &self,
         runner: &mut Runner<'_>,
@@ -102,7 +102,8 @@ impl Pauses {
         cluster.with_case(&pause_ms.to_string(), settings)
     }
 
-    /// The settings for a fault of each chosen node, and for a measured phase that contains all faults. `keys` describes a fault in TOML.
+    /// The settings for a fault of each chosen node, and for a measured phase that contains all faults. `keys`
+    /// describes a fault in TOML.
     fn faults(&self, nodes: usize, keys: &str, lasts_ms: u64) -> Vec<String> {
         let mut faults = Vec::new();
         let mut at_ms = 0;

@@ -70,7 +70,8 @@ impl Entrant {
         Self { name: library.name.clone(), is_own: library.is_own, is_unfit, place: None, standings }
     }
 
-    /// Whether this library is better by more than chance. The first of these columns with different values decides. A missing value loses.
+    /// Whether this library is better by more than chance. The first of these columns with different values decides.
+    /// A missing value loses.
     fn beats(&self, other: &Self, columns: &[usize]) -> bool {
         for &column in columns {
             match (&self.standings[column], &other.standings[column]) {
@@ -214,7 +215,9 @@ impl Ranking {
     /// The answer as a section of a Markdown page. `chart_link` leads to the file with the chart.
     pub(super) fn section(&self, chart_link: Option<&str>) -> String {
         let mut text = format!("## {}\n\n{}\n\n", escape(&self.title), escape(&self.meaning));
-        if let Some(link) = chart_link.filter(|_| self.chart.is_some()) {
+        if let Some(link) = chart_link
+            && self.chart.is_some()
+        {
             text += &format!("![The values of the table as a chart]({link})\n\n");
         }
         text + &self.table().markdown("") + &below_table(&self.remark(), &self.left_out)

@@ -40,11 +40,12 @@ const PRECISION: f64 = 0.1;
 const BASELINES: [&str; 2] = ["all-to-all", "central"];
 
 const MEANING: &str = "\
-`rumormill load` with 100 nodes, values of 256 B, uplinks of 2 Mbit/s and 25 µs of CPU for each packet. A rate is kept if 99 % of the \
-writes reach all nodes within 5 s, and the backlog does not grow. Each library ran with one seed, and the search has a precision of 10 %. \
-A rate that a link limits grows with the uplink. Libraries for membership carry writes only as a side job, and their default settings limit them. \
-In Serf and Consul, a write is a user event. Consul stores its data with Raft, which is not measured here. \
-A library keeps no rate if more than 1 % of its writes miss a node for good. all-to-all and central do not gossip, so they have no place in the order.";
+`rumormill load` with 100 nodes, values of 256 B, uplinks of 2 Mbit/s and 25 µs of CPU for each packet. A rate is \
+kept if 99 % of the writes reach all nodes within 5 s, and the backlog does not grow. Each library ran with one \
+seed, and the search has a precision of 10 %. A rate that a link limits grows with the uplink. Libraries for \
+membership carry writes only as a side job, and their default settings limit them. In Serf and Consul, a write is a \
+user event. Consul stores its data with Raft, which is not measured here. A library keeps no rate if more than 1 % \
+of its writes miss a node for good. all-to-all and central do not gossip, so they have no place in the order.";
 
 /// The sustained rates of all libraries.
 #[derive(Clone, Debug)]
@@ -204,7 +205,8 @@ impl ThroughputRanking {
     }
 }
 
-/// The answer of a variant, with the values of the step that has its rate. Without a kept step, these are the values of the lowest one.
+/// The answer of a variant, with the values of the step that has its rate. Without a kept step, these are the values
+/// of the lowest one.
 fn cells(variant: &VariantLoad) -> Vec<String> {
     let steps = variant.steps_by_rate();
     let rate = variant.sustained_writes_per_second;

@@ -1,4 +1,5 @@
-//! Alertmanager has only options for gossip (`cmd/alertmanager/main.go`). The chart kube-prometheus-stack has keys for two of them.
+//! Alertmanager has only options for gossip (`cmd/alertmanager/main.go`). The chart kube-prometheus-stack has keys
+//! for two of them.
 
 use super::{Alias, Reader};
 

@@ -1,5 +1,6 @@
-//! Cassandra reads cassandra.yaml (`config/Config.java`) and Java properties (`config/CassandraRelevantProperties.java`). The properties
-//! are in jvm-server.options, or in a variable such as `JVM_OPTS`.
+//! Cassandra reads cassandra.yaml (`config/Config.java`) and Java properties
+//! (`config/CassandraRelevantProperties.java`). The properties are in jvm-server.options, or in a variable such as
+//! `JVM_OPTS`.
 
 use rumormill_protocol::Product;
 

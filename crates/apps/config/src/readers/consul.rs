@@ -1,4 +1,5 @@
-//! Consul merges its files in the order of their names, and options win (`agent/config/builder.go`). Its Helm chart has JSON in `extraConfig`.
+//! Consul merges its files in the order of their names, and options win (`agent/config/builder.go`). Its Helm chart
+//! has JSON in `extraConfig`.
 
 use rumormill_protocol::Product;
 

@@ -11,9 +11,10 @@ const COMMON_HEARTBEAT: &str = "common.ring.heartbeat_period";
 
 pub(super) const READER: Reader = Reader {
     products: &["loki", "mimir", "tempo"],
-    components: "admin_api adminApi alertmanager backend bloomBuilder bloomGateway bloomPlanner compactor distributor index_gateway \
-                 indexGateway ingester metricsGenerator overrides_exporter overridesExporter patternIngester querier query_frontend \
-                 query_scheduler queryFrontend queryScheduler read ruler singleBinary store_gateway storeGateway tableManager write",
+    components: "admin_api adminApi alertmanager backend bloomBuilder bloomGateway bloomPlanner compactor \
+                 distributor index_gateway indexGateway ingester metricsGenerator overrides_exporter \
+                 overridesExporter patternIngester querier query_frontend query_scheduler queryFrontend \
+                 queryScheduler read ruler singleBinary store_gateway storeGateway tableManager write",
     file_holders: &["config", "configuration"],
     aliases: &[
         Alias::in_values("config.memberlist.", "memberlist."),
@@ -73,7 +74,8 @@ fn reject_extra_config(candidates: &mut [Candidate]) {
     }
 }
 
-/// With a table `common.ring`, ingesters take its heartbeat of 15 s, unless they have their own (`applyDynamicRingConfigs` in Loki).
+/// With a table `common.ring`, ingesters take its heartbeat of 15 s, unless they have their own
+/// (`applyDynamicRingConfigs` in Loki).
 fn apply_common_ring(product: &Product, candidates: &mut Vec<Candidate>) {
     let Some(own_key) = product.key("ring_heartbeat_period", None) else { return };
     let is_common = |candidate: &Candidate| {

@@ -1,4 +1,5 @@
-//! MetalLB reads one JSON file with all keys. This file replaces the settings of `--ml-wan-config` (`internal/speakerlist/speakerlist.go`).
+//! MetalLB reads one JSON file with all keys. This file replaces the settings of `--ml-wan-config`
+//! (`internal/speakerlist/speakerlist.go`).
 
 use rumormill_protocol::Product;
 

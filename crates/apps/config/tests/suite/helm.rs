@@ -1,4 +1,5 @@
-//! Tests with Helm values. The keys are those of the charts of Grafana, HashiCorp, Bitnami, Weaviate and the Prometheus community.
+//! Tests with Helm values. The keys are those of the charts of Grafana, HashiCorp, Bitnami, Weaviate and the
+//! Prometheus community.
 
 use crate::support::{assert_taken, assert_warned, read};
 

@@ -44,8 +44,8 @@ fn each_other_kind_of_file_is_refused_for_each_format() {
 fn the_refusal_says_what_to_extract() {
     assert_eq!(
         error("loki", "a.yaml", "apiVersion: v1\nkind: ConfigMap").to_string(),
-        "a.yaml is a Kubernetes manifest, which rumormill does not read: extract the configuration file of Loki from its ConfigMap, \
-         or write the flags and variables of Loki into a plain file, one on each line"
+        "a.yaml is a Kubernetes manifest, which rumormill does not read: extract the configuration file of Loki \
+         from its ConfigMap, or write the flags and variables of Loki into a plain file, one on each line"
     );
 }
 

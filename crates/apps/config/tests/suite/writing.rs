@@ -40,7 +40,8 @@ fn each_product_reads_its_own_settings_and_prints_them_again() {
             "--cluster.probe-interval=2s",
             "node.gossip_nodes=5",
             format!(
-                "{heading}Alertmanager's command line:\n--cluster.probe-interval=2s\n\nAlertmanager has no setting for gossip_nodes.\n"
+                "{heading}Alertmanager's command line:\n--cluster.probe-interval=2s\n\n\
+                 Alertmanager has no setting for gossip_nodes.\n"
             ),
         ),
         (
@@ -48,7 +49,8 @@ fn each_product_reads_its_own_settings_and_prints_them_again() {
             "memberlist:\n  retransmit_factor: 6\n  zone_aware_routing:\n    enabled: true\n",
             "node.gossip_interval=1s",
             format!(
-                "{heading}Loki's configuration file:\nmemberlist:\n  gossip_interval: 1s\n  retransmit_factor: 6\n  zone_aware_routing:\n    enabled: true\n"
+                "{heading}Loki's configuration file:\nmemberlist:\n  gossip_interval: 1s\n  retransmit_factor: 6\n  \
+                 zone_aware_routing:\n    enabled: true\n"
             ),
         ),
         (

@@ -31,6 +31,10 @@ const AGENTS_MAX: usize = 1_024;
 
 /// Limit for the size of a file with host names or a pod.
 const FILE_BYTES_MAX: u64 = 1 << 20;
+/// The default of --wait.
+const DEFAULT_WAIT: Duration = Duration::from_secs(600);
+/// Limit for the scenario's part of a pod's name. The whole name must have at most 63 characters.
+const LABEL_CHARS_MAX: usize = 30;
 
 /// The program that starts the agents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -55,23 +59,38 @@ pub(crate) struct FleetOptions {
     /// UDP ports of the nodes, such as 40000-50000, for the rule of a firewall [default: any]
     #[arg(long, value_name = "FIRST-LAST", help_heading = FLEET_HEADING, hide_short_help = true, value_parser = port_range)]
     pub(crate) ports: Option<PortRange>,
-    /// Network of the nodes: an interface such as eth1, or a subnet such as 10.0.0.0/8 [default: that of the route to the coordinator]
+    /// Network of the nodes: an interface such as eth1, or a subnet such as 10.0.0.0/8
+    /// [default: that of the route to the coordinator]
     #[arg(long, value_name = "NAME|SUBNET", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) interface: Option<Interface>,
     /// Number of agents [default: one per host]
-    #[arg(long, value_name = "A", help_heading = FLEET_HEADING, hide_short_help = true, value_parser = values::count_up_to(AGENTS_MAX))]
+    #[arg(
+        long,
+        value_name = "A",
+        help_heading = FLEET_HEADING,
+        hide_short_help = true,
+        value_parser = values::count_up_to(AGENTS_MAX)
+    )]
     pub(crate) agents: Option<usize>,
     /// Longest wait for the agents, such as 1h [default: 10m]
     #[arg(long, value_name = "TIME", help_heading = FLEET_HEADING, hide_short_help = true, value_parser = values::time)]
     pub(crate) wait: Option<Duration>,
-    /// Path of rumormill on the agents' hosts [default: the one in their PATH. Over ssh, a host that lacks this very program gets a copy]
+    /// Path of rumormill on the agents' hosts
+    /// [default: the one in their PATH. Over ssh, a host that lacks this very program gets a copy]
     #[arg(long, value_name = "PATH", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) agent_program: Option<String>,
     /// Configuration file for ssh
     #[arg(long, value_name = "FILE", help_heading = FLEET_HEADING, hide_short_help = true)]
     pub(crate) ssh_config: Option<PathBuf>,
     /// Additional option for srun; may be repeated
-    #[arg(long, value_name = "OPTION", help_heading = FLEET_HEADING, hide_short_help = true, action = ArgAction::Append, allow_hyphen_values = true)]
+    #[arg(
+        long,
+        value_name = "OPTION",
+        help_heading = FLEET_HEADING,
+        hide_short_help = true,
+        action = ArgAction::Append,
+        allow_hyphen_values = true
+    )]
     pub(crate) srun: Vec<String>,
     /// Namespace of the pods [default: that of kubectl's context]
     #[arg(long, value_name = "NAME", help_heading = FLEET_HEADING, hide_short_help = true)]
@@ -104,9 +123,10 @@ impl FleetOptions {
     /// Checks that the options fit the scenario. Returns the text of --dry-run, if the user asked for it.
     pub(crate) fn check_and_preview(&self, scenario: &Scenario) -> Result<Option<String>, Error> {
         refuse_fleet_options(scenario.run.on, self)?;
-        (self.dry_run && scenario.epidemic.is_none())
-            .then(|| self.fleet(&scenario.name, false)?.dry_run())
-            .transpose()
+        if !self.dry_run || scenario.epidemic.is_some() {
+            return Ok(None);
+        }
+        self.fleet(&scenario.name, false)?.dry_run().map(Some)
     }
 
     /// The first given option that only affects fleets.
@@ -154,7 +174,7 @@ impl FleetOptions {
     pub(crate) fn fleet(&self, scenario: &str, force: bool) -> Result<Fleet, Error> {
         let engine = self.engine.unwrap_or(Engine::Ssh);
         self.refuse_stray(engine)?;
-        let wait = self.wait.unwrap_or(Duration::from_secs(600));
+        let wait = self.wait.unwrap_or(DEFAULT_WAIT);
         let launcher = match engine {
             Engine::Ssh => Launcher::Ssh { hosts: self.ssh_hosts()?, config: self.ssh_config.clone() },
             Engine::Slurm => Launcher::Slurm { agents: self.agents()?, options: self.srun.clone() },
@@ -219,10 +239,9 @@ fn pod_template(file: &Path) -> Result<PodTemplate, Error> {
     template.map_err(|why| bad_input(format!("--pod-template {}: {why:#}", file.display())))
 }
 
-/// A scenario's name as part of a pod's name: lower-case letters, digits and dashes. The whole name must have at most 63
-/// characters.
+/// A scenario's name as part of a pod's name: lower-case letters, digits and dashes.
 fn label(name: &str) -> String {
-    let name: String = name.to_ascii_lowercase().chars().take(30).collect();
+    let name: String = name.to_ascii_lowercase().chars().take(LABEL_CHARS_MAX).collect();
     name.replace(|character: char| !character.is_ascii_alphanumeric(), "-").trim_matches('-').to_owned()
 }
 

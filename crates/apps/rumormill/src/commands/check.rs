@@ -28,6 +28,8 @@ Exit codes: 0 all is well, 1 the library fails a step, 2 the nodes do not fit, o
 
 /// Keys that every recipe has, and no scenario.
 const RECIPE_KEYS: [&str; 2] = ["start", "ready"];
+/// The largest value of --nodes with --program.
+const PROGRAM_NODES_MAX: usize = 1_000_000;
 
 #[derive(Debug, Args)]
 pub(crate) struct CheckArgs {
@@ -44,11 +46,18 @@ pub(crate) struct CheckArgs {
     #[arg(
         long,
         value_name = "NAME|FILE.toml",
-        conflicts_with_all = ["subject", "preset", "protocol", "processes", "duration", "rate", "workload", "values", "value_size", "state_size", "writers", "topology", "seed", "config", "set"]
+        conflicts_with_all = [
+            "subject", "preset", "protocol", "processes", "duration", "rate", "workload", "values",
+            "value_size", "state_size", "writers", "topology", "seed", "config", "set"
+        ]
     )]
     program: Option<String>,
     /// Tries the command that starts your library as all nodes, such as "python3 gossip.py"
-    #[arg(long, value_name = "COMMAND", conflicts_with_all = ["subject", "preset", "protocol", "program", "processes", "ScenarioOptions"])]
+    #[arg(
+        long,
+        value_name = "COMMAND",
+        conflicts_with_all = ["subject", "preset", "protocol", "program", "processes", "ScenarioOptions"]
+    )]
     pub(crate) library: Option<String>,
     #[command(flatten)]
     scenario: ScenarioOptions,
@@ -76,7 +85,8 @@ pub(crate) fn run(args: CheckArgs, registry: &Registry) -> Result<u8, Error> {
     if let Some(recipe) = subject.as_deref().filter(|subject| is_recipe(subject, registry)) {
         if !scenario.is_empty() || protocol.is_some() || processes.is_some() || clock.is_some() {
             return Err(Error::BadInput(format!(
-                "{recipe} is a recipe, whose check takes no scenario: leave the options out, or ask how many nodes fit with --program {recipe}"
+                "{recipe} is a recipe, whose check takes no scenario: \
+                 leave the options out, or ask how many nodes fit with --program {recipe}"
             )));
         }
         return in_sandbox(|| programs::check(recipe, json));
@@ -112,7 +122,7 @@ fn is_recipe(subject: &str, registry: &Registry) -> bool {
 }
 
 fn node_count(text: &str) -> Result<u64, Error> {
-    let count = values::count_up_to(1_000_000)(text);
+    let count = values::count_up_to(PROGRAM_NODES_MAX)(text);
     count.map(|count| count as u64).map_err(|error| Error::BadInput(format!("--nodes {text}: {error}")))
 }
 

@@ -139,9 +139,13 @@ fn save_page(args: &DiffArgs, comparison: &Comparison) -> Result<String, Error> 
 
 /// Compares the sustained rates of two load tests.
 fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>) -> Result<u8, Error> {
-    let Some(new_path) = args.new.as_ref().filter(|_| args.only.is_empty() && args.out.is_none()) else {
-        let problem = "diff compares the sustained rates of two load tests: give both directories, without --across, --only and --out";
-        return Err(Error::BadInput(problem.to_owned()));
+    let new_path = match &args.new {
+        Some(path) if args.only.is_empty() && args.out.is_none() => path,
+        _ => {
+            let problem = "diff compares the sustained rates of two load tests: \
+                give both directories, without --across, --only and --out";
+            return Err(Error::BadInput(problem.to_owned()));
+        }
     };
     let limits =
         args.require.iter().map(|text| SustainedLimit::parse(text, true)).collect::<Result<Vec<_>, _>>()?;

@@ -1,4 +1,5 @@
-//! Lists the values of options in the help. They come from the registry and from the lists of the other crates, so none is forgotten.
+//! Lists the values of options in the help.
+//! They come from the registry and from the lists of the other crates, so none is forgotten.
 
 use clap::{Arg, Command};
 use rumormill_harness::Registry;

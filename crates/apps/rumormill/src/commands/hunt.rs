@@ -7,7 +7,7 @@ use rumormill_harness::{Error, Progress, Registry};
 use rumormill_hunt::{Find, Hunt, HuntReport, Invariant, KeptFind, News, Outcome, kinds};
 use rumormill_metrics::RunResult;
 use rumormill_protocol::{LIBRARY, Product, text::paragraph};
-use rumormill_report::{damage, worst};
+use rumormill_report::{damage_sentence, worst_anomaly_sentence};
 use rumormill_scenario::{FaultKind, ScenarioBuilder};
 use rumormill_sweep::{
     SweepProgress,
@@ -31,8 +31,9 @@ const SMALLEST_NAME: &str = "smallest";
 /// The name of the broken run that an undecided search keeps.
 const BROKEN_NAME: &str = "broken";
 
-/// Without --budget, a search takes at most this long. Large clusters and libraries need seconds for each run.
+/// The default of --budget.
 const BUDGET: Duration = Duration::from_secs(60);
+/// The default of --budget for large clusters and libraries, which need seconds for each run.
 const LONG_BUDGET: Duration = Duration::from_secs(180);
 
 pub(crate) const EXAMPLES: &str = "\
@@ -42,7 +43,8 @@ Examples:
   rumormill hunt --protocol gossipsub --nodes 100 --require 'convergence-99-max <= 4s' --faults partition,loss
   rumormill hunt incident.toml --budget 10m
 
-The command simulates hundreds of clusters, and tries short faults of one node first. It leaves out all that the cluster does not need to
+The command simulates hundreds of clusters, and tries short faults of one node first. \
+It leaves out all that the cluster does not need to
 break, and repeats the rest with 20 new seeds. If the scenario has faults, the command tests these first, and makes them smaller.
 Without --nodes, it finds the smallest cluster that breaks. The worst find comes first. A library that crashes or hangs is a find.
 The plan of faults depends only on the command and its seed. A slow machine can make the answer undecided, but never clean.
@@ -64,13 +66,15 @@ pub(crate) struct HuntArgs {
     /// Kinds of faults to try [default: all]
     #[arg(long, value_name = "KIND,...", value_delimiter = ',')]
     faults: Vec<String>,
-    /// Searches for at most this long, and follows the whole plan also after a find [default: 1m, or 3m with a library or more than 100 nodes]
+    /// Searches for at most this long, and follows the whole plan also after a find
+    /// [default: 1m, or 3m with a library or more than 100 nodes]
     #[arg(long, value_name = "TIME", value_parser = values::time)]
     budget: Option<Duration>,
     /// Tests only these invariants [default: all that apply to the protocol]
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
     invariants: Vec<String>,
-    /// Adds an invariant, such as 'convergence-99-max <= 4s'. Its metric counts only writes between nodes that no fault hits; may be repeated
+    /// Adds an invariant, such as 'convergence-99-max <= 4s'.
+    /// Its metric counts only writes between nodes that no fault hits; may be repeated
     #[arg(long, value_name = "LIMIT")]
     require: Vec<String>,
     #[command(flatten)]
@@ -153,8 +157,8 @@ fn file_name(index: usize) -> String {
     if index == 0 { format!("{SMALLEST_NAME}.toml") } else { format!("other-{index}.toml") }
 }
 
-/// Tells what happened in the run that is kept at `path`, and names the commands that repeat and explain it. `result` is `None` after an
-/// interruption, and if the library fails.
+/// Tells what happened in the run that is kept at `path`, and names the commands that repeat and explain it.
+/// `result` is `None` after an interruption, and if the library fails.
 fn next_steps(args: &HuntArgs, smallest: &Find, result: Option<&RunResult>, path: &Path) -> String {
     let path = path.display();
     let library = args.library.as_ref().map_or_else(String::new, |library| format!(" --library {library:?}"));
@@ -163,7 +167,7 @@ fn next_steps(args: &HuntArgs, smallest: &Find, result: Option<&RunResult>, path
         return paragraph("", &format!("In the kept scenario, {failure}.")) + &repeat;
     }
     let Some(result) = result else { return repeat };
-    if let (Invariant::Content, Some(damage)) = (&smallest.invariant, damage(result)) {
+    if let (Invariant::Content, Some(damage)) = (&smallest.invariant, damage_sentence(result)) {
         // `explain` follows events, and no event shows a wrong value.
         return paragraph("", &format!("In the kept run, this happened: {damage}")) + &repeat;
     }
@@ -171,7 +175,7 @@ fn next_steps(args: &HuntArgs, smallest: &Find, result: Option<&RunResult>, path
     let anomaly = result.variants.first().and_then(|run| smallest.kept(run).anomaly);
     // The first sentence of a result about false deaths also tells when they happened.
     let anomaly = anomaly.filter(|anomaly| !anomaly.kind.is_death()).map(|anomaly| format!("{anomaly}."));
-    if let Some(worst) = anomaly.or_else(|| worst(result)) {
+    if let Some(worst) = anomaly.or_else(|| worst_anomaly_sentence(result)) {
         text += &paragraph("", &format!("In the kept run, this happened: {worst}"));
     }
     text + &format!("{repeat}Why:    rumormill explain {path}{library}\n")
@@ -193,13 +197,14 @@ fn to_json(report: &HuntReport, verdict: &str, leaves_out: Option<&str>, directo
         .rarely_broken
         .iter()
         .map(|(invariant, runs)| json!({"invariant": invariant.name(), "runs": runs}));
+    let broken_path = directory.path().join(format!("{BROKEN_NAME}.toml"));
     json!({
         "verdict": verdict,
         "leaves_out": leaves_out,
         "finds": finds,
         "kept_invariants": report.kept.iter().map(Invariant::name).collect::<Value>(),
         "rarely_broken": rarely_broken.collect::<Value>(),
-        "broken_run": report.broken_run.as_ref().map(|_| directory.path().join(format!("{BROKEN_NAME}.toml")).to_string_lossy().into_owned()),
+        "broken_run": report.broken_run.as_ref().map(|_| broken_path.to_string_lossy().into_owned()),
         "untried": report.unfinished.as_ref().map(|unfinished| &unfinished.untried),
         "needed_seconds": report.unfinished.as_ref().map(|unfinished| unfinished.needs.as_secs_f64().ceil()),
         "tested": {"runs": report.tested.runs, "faults": report.tested.faults, "kinds": report.tested.kinds},

@@ -19,7 +19,8 @@ Set a key in a scenario file, or with --set KEY=VALUE. rumormill run --preset NA
 
 #[derive(Debug, Args)]
 pub(crate) struct KeysArgs {
-    /// Lists only keys that contain this word, or that mean the same, such as `bandwidth` or `firewall`. The word `metrics` lists the short names for --require
+    /// Lists only keys that contain this word, or that mean the same, such as `bandwidth` or `firewall`.
+    /// The word `metrics` lists the short names for --require
     #[arg(value_name = "WORD")]
     pub(crate) word: Option<String>,
     /// Prints the tables of docs/reference/scenario.md
@@ -118,15 +119,20 @@ fn kinds(key: &ScenarioKey) -> String {
 const HEAD: &str = "\
 # Keys of a scenario
 
-`rumormill keys --markdown` makes this page. A key stands in a scenario file, in the table that its path begins with. `--set KEY=VALUE`
-sets it too, and `rumormill run --preset NAME --print` shows a whole file. `repetitions = 5` runs any scenario five times, each with another
+`rumormill keys --markdown` makes this page. \
+A key stands in a scenario file, in the table that its path begins with. `--set KEY=VALUE`
+sets it too, and `rumormill run --preset NAME --print` shows a whole file. \
+`repetitions = 5` runs any scenario five times, each with another
 seed. If a product accepts a setting, its meaning ends with the name in the configuration file of that product.
 
-Numbers can have the forms that rumormill prints: `10,000`, `10k`, `1.5 kB`, `5%`, `2.4 kB/s`, `10 Mbit/s`, `250 µs` and `2 min 5 s`. A file needs
-quotation marks around them, as in `loss = \"5%\"`. A comma separates thousands only before exactly three digits, so `100,200` is one number.
+Numbers can have the forms that rumormill prints: \
+`10,000`, `10k`, `1.5 kB`, `5%`, `2.4 kB/s`, `10 Mbit/s`, `250 µs` and `2 min 5 s`. A file needs
+quotation marks around them, as in `loss = \"5%\"`. \
+A comma separates thousands only before exactly three digits, so `100,200` is one number.
 In a list, each comma separates two items, so write `10k` there.
 
-[method.md](../design/method.md) explains faults, networks and writes. [presets.md](presets.md) shows what the presets of `[node]` cost.
+[method.md](../design/method.md) explains faults, networks and writes. \
+[presets.md](presets.md) shows what the presets of `[node]` cost.
 ";
 
 const GROUPS: &str = "

@@ -106,12 +106,12 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
     }
     // The defaults depend on the cell, so the file of a test with lists has none.
     let lists = matrix.lists_toml();
-    let with_lists = (!lists.is_empty()).then(|| builder.to_toml() + &lists);
+    let matrix_toml = (!lists.is_empty()).then(|| builder.to_toml() + &lists);
     let mut tests = Vec::new();
     for cell in &matrix.cells {
         let (builder, notes) = args.with_defaults(builder.clone(), cell, registry)?;
         if args.options.preview.print {
-            return output::print(&with_lists.unwrap_or(builder.into_matrix()?.to_toml())).map(|()| DONE);
+            return output::print(&matrix_toml.unwrap_or(builder.into_matrix()?.to_toml())).map(|()| DONE);
         }
         let scenario = builder.finish()?;
         if let Some(commands) = args.fleet.check_and_preview(&scenario)? {
@@ -134,26 +134,26 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
     {
         return Ok(code);
     }
-    let scenario_toml = with_lists.unwrap_or_else(|| tests[0].1.scenario_toml());
+    let scenario_toml = matrix_toml.unwrap_or_else(|| tests[0].1.scenario_toml());
     measure_and_print(&tests, &scenario_toml, &limits.sustained, &args.options, registry)
 }
 
-/// Runs the test of each cell, which has the name beside it. There is at least one.
+/// Runs the load test of each cell. `tests` has at least one pair of a cell's name and its test.
 fn measure(
     tests: &[(String, LoadTest)],
     limits: &[SustainedLimit],
     registry: &Registry,
     monitor: &mut Monitor,
 ) -> LoadOutcome {
-    let all_seconds = tests.iter().map(|(_, test)| test.wall_seconds()).sum();
+    let total_seconds = tests.iter().map(|(_, test)| test.wall_seconds()).sum();
     if let [(_, first), _, ..] = tests {
         let cells = tests.iter().map(|(cell, _)| cell.as_str());
-        monitor.say(&announcement(cells, 1, first.experiment.variants.len(), tests.len(), all_seconds));
+        monitor.say(&announcement(cells, 1, first.experiment.variants.len(), tests.len(), total_seconds));
     }
     let mut done_seconds = 0.0;
     let outcomes = tests.iter().map(|(cell, test)| {
         done_seconds += test.wall_seconds();
-        monitor.plan_shares(&[done_seconds / all_seconds]);
+        monitor.plan_shares(&[done_seconds / total_seconds]);
         if !cell.is_empty() && !monitor.interrupted() {
             monitor.say(cell);
         }
@@ -215,13 +215,13 @@ fn suites(result: &LoadResult) -> Vec<Suite> {
     }
     for variant in &result.variants {
         let rate = variant.sustained_writes_per_second;
-        let of_steps = result
+        let step_limits = result
             .limits
             .iter()
             .map(|limit| LimitResult::new(limit, (rate == 0.0).then(|| variant.answer.clone())));
         suites.push(Suite {
             name: format!("{}/{}", result.scenario, variant.label()),
-            limits: of_steps.chain(variant.limits.clone()).collect(),
+            limits: step_limits.chain(variant.limits.clone()).collect(),
             error: (!result.finished).then(|| "The load test did not finish.".to_owned()),
         });
     }
@@ -235,11 +235,18 @@ fn exit_code(result: &LoadResult, is_json: bool) -> u8 {
     }
     let choices = result.choices();
     let mut broken: Vec<_> = choices.iter().filter_map(Choice::problem).collect();
-    for variant in result.variants.iter().filter(|_| choices.is_empty()) {
-        let limits = variant.limits.iter().filter(|limit| !limit.kept);
-        broken.extend(limits.map(|limit| {
-            format!("{}: {} is not kept: it sustains {}.", variant.label(), limit.limit, variant.sustained())
-        }));
+    if choices.is_empty() {
+        for variant in &result.variants {
+            let limits = variant.limits.iter().filter(|limit| !limit.kept);
+            broken.extend(limits.map(|limit| {
+                format!(
+                    "{}: {} is not kept: it sustains {}.",
+                    variant.label(),
+                    limit.limit,
+                    variant.sustained()
+                )
+            }));
+        }
     }
     output::print_broken_limits(&broken, is_json);
     let is_kept = if choices.is_empty() {

@@ -1,4 +1,4 @@
-//! Turns an error of the argument parser into one sentence that names the way out.
+//! Turns an error of the argument parser into one sentence with advice.
 
 use std::{ffi::OsString, path::Path};
 
@@ -133,7 +133,10 @@ fn meant_variants(word: &str, line: &[OsString], registry: &Registry) -> Option<
 /// Advice for an argument that a command does not have.
 fn meant_option(word: &str, command: &Command, parser: &Command, registry: &Registry) -> Option<String> {
     if !word.starts_with('-') {
-        return has_option(command, "set").then(|| match word.contains('=') {
+        if !has_option(command, "set") {
+            return None;
+        }
+        return Some(match word.contains('=') {
             true => format!("use --set {word}"),
             false => format!(
                 "give each value after its option, and lists with commas: see rumormill help {}",
@@ -143,7 +146,9 @@ fn meant_option(word: &str, command: &Command, parser: &Command, registry: &Regi
     }
     let name = word.trim_start_matches('-');
     if ["stage", "stages", "ramp"].contains(&name) {
-        return Some("give run a scenario with [[stage]] tables (rumormill keys stage), or use load with --rate and --max-rate".to_owned());
+        let advice = "give run a scenario with [[stage]] tables (rumormill keys stage), \
+            or use load with --rate and --max-rate";
+        return Some(advice.to_owned());
     }
     let synonym = OPTION_SYNONYMS.iter().find(|(synonym, own)| *synonym == name && has_option(command, own));
     if let Some((_, own)) = synonym {
@@ -171,7 +176,10 @@ fn meant_option(word: &str, command: &Command, parser: &Command, registry: &Regi
     if !owners.is_empty() {
         return Some(format!("it is an option of {}, but not of {}", list(&owners), command.get_name()));
     }
-    path.filter(|_| has_option(command, "set")).map(|path| format!("use --set {path}=VALUE"))
+    if !has_option(command, "set") {
+        return None;
+    }
+    path.map(|path| format!("use --set {path}=VALUE"))
 }
 
 /// Whether a command shows an option that has this name or alias.

@@ -9,7 +9,7 @@ use anyhow::Context;
 use clap::Args;
 use rumormill_harness::Error;
 use rumormill_protocol::printable;
-use rumormill_report::{Distribution, Index, IndexEntry, MergedHistograms, Picture, kept_histograms};
+use rumormill_report::{Distribution, Index, IndexEntry, MergedHistograms, Picture, read_merged_histograms};
 use rumormill_sweep::files::{RunDirectory, index, inventory, result::RESULT};
 
 use crate::{
@@ -115,7 +115,7 @@ pub(crate) fn run(args: &ReportArgs) -> Result<u8, Error> {
                     format!("--metric {}: no run has it. summary.csv lists those that exist", missing.name);
                 return Err(Error::BadInput(problem));
             }
-            let merged = kept_histograms(&index, |name| results::read(path, name).ok().flatten());
+            let merged = read_merged_histograms(&index, |name| results::read(path, name).ok().flatten());
             let why = args
                 .chart
                 .map_or("a chart needs two valid variants or cells with a value above 0", |chart| {

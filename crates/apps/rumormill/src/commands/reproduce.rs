@@ -137,7 +137,7 @@ fn show_league(
     }
     let has_load_test = others.len() < questions.len() || (questions.is_empty() && !args.quick);
     let sustained =
-        has_load_test.then(|| throughput::rank(&selection, store, registry, &mut monitor)).transpose()?;
+        if has_load_test { Some(throughput::rank(&selection, store, registry, &mut monitor)?) } else { None };
     if args.markdown {
         let link = args.picture.as_ref().map(|file| file.to_string_lossy());
         output::print(&league::page(&rankings, sustained.as_ref(), link.as_deref(), store, registry)?)?;

@@ -78,7 +78,8 @@ pub(crate) struct RunArgs {
     /// Program that runs as each node. Takes a recipe file, or a built-in recipe
     #[arg(long, value_name = "NAME|FILE.toml", conflicts_with_all = ["protocol", "on", "processes"])]
     pub(crate) program: Option<String>,
-    /// Command that starts your library as all nodes in virtual time, such as "python3 gossip.py". docs/guide/library.md explains it
+    /// Command that starts your library as all nodes in virtual time, such as "python3 gossip.py".
+    /// docs/guide/library.md explains it
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["protocol", "program", "processes"])]
     pub(crate) library: Option<String>,
     #[command(flatten)]
@@ -175,7 +176,8 @@ fn refuse_cluster_options(options: &RunOptions) -> Result<(), Error> {
     Err(Error::BadInput(problem))
 }
 
-/// Whether the scenario is that of a load test in real time, which has sustained its rate. A measurement outweighs the estimate of the CPU time.
+/// Whether a load test in real time has already sustained the rate of this scenario.
+/// Such a measurement overrides the estimate of the CPU time.
 fn was_sustained(options: &RunOptions, scenario: &Scenario) -> bool {
     let file = options.source.file.as_deref().and_then(|file| rumormill_load::files::find(file.parent()?));
     let Some(Ok(test)) = file.as_deref().map(rumormill_load::files::read) else { return false };

@@ -235,7 +235,8 @@ fn first_view(args: &ViewArgs, registry: &Registry) -> Result<(Value, Option<Kep
         (Some(path), _) if is_result(path) => {
             let directory = results::directory(path, "view")?;
             // A file of values does not change the result, and its simulation needs it.
-            let kind = args.scenario.values.clone().filter(|_| args.scenario.values_path().is_none());
+            let kind =
+                if args.scenario.values_path().is_none() { args.scenario.values.clone() } else { None };
             if args.protocol.is_some()
                 || !(ScenarioOptions { values: kind, ..args.scenario.clone() }).is_empty()
             {

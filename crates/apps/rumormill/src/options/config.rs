@@ -51,7 +51,8 @@ fn read_file(path: &Path, builder: &ScenarioBuilder) -> Result<ConfigFile, Error
     Ok(ConfigFile { name, text, is_in_directory: false })
 }
 
-/// The text files of a directory in the order of their names, as Consul reads them. Adds a line to `warnings` for each other entry.
+/// The text files of a directory in the order of their names, as Consul reads them.
+/// Adds a line to `warnings` for each other entry.
 fn read_directory(directory: &Path, warnings: &mut Vec<String>) -> Result<Vec<ConfigFile>, Error> {
     let mut paths = entries(directory)
         .map_err(|error| bad_path(directory, format!("cannot read the directory: {error}")))?;

@@ -49,7 +49,8 @@ pub(super) fn set(
     })
 }
 
-/// The first number with a separator of thousands or a decimal comma, without it. A leading zero reveals both.
+/// The number that the user probably meant, if a comma was a thousands separator or a decimal comma.
+/// An item with a leading zero reveals this: `1,000` gives `1k`, and `0,05` gives `0.05`.
 fn meant_number(items: &[&str]) -> Option<String> {
     let digits = |item: &str| item.bytes().take_while(u8::is_ascii_digit).count();
     let continues = |item: &&str| item.starts_with('0') && digits(item) > 1;

@@ -57,13 +57,16 @@ pub(crate) struct ScenarioOptions {
     /// Length of the measured phase, such as 30s (phases.measure)
     #[arg(short, long, alias = "seconds", value_name = "TIME", allow_negative_numbers = true, value_parser = time)]
     pub(crate) duration: Option<Duration>,
-    /// Writes per second in the whole cluster, such as 10 or the list 1,10,100. For each node that writes: 0.1/node or 1/min/node (workload.writes_per_second)
+    /// Writes per second in the whole cluster, such as 10 or the list 1,10,100.
+    /// For each node that writes: 0.1/node or 1/min/node (workload.writes_per_second)
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     pub(crate) rate: Option<String>,
-    /// Data and writes of a real application: services, heartbeats, config or blocks. Other options change it further (workload.name)
+    /// Data and writes of a real application: services, heartbeats, config or blocks.
+    /// Other options change it further (workload.name)
     #[arg(long, value_name = "NAME")]
     pub(crate) workload: Option<String>,
-    /// Content of the values: json, random, a file with one value on each line, or a directory with one in each file (workload.values)
+    /// Content of the values: json, random, a file with one value on each line,
+    /// or a directory with one in each file (workload.values)
     #[arg(long, value_name = "json|random|FILE")]
     pub(crate) values: Option<PathBuf>,
     /// Size of each value, such as 1kB. The values of a file keep their own sizes (cluster.value_bytes, workload.write_bytes)
@@ -81,10 +84,12 @@ pub(crate) struct ScenarioOptions {
     /// Seed of the random numbers (seed)
     #[arg(long, value_name = "S", allow_negative_numbers = true)]
     pub(crate) seed: Option<String>,
-    /// Gossip settings of the product in --protocol: its own file or directory, Helm values, or a plain file of flags or variables; may be repeated
+    /// Gossip settings of the product in --protocol: its own file or directory, Helm values,
+    /// or a plain file of flags or variables; may be repeated
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Vec<PathBuf>,
-    /// Sets any key of the scenario, such as network.loss=1%, or a list such as network.loss=0,1%,5%; may be repeated. rumormill keys lists them
+    /// Sets any key of the scenario, such as network.loss=1%, or a list such as network.loss=0,1%,5%;
+    /// may be repeated. rumormill keys lists them
     #[arg(long, value_name = "KEY=VALUE")]
     pub(crate) set: Vec<String>,
 }
@@ -108,7 +113,8 @@ impl ScenarioOptions {
         }
     }
 
-    /// Applies first the workload and the named options, then the configuration files, then `--set` in the given order. Returns the keys that the files have.
+    /// Applies first the workload and the named options, then the configuration files, then `--set` in the given order.
+    /// Returns the keys that the files have.
     pub(crate) fn apply_with_lists(&self, builder: &mut ScenarioBuilder) -> Result<UserConfig, Error> {
         if let Some(rate) = self.rate.as_deref().filter(|rate| parse_bytes_per_second(rate).is_ok()) {
             return Err(Error::BadInput(format!(
@@ -170,7 +176,8 @@ impl ScenarioOptions {
             return set_if_given(builder, "--values", "workload.values", kind);
         };
         if self.value_size.is_some() {
-            let problem = "--value-size cannot be set, because the values of a file keep their own sizes: use --state-size for the data of a node";
+            let problem = "--value-size cannot be set, because the values of a file keep their own sizes: \
+                use --state-size for the data of a node";
             return Err(Error::BadInput(problem.to_owned()));
         }
         let applied = builder.set_values(value_file::read(path)?);
@@ -251,7 +258,7 @@ pub(crate) fn apply_file(builder: &mut ScenarioBuilder, path: &Path) -> Result<(
     applied
 }
 
-/// The way out if the name of a file shows that it has no scenario.
+/// The advice if the name of a file shows that it has no scenario.
 fn advice_for_other_file(path: &Path) -> Option<String> {
     let scenario = path.with_file_name(SCENARIO);
     match path.extension()?.to_str()? {
@@ -267,7 +274,7 @@ fn advice_for_other_file(path: &Path) -> Option<String> {
     }
 }
 
-/// The way out if a scenario file cannot be read. Its name is often the value of an option.
+/// The advice if a scenario file cannot be read. Its name is often the value of an option.
 fn advice_for_unreadable_file(path: &Path, builder: &ScenarioBuilder) -> String {
     let word = path.to_string_lossy();
     let option = if path.join(SCENARIO).exists() {

@@ -24,12 +24,15 @@ enum ValuesError {
     TooLarge,
     #[error("it has more than {} values: give a part of it", units::count(ValueFile::COUNT_MAX as u64))]
     TooMany,
-    #[error("a value is larger than {} MiB: put each value on its own line, or in its own file", ValueFile::VALUE_BYTES_MAX >> 20)]
+    #[error(
+        "a value is larger than {} MiB: put each value on its own line, or in its own file",
+        ValueFile::VALUE_BYTES_MAX >> 20
+    )]
     LongValue,
 }
 
-/// Reads one value from each line of a file, or from each file of a directory. Leaves out empty lines and files, hidden files, and further
-/// directories.
+/// Reads one value from each line of a file, or from each file of a directory.
+/// Leaves out empty lines, empty files, hidden files and subdirectories.
 ///
 /// # Errors
 /// If the path is unreadable, has no values, or exceeds the limits of [`ValueFile`].

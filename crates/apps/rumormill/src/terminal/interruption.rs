@@ -26,8 +26,8 @@ const SIGNAL_DEBOUNCE: Duration = Duration::from_secs(1);
 /// Whether the user asked this process to stop.
 static IS_REQUESTED: AtomicBool = AtomicBool::new(false);
 
-/// Starts to handle signals. The first Ctrl-C, SIGTERM or closed terminal stops the run. Another one, at least 1 s later, ends the process
-/// immediately.
+/// Starts to handle signals. The first Ctrl-C, SIGTERM or closed terminal stops the run.
+/// A second signal, at least 1 s later, ends the process immediately.
 pub(crate) fn watch(quiet: bool) -> Result<(), Error> {
     let mut first_at = None;
     on_signal(move || handle(&mut first_at, quiet))

@@ -7,7 +7,7 @@ use rumormill_load::rate;
 use rumormill_protocol::units;
 
 /// The number of bandwidths in the sparkline, about one for each second.
-const HISTORY: usize = 30;
+const SPARKLINE_LENGTH: usize = 30;
 
 /// The bars of the sparkline, from zero to the largest value.
 const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
@@ -22,7 +22,7 @@ pub(super) struct LiveView {
 impl LiveView {
     /// Adds a status to the history.
     pub(super) fn record(&mut self, status: &LiveStatus) {
-        if self.bandwidths.len() == HISTORY {
+        if self.bandwidths.len() == SPARKLINE_LENGTH {
             self.bandwidths.pop_front();
         }
         self.bandwidths.push_back(status.wire_bytes_per_node_per_second);
@@ -105,7 +105,7 @@ fn nodes(status: &LiveStatus) -> String {
     text
 }
 
-/// The load of the machine in the last second, with its worst rating.
+/// The usage of the machine in the last second, with its worst rating.
 fn machine(status: &LiveStatus, strain: &Strain) -> String {
     let all = [("lag", strain.lag), ("CPU", strain.cpu), ("drops", strain.drops), ("memory", strain.memory)];
     let worst = all.iter().map(|(_, light)| *light).max().unwrap_or(Light::Good);

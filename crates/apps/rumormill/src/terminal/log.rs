@@ -1,4 +1,5 @@
-//! The log of `-v` and `RUST_LOG`. It goes to standard error. Progress is then shown as lines, because a bar would overwrite the log.
+//! The log of `-v` and `RUST_LOG`. It goes to standard error.
+//! Progress is then shown as lines, because a bar would overwrite the log.
 
 use std::{
     env,
@@ -47,7 +48,8 @@ pub(crate) fn active_filter() -> Option<String> {
     FILTER.get().cloned()
 }
 
-/// Writes each event as one line to standard error. Its fields can come from programs and other hosts, so control characters are escaped.
+/// Writes each event as one line to standard error.
+/// Its fields can come from programs and other hosts, so control characters are escaped.
 struct EscapedLines;
 
 impl Write for EscapedLines {

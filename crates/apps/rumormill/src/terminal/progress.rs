@@ -34,7 +34,7 @@ pub(crate) struct Display<W: Write> {
     variant: String,
     /// When the next line is due, counted from the start of the phase.
     next_line: Duration,
-    /// The time of the last line. The clock of a large cluster can be much slower than that of its user.
+    /// The wall-clock time of the last line. The time of a large cluster can pass much more slowly.
     printed_at: Instant,
     /// The start of the variant's warm-up, and the remaining cluster time at that moment.
     course: Option<(Instant, Duration)>,
@@ -190,16 +190,17 @@ impl<W: Write> Display<W> {
 
     /// The share of the variant's phases that is done.
     fn done_share(&self, status: &LiveStatus) -> Option<f64> {
-        let (_, all) = self.course?;
+        let (_, total) = self.course?;
         let left = status.left?;
-        Some(1.0 - left.as_secs_f64() / all.as_secs_f64()).filter(|done| done.is_finite())
+        let share = 1.0 - left.as_secs_f64() / total.as_secs_f64();
+        if share.is_finite() { Some(share) } else { None }
     }
 
     /// The estimated maximum remaining wall-clock time, if the simulation keeps its speed.
     fn time_left(&self, status: &LiveStatus) -> Option<Duration> {
-        let (began, all) = self.course?;
+        let (began, total) = self.course?;
         let left = status.left?;
-        let pace = began.elapsed().as_secs_f64() / all.saturating_sub(left).as_secs_f64();
+        let pace = began.elapsed().as_secs_f64() / total.saturating_sub(left).as_secs_f64();
         Duration::try_from_secs_f64(left.as_secs_f64() * pace).ok()
     }
 
@@ -305,8 +306,11 @@ mod tests {
         let lines: Vec<_> = text.lines().collect();
         assert_eq!(lines.len(), 2 * (1 + 2), "{text}");
         assert!(
-            lines[4].contains(" 5 s of 12 s, 0s left, 200/s offered, 195/s delivered, p50 25.0 ms, p99 45.0 ms, 1,000 live nodes, 8,000 links, \
-                 999 know all, 1.23 kB/s per node, CPU 95 %, lag p99 2.50 ms, saturated: CPU"),
+            lines[4].contains(
+                " 5 s of 12 s, 0s left, 200/s offered, 195/s delivered, p50 25.0 ms, p99 45.0 ms, \
+                1,000 live nodes, 8,000 links, 999 know all, 1.23 kB/s per node, \
+                 CPU 95 %, lag p99 2.50 ms, saturated: CPU"
+            ),
             "{text}"
         );
         assert!(!text.contains('\r'), "{text}");

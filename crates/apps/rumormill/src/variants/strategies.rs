@@ -1,7 +1,7 @@
 //! The comparison of full state with deltas: one variant of our own node for each [`Strategy`].
 //!
-//! The variants have the same partners, writes and faults. The periodic ones also have the same interval, so they differ only in what a
-//! node sends.
+//! The variants have the same partners, writes and faults. The periodic variants also have the same interval,
+//! so they differ only in what a node sends.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,8 +16,10 @@ use crate::warm_up;
 /// The largest value of `node.full_interval`.
 const INTERVAL_MAX: Duration = Duration::from_secs(24 * 3_600);
 
-/// Creates a variant of our own node for each strategy. If the backend cannot keep up with one periodic variant, all of them get a
-/// longer interval. The warm-up of each variant lasts until its traffic is steady, and at least `phases.warm_up`.
+/// Creates a variant of our own node for each strategy.
+///
+/// If the backend cannot keep up with one periodic variant, all periodic variants get a longer interval.
+/// The warm-up of each variant lasts until its traffic is steady, and at least `phases.warm_up`.
 ///
 /// # Errors
 /// If the scenario sets something that the strategies decide.
@@ -40,7 +42,7 @@ pub(super) fn variants(
     let reduction = reductions.into_iter().max_by_key(|reduction| reduction.used_interval_us);
     let mut variants = Vec::new();
     for &strategy in strategies {
-        let reduction = reduction.filter(|_| strategy.is_periodic());
+        let reduction = if strategy.is_periodic() { reduction } else { None };
         let interval = reduction
             .map_or(requested_interval, |reduction| Duration::from_micros(reduction.used_interval_us));
         let scenario = with_strategy(scenario, strategy, interval, registry)?;
@@ -68,7 +70,8 @@ fn refuse_own_strategy(scenario: &Scenario) -> Result<(), Error> {
     let problem = if !scenario.node.is::<NodeSettings>() {
         "protocol cannot be set, because compare runs the variants of our own node: use --protocols to compare protocols"
     } else if node.state != StateMode::Delta || node.dissemination != DisseminationMode::Auto {
-        "node.state and node.dissemination cannot be set, because the variants of compare differ in them: choose with --variants, or use run"
+        "node.state and node.dissemination cannot be set, because the variants of compare differ in them: \
+         choose with --variants, or use run"
     } else if node.kind_of_peers() != Peers::Sticky {
         "node.peers is \"uniform\", but all variants of compare use the same partners: leave it out, or use run"
     } else {

@@ -1,7 +1,8 @@
 //! Test packets between the agents. They have their own sockets, so no fault of the scenario hits them.
 //!
-//! Before the boot, greetings find firewalls. Later, counted packets measure the loss. All the time, each agent compares its clock with that of
-//! the first agent. The hosts are usually much nearer to each other than to the coordinator, so this is more exact.
+//! Before the boot, greetings find firewalls. Later, counted packets measure the loss. All the time, each agent
+//! compares its clock with that of the first agent. The hosts are usually much nearer to each other
+//! than to the coordinator, so this is more exact.
 
 use std::{
     io,
@@ -34,8 +35,9 @@ const TICK: Duration = Duration::from_millis(25);
 /// The number of agents that get a greeting in one tick.
 const GREETED_PER_TICK: usize = 32;
 
-/// The clocks are compared in each tick until there are this many samples, and then in each tenth one.
+/// The clocks are compared in each tick until there are this many samples.
 const FIRST_CLOCK_SAMPLES: usize = 10;
+/// The interval between later comparisons of the clocks, in ticks.
 const TICKS_PER_CLOCK_SAMPLE: u64 = 10;
 
 /// The largest number of waiting packets that are read in one go.
@@ -73,7 +75,7 @@ pub(super) struct Probes(Arc<Mutex<ProbeState>>);
 struct ProbeState {
     plan: ProbePlan,
     clock: AgentClock,
-    /// No packet is sent to its port. So a stateful firewall takes no test packet for the answer to another one.
+    /// No packet is sent to this socket, so a stateful firewall never mistakes a test packet for a reply.
     sender: UdpSocket,
     /// The first listener. The thread waits for its packets.
     lowest: Arc<UdpSocket>,
@@ -166,8 +168,8 @@ impl Probes {
     pub(super) fn end_round(&self) -> Vec<u64> {
         let mut state = lock(&self.0);
         state.round += 1;
-        let none = vec![0; state.sent.len()];
-        std::mem::replace(&mut state.sent, none)
+        let zeros = vec![0; state.sent.len()];
+        std::mem::replace(&mut state.sent, zeros)
     }
 
     /// The packets from each agent in the round that has ended. Later ones count as lost.
@@ -178,8 +180,8 @@ impl Probes {
         state.receive_waiting(lowest);
         state.received_round += 1;
         state.received.swap(0, 1);
-        let none = vec![0; state.sent.len()];
-        std::mem::replace(&mut state.received[1], none)
+        let zeros = vec![0; state.sent.len()];
+        std::mem::replace(&mut state.received[1], zeros)
     }
 }
 

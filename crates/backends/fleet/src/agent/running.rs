@@ -1,4 +1,5 @@
-//! An agent whose nodes run. It carries out actions and answers questions at their due times, and reports events without being asked.
+//! An agent whose nodes run. It carries out actions and answers questions at their due times,
+//! and reports events without being asked.
 
 use std::{
     cmp::Reverse,
@@ -21,14 +22,17 @@ use crate::{
     message::{Answer, OrderId, Question, Reply, UsageJson},
 };
 
-/// A look that arrives later than this would show another time than its own.
+/// A `Question::Look` that is later than this is missed, because its snapshot would show the wrong time.
 const LOOK_LATE_NS_MAX: u64 = 200_000_000;
 
-/// The load of a look covers at least this time, because the kernel counts in coarse ticks.
+/// The shortest time that a usage report covers, because the kernel counts CPU time in coarse ticks.
 const GAUGE_NS_MIN: u64 = 900_000_000;
 
 /// The number of stalls in a snapshot.
 const STALLS_MAX: usize = 8_192;
+
+/// The number of times that [`origin_ns`] reads both clocks.
+const ORIGIN_SAMPLES: usize = 16;
 
 pub(super) struct Running {
     cluster: Box<dyn Cluster>,
@@ -43,17 +47,18 @@ pub(super) struct Running {
     replies: Sender<Reply>,
     /// The tasks to come, by their due time and their order of arrival.
     schedule: BTreeMap<(u64, u64), Task>,
-    arrived: u64,
+    task_count: u64,
     next_report_ns: u64,
     /// The delays of writes, joins and leaves since the measured phase began.
     commands_late: Histogram,
     faults_late_us_max: u64,
     snapshot: SnapshotWriter,
     usage_meter: Option<UsageMeter>,
-    load: MachineUsage,
+    usage: MachineUsage,
     gauge: Gauge,
-    /// The last report of the gauge, with its time.
-    recent_load: (u64, MachineUsage),
+    /// The last report of the gauge.
+    recent_usage: MachineUsage,
+    recent_usage_at_ns: u64,
 }
 
 enum Task {
@@ -80,15 +85,16 @@ impl Running {
             probes,
             replies,
             schedule: BTreeMap::new(),
-            arrived: 0,
+            task_count: 0,
             next_report_ns: 0,
             commands_late: Histogram::default(),
             faults_late_us_max: 0,
             snapshot: SnapshotWriter::default(),
             usage_meter: None,
-            load: MachineUsage::default(),
+            usage: MachineUsage::default(),
             gauge: Gauge::start(),
-            recent_load: (clock.now_ns(), MachineUsage::default()),
+            recent_usage: MachineUsage::default(),
+            recent_usage_at_ns: clock.now_ns(),
         }
     }
 
@@ -128,9 +134,9 @@ impl Running {
     }
 
     fn add(&mut self, due_ns: u64, task: Task) {
-        self.arrived += 1;
+        self.task_count += 1;
         let due_ns = if due_ns == 0 { self.schedule_ns() } else { due_ns };
-        self.schedule.insert((due_ns, self.arrived), task);
+        self.schedule.insert((due_ns, self.task_count), task);
     }
 
     /// Carries out the tasks that are due now, and reports if that is due.
@@ -170,32 +176,34 @@ impl Running {
             Question::Snapshot => Answer::Snapshot(self.take_snapshot()?),
             Question::Look => {
                 let snapshot = self.take_snapshot()?;
-                if self.clock.now_ns() >= self.recent_load.0 + GAUGE_NS_MIN {
-                    self.recent_load = (self.clock.now_ns(), self.gauge.take_report());
+                if self.clock.now_ns() >= self.recent_usage_at_ns + GAUGE_NS_MIN {
+                    self.recent_usage_at_ns = self.clock.now_ns();
+                    self.recent_usage = self.gauge.take_report();
                 }
-                Answer::Look(snapshot, UsageJson::new(&self.recent_load.1)?)
+                Answer::Look(snapshot, UsageJson::new(&self.recent_usage)?)
             }
             Question::SentBytes(ip) => Answer::SentBytes(self.cluster.sent_wire_bytes(ip)?),
-            Question::BeginLoad => {
+            Question::BeginUsage => {
                 debug!("the measured phase begins");
                 self.commands_late = Histogram::default();
-                self.cluster.begin_load();
+                self.cluster.begin_usage();
                 self.usage_meter = Some(UsageMeter::start());
-                Answer::BeginLoad
+                Answer::BeginUsage
             }
-            Question::Load => {
+            Question::EndUsage => {
                 // The coordinator of an interrupted run can ask twice.
-                self.load =
-                    self.usage_meter.take().map_or(self.load, |meter| self.cluster.load(meter.stop()));
-                Answer::Load(UsageJson::new(&self.load)?)
+                if let Some(meter) = self.usage_meter.take() {
+                    self.usage = self.cluster.end_usage(meter.stop());
+                }
+                Answer::EndUsage(UsageJson::new(&self.usage)?)
             }
             Question::BootStamps => {
-                let mut all = self.cluster.boot_stamps()?;
-                for stamps in &mut all {
+                let mut stamps_by_node = self.cluster.boot_stamps()?;
+                for stamps in &mut stamps_by_node {
                     stamps.knew_all_at = stamps.knew_all_at.map(|at| at + self.origin);
                     stamps.up_at = stamps.up_at.map(|at| at + self.origin);
                 }
-                Answer::BootStamps(all)
+                Answer::BootStamps(stamps_by_node)
             }
             Question::Inspect { members, writers } => {
                 Answer::Inspect(InspectionsForm::from_inspections(&self.cluster.inspect(&members, &writers)?))
@@ -257,7 +265,7 @@ impl Running {
 fn origin_ns(cluster: &dyn Cluster, clock: AgentClock) -> u64 {
     let mut shortest = u64::MAX;
     let mut origin = 0;
-    for _ in 0..16 {
+    for _ in 0..ORIGIN_SAMPLES {
         let before = clock.now_ns();
         let cluster_ns = (cluster.now() - Time::ZERO).as_nanos() as u64;
         let after = clock.now_ns();

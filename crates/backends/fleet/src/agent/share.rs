@@ -27,8 +27,9 @@ use crate::{
     message::{AgentRequest, ProbePlan, Reply, Setup},
 };
 
-/// An agent waits this long for the greetings of the others, and checks for them at the second interval.
+/// The longest wait for the greetings of the other agents.
 const GREETINGS_WITHIN: Duration = Duration::from_secs(4);
+/// Interval at which an agent checks for these greetings.
 const GREETINGS_CHECK_EVERY: Duration = Duration::from_millis(20);
 
 /// The state of an agent during the run. It runs a share of the nodes and answers requests.
@@ -149,7 +150,7 @@ impl<'a> AgentServer<'a> {
         let addresses = self.hosting.prepare(&setup, &scenario, sockets)?;
         let listeners = self.spare_sockets.as_ref().map(probes::listeners).transpose()?;
         info!(protocol = setup.protocol, first = setup.first, nodes = setup.nodes, %address, "bound the sockets");
-        let environment = setup.host.is_some().then(|| Box::new(host_environment()));
+        let environment = if setup.host.is_some() { Some(Box::new(host_environment())) } else { None };
         self.share = Some((setup, scenario));
         Ok(Reply::Prepared { location: Location::here(), environment, addresses, listeners })
     }

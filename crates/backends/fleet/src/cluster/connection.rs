@@ -25,8 +25,9 @@ use crate::{
     spawn,
 };
 
-/// Number of pings at the start of the run. The next constant is their interval.
+/// Number of pings at the start of the run.
 pub(super) const FIRST_PINGS: usize = 30;
+/// Interval of the first pings.
 pub(super) const FIRST_PING_EVERY: Duration = Duration::from_millis(10);
 /// Interval of the other pings.
 const PING_EVERY: Duration = Duration::from_millis(250);
@@ -220,7 +221,7 @@ impl Connection {
     }
 
     /// Ends the process of this connection, and returns the last line of its standard error.
-    pub(super) fn last_words(&mut self) -> String {
+    pub(super) fn finish_process(&mut self) -> String {
         self.process.as_mut().map(AgentProcess::finish).unwrap_or_default()
     }
 
@@ -270,7 +271,8 @@ struct AgentReader {
 }
 
 impl AgentReader {
-    /// Delivers the program, starts the thread that writes, and reads. Returns if the cluster has ended, and fails if the connection has ended.
+    /// Delivers the program, starts the thread that writes, and reads.
+    /// Returns if the cluster has ended, and fails if the connection has ended.
     fn receive(
         &self,
         mut input: Box<dyn Write + Send>,

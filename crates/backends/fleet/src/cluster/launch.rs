@@ -27,9 +27,9 @@ use crate::{
     message::{AgentRequest, Listeners, Reply},
 };
 
-/// The reserve in the latency of a fleet, in addition to the longest round trip. The second part is for each node, because all of them get
-/// their first commands at the same time.
+/// The reserve in the latency of a fleet, in addition to the longest round trip.
 const LATENCY_RESERVE: Duration = Duration::from_millis(200);
+/// The additional reserve for each node, because all nodes get their first commands at the same time.
 const LATENCY_RESERVE_PER_NODE: Duration = Duration::from_micros(50);
 
 /// A request with values ends after this size. A slow connection then answers each one in time.

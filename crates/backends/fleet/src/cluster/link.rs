@@ -19,11 +19,12 @@ use crate::{
     message::{AgentRequest, Answer, OrderId, Question, Reply},
 };
 
-/// The number of an agent's events that can wait for the recorder. An honest agent has those of a fifth of a second here.
+/// The most events of one agent that can wait for the recorder. Normally only the events of 200 ms wait.
 const UNDRAINED_EVENTS_MAX: usize = 1 << 22;
 
-/// The longest answer to a question with a time, and its growth with the agent's nodes. Hundreds of such answers can wait for their use.
+/// The longest answer to a scheduled question. Hundreds of such answers can wait in memory.
 const TIMED_ANSWER_BYTES: usize = 256 << 10;
+/// The additional length for each node of the agent.
 const TIMED_ANSWER_BYTES_PER_NODE: usize = 2 << 10;
 
 /// The coordinator's data about one agent.
@@ -37,7 +38,7 @@ pub(super) struct AgentLink {
     actions: Actions,
     /// The clock of the agent's schedule minus that of the run. It never changes, so tasks keep their order.
     schedule_offset_ns: Option<i64>,
-    /// The questions without an answer, each with the greatest size of that.
+    /// The unanswered questions, each with the size limit of its answer in bytes.
     awaited: BTreeMap<OrderId, usize>,
     pub(super) answers: BTreeMap<OrderId, Received>,
     /// The events that were not drained yet.
@@ -46,9 +47,10 @@ pub(super) struct AgentLink {
     pub(super) reported_until: Time,
     /// The start of the present wait for reports.
     waits_since: Option<Instant>,
-    /// The last snapshot that the run has reached, and the load in the last such look.
+    /// The last snapshot that the run has reached.
     pub(super) reached: CounterSnapshot,
-    pub(super) recent_load: MachineUsage,
+    /// The machine's usage in the last `Answer::Look` that the run has reached.
+    pub(super) recent_usage: MachineUsage,
     snapshot: SnapshotReader,
     /// The lag in the last snapshot that the runner has read, and in that at the start of the measured phase.
     pub(super) lag: Histogram,
@@ -65,7 +67,7 @@ pub(super) struct AgentLink {
 
 /// An answer that waits for its use.
 pub(super) enum Received {
-    /// Its form builds on the previous one, so it is decoded when it arrives. A look has the load too.
+    /// A snapshot is delta-encoded, so it is decoded when it arrives. `Answer::Look` adds the machine's usage.
     Snapshot(Box<(CounterSnapshot, Option<MachineUsage>)>),
     Other(Answer),
 }
@@ -92,7 +94,7 @@ impl AgentLink {
             events: Vec::new(),
             reported_until: Time::ZERO,
             waits_since: None,
-            recent_load: MachineUsage::default(),
+            recent_usage: MachineUsage::default(),
             lag: Histogram::default(),
             lag_at_start: Histogram::default(),
             offset_ns: 0,
@@ -103,7 +105,7 @@ impl AgentLink {
     }
 
     /// Adds an action to the next message. Without a time, it takes effect when it arrives.
-    pub(super) fn give(&mut self, at: Option<Time>, node: NodeId, action: Action) {
+    pub(super) fn queue_action(&mut self, at: Option<Time>, node: NodeId, action: Action) {
         let due_ns = at.map_or(0, |at| self.due_ns(at));
         self.actions.push(due_ns, node, action);
         if self.actions.is_full() {
@@ -137,7 +139,8 @@ impl AgentLink {
         at.nanos().saturating_add_signed(self.schedule_offset_ns.unwrap_or(0)).max(1)
     }
 
-    /// Reads the replies that have arrived, as far as `until` needs them. Returns whether all events and answers until then are there.
+    /// Reads the replies that have arrived, as far as `until` needs them.
+    /// Returns whether all events and answers until then are there.
     pub(super) fn receive_until(
         &mut self,
         until: Time,
@@ -186,14 +189,15 @@ impl AgentLink {
         if postcard::to_stdvec(&answer).ok()?.len() > self.awaited.remove(&id)? {
             return None;
         }
-        let mut snapshot = |form, load| {
-            self.snapshot
-                .apply(form)
-                .then(|| Received::Snapshot(Box::new((self.snapshot.last.clone(), load))))
+        let mut snapshot = |form, usage| {
+            if !self.snapshot.apply(form) {
+                return None;
+            }
+            Some(Received::Snapshot(Box::new((self.snapshot.last.clone(), usage))))
         };
         let received = match answer {
             Answer::Snapshot(form) => snapshot(form, None)?,
-            Answer::Look(form, load) => snapshot(form, Some(load.read()?))?,
+            Answer::Look(form, usage) => snapshot(form, Some(usage.read()?))?,
             other => Received::Other(other),
         };
         self.answers.insert(id, received);
@@ -205,7 +209,8 @@ impl AgentLink {
         self.connection.clock().estimate(own_clock_ns)
     }
 
-    /// Takes the newest estimate of the agent's clock. `reference_offset_ns` is the first agent's clock minus that of the run, if it counts.
+    /// Takes the newest estimate of the agent's clock.
+    /// `reference_offset_ns` is the first agent's clock minus that of the run, if it counts.
     pub(super) fn update_offset(&mut self, own_clock_ns: u64, reference_offset_ns: Option<i64>) {
         let pinged = self.estimate(own_clock_ns).unwrap_or_default();
         // Agents without a reference run on this machine. Their clocks do not drift, so the first estimate holds.

@@ -6,8 +6,8 @@ use rumormill_metrics::{CpuQuota, MachineUsage};
 use super::{FleetCluster, link::AgentLink};
 
 impl FleetCluster {
-    /// Joins the snapshots of all agents. It reads the kernel's counters once for each network namespace, because its agents have the same.
-    /// Between hosts, the interfaces also carry the connections to the agents, so they do not count the nodes alone.
+    /// Joins the snapshots of all agents. Agents in one network namespace share the kernel's counters, which count once.
+    /// Between hosts, the interface counters are left out, because they include the connections to the agents.
     pub(super) fn sum_up(&self, parts: Vec<CounterSnapshot>) -> CounterSnapshot {
         let mut snapshot = CounterSnapshot::default();
         let mut drops = BTreeMap::<&str, u64>::new();
@@ -22,26 +22,29 @@ impl FleetCluster {
             }
         }
         snapshot.kernel_drops = drops.values().sum();
-        snapshot.interface.take_if(|_| drops.len() > 1);
+        if drops.len() > 1 {
+            snapshot.interface = None;
+        }
         snapshot
     }
 
-    /// The name and the load of the host with the busiest cores. `None` for processes of this machine.
+    /// The name and the usage of the host with the busiest cores. `None` for processes of this machine.
     pub(super) fn busiest_host(&self) -> Option<(String, MachineUsage)> {
-        let busy = |link: &AgentLink| link.recent_load.machine_busy_share.unwrap_or(0.0);
+        let busy = |link: &AgentLink| link.recent_usage.machine_busy_share.unwrap_or(0.0);
         let hosts = self.agents.iter().filter(|link| link.result.environment.is_some());
         hosts
             .max_by(|left, right| busy(left).total_cmp(&busy(right)))
-            .map(|link| (link.result.name.clone(), link.recent_load))
+            .map(|link| (link.result.name.clone(), link.recent_usage))
     }
 
-    /// Corrects the load of each agent, which takes the other processes of this run on its machine for foreign programs.
-    pub(super) fn exclude_own_load(&mut self, reports: &[(String, MachineUsage)]) {
+    /// Corrects each agent's `foreign_share`, which includes the other processes of this run on its machine.
+    pub(super) fn exclude_own_usage(&mut self, reports: &[(String, MachineUsage)]) {
         for link in &mut self.agents {
             let neighbours = reports.iter().filter(|(machine, _)| *machine == link.location.machine);
-            let machine = merge_machine_load(&neighbours.map(|(_, report)| report).collect::<Vec<_>>());
-            let load = &mut link.result.load;
-            load.foreign_share = load.foreign_share.zip(machine.foreign_share).map(|(own, all)| own.min(all));
+            let machine = merge_machine_usage(&neighbours.map(|(_, report)| report).collect::<Vec<_>>());
+            let usage = &mut link.result.load;
+            usage.foreign_share =
+                usage.foreign_share.zip(machine.foreign_share).map(|(own, all)| own.min(all));
         }
     }
 }
@@ -54,8 +57,8 @@ pub(super) fn time_uncertainty_us(agents: impl Iterator<Item = u64>) -> u64 {
     worst.iter().take(2).sum()
 }
 
-/// Merges the load reports of several processes. CPU time and memory of processes on the same machine are
-/// added, and they do not count as foreign load. For different machines, the highest load counts.
+/// Merges the usage reports of several processes. CPU time and memory of processes on the same machine are
+/// added, and they do not count as foreign usage. For different machines, the highest usage counts.
 pub(super) fn merge(reports: &[(String, MachineUsage)]) -> MachineUsage {
     let mut machines = BTreeMap::<&str, Vec<&MachineUsage>>::new();
     for (machine, report) in reports {
@@ -63,7 +66,7 @@ pub(super) fn merge(reports: &[(String, MachineUsage)]) -> MachineUsage {
     }
     let mut merged: Option<MachineUsage> = None;
     for reports in machines.into_values() {
-        let all = merge_machine_load(&reports);
+        let all = merge_machine_usage(&reports);
         merged = Some(match merged {
             None => all,
             Some(others) => MachineUsage {
@@ -76,7 +79,7 @@ pub(super) fn merge(reports: &[(String, MachineUsage)]) -> MachineUsage {
                 memory_stalled_share: max_of_options(others.memory_stalled_share, all.memory_stalled_share),
                 memory_available_bytes: [others, all]
                     .iter()
-                    .filter_map(|load| load.memory_available_bytes)
+                    .filter_map(|usage| usage.memory_available_bytes)
                     .min(),
                 peak_rss_bytes: others.peak_rss_bytes + all.peak_rss_bytes,
                 cpu_quota: most_throttled([&others, &all]),
@@ -86,9 +89,9 @@ pub(super) fn merge(reports: &[(String, MachineUsage)]) -> MachineUsage {
     merged.unwrap_or_default()
 }
 
-fn merge_machine_load(reports: &[&MachineUsage]) -> MachineUsage {
+fn merge_machine_usage(reports: &[&MachineUsage]) -> MachineUsage {
     let busy = reports.iter().filter_map(|report| report.machine_busy_share).reduce(f64::max);
-    // The load of a process is the total minus the foreign part.
+    // The usage of a process is the total minus the foreign part.
     let own: f64 = reports
         .iter()
         .filter_map(|report| Some((report.machine_busy_share? - report.foreign_share?).max(0.0)))
@@ -134,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn loads_are_added_per_machine_and_the_busiest_machine_counts() {
+    fn usage_is_added_per_machine_and_the_busiest_machine_counts() {
         let report = |busy, foreign, cpu_seconds| MachineUsage {
             machine_busy_share: Some(busy),
             foreign_share: Some(foreign),

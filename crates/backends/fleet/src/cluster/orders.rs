@@ -19,7 +19,7 @@ use crate::message::{AgentRequest, Answer, OrderId, Question};
 /// The frequent looks of the boot are ordered only this long ahead, because nobody knows when it ends.
 const BOOT_LOOK_LEAD: Duration = Duration::from_secs(1);
 
-/// The intervals between two looks: until the first warm-up, and from then on.
+/// The interval between two progress snapshots until the first warm-up.
 const BOOT_LOOK_EVERY: Duration = Duration::from_millis(200);
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -89,12 +89,12 @@ impl RemoteCluster for FleetCluster {
 
     fn order(&mut self, timetable: &Timetable) {
         let measured = &timetable.measured;
-        let mut planned = vec![(measured.start, Question::Snapshot), (measured.start, Question::BeginLoad)];
+        let mut planned = vec![(measured.start, Question::Snapshot), (measured.start, Question::BeginUsage)];
         let second_ends =
             (1..).map(|seconds| measured.start + SECOND * seconds).take_while(|&end| end < measured.end);
         planned.extend(second_ends.map(|end| (end, Question::SentBytes(timetable.ip))));
         planned.extend(timetable.part_ends.iter().map(|&end| (end, Question::Snapshot)));
-        planned.push((measured.end, Question::Load));
+        planned.push((measured.end, Question::EndUsage));
         planned.sort_by_key(|(at, _)| *at);
         self.planned = planned.into();
         self.started_at = timetable.start;
@@ -200,8 +200,8 @@ impl FleetCluster {
         }
     }
 
-    /// Returns the order of this question for the present time, after all its answers have arrived. If there is none, the agents get the
-    /// question now, and the cluster advances to the time at which it leaves.
+    /// Returns the order of this question for the present time, after all its answers have arrived.
+    /// If there is none, the agents get the question now, and the cluster advances to the time at which it leaves.
     pub(super) fn await_answers(&mut self, question: Question) -> Result<OrderId, ClusterError> {
         let mut until_now = self.orders.iter().take_while(|(id, _)| id.at <= self.now);
         let ordered =
@@ -216,7 +216,8 @@ impl FleetCluster {
         Ok(id)
     }
 
-    /// The answer of each agent, as `read` understands it. It is `None` after the loss of any agent. An agent is lost if `read` refuses its answer.
+    /// The answer of each agent, parsed by `read`. All answers are `None` after the loss of any agent.
+    /// An agent counts as lost if `read` refuses its answer.
     pub(super) fn ask<T>(
         &mut self,
         question: Question,
@@ -234,9 +235,9 @@ impl FleetCluster {
     pub(super) fn take_snapshots(&mut self, id: OrderId) -> Vec<CounterSnapshot> {
         self.take_answers(id, |link, received| {
             let Received::Snapshot(answer) = received else { return None };
-            let (snapshot, load) = *answer;
+            let (snapshot, usage) = *answer;
             link.reached = snapshot;
-            link.recent_load = load.unwrap_or(link.recent_load);
+            link.recent_usage = usage.unwrap_or(link.recent_usage);
             Some(())
         });
         self.agents.iter().map(|link| link.in_run_time(link.reached.clone())).collect()

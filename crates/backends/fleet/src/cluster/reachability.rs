@@ -46,9 +46,10 @@ impl FleetCluster {
         let range = ports.unwrap_or(SUGGESTED_PORTS);
         let option = if ports.is_some() { String::new() } else { format!(", and add --ports {range}") };
         Err(ClusterError::Fleet(format!(
-            "{} cannot reach {} on UDP port {port} (from {} to {}). {} of {} paths between the hosts are blocked. Give the firewall of \
-             each host a rule that accepts UDP from the other hosts on the ports {range}{option}. If the hosts have several networks, choose \
-             one with --interface. docs/guide/hosts.md has the commands",
+            "{} cannot reach {} on UDP port {port} (from {} to {}). {} of {} paths between the hosts are blocked. \
+             Give the firewall of each host a rule that accepts UDP from the other hosts on the \
+             ports {range}{option}. If the hosts have several networks, choose one with --interface. \
+             docs/guide/hosts.md has the commands",
             from.name,
             to.name,
             from.address,

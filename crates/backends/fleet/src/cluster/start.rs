@@ -22,15 +22,17 @@ const LOGIN_TURN: Duration = Duration::from_secs(8);
 /// The number of logins to one host. The pause between two begins with 1 s, and doubles.
 const LOGIN_TRIES: u32 = 4;
 
-/// Words of ssh after which another login does not help, and can lock the account.
+/// Errors of ssh after which another login does not help, and can lock the account.
 const FINAL_REFUSALS: [&str; 3] = ["Permission denied", "Host key verification failed", "Bad "];
 
 /// After one agent has failed, the others get this time to fail too. One message then names all.
 const FAILURES_WITHIN: Duration = Duration::from_secs(3);
 
-/// The intervals between two checks of the agents, two questions whether one will never start, and two lines about the copies.
+/// Interval between two checks of the agents.
 const CHECK_EVERY: Duration = Duration::from_millis(10);
-const HOPE_CHECK_EVERY: Duration = Duration::from_secs(2);
+/// Interval between two calls of [`FleetSpec::is_hopeless`].
+const HOPELESS_CHECK_EVERY: Duration = Duration::from_secs(2);
+/// Interval between two progress lines while the program is copied.
 const COPY_PROGRESS_EVERY: Duration = Duration::from_secs(5);
 
 struct Host {
@@ -60,21 +62,21 @@ pub(super) fn start_all(
     wait_policy: &WaitPolicy,
     say: &mut dyn FnMut(&str),
 ) -> Result<Vec<(String, Connection)>, ClusterError> {
-    let mut hoped_at = Instant::now();
+    let mut checked_at = Instant::now();
     let mut hosts: Vec<_> =
-        agents.into_iter().map(|agent| Host { agent, tries: 0, state: State::Due(hoped_at) }).collect();
+        agents.into_iter().map(|agent| Host { agent, tries: 0, state: State::Due(checked_at) }).collect();
     let mut progress = StartProgress {
         announced: vec![false; hosts.len()],
         copied_bytes: 0,
-        copied_at: hoped_at,
-        told_at: None,
+        copied_at: checked_at,
+        reported_at: None,
     };
     loop {
         start_due(&mut hosts, spec, epoch)?;
         hosts.iter_mut().for_each(|host| host.poll(wait_policy));
         let is_settled =
             hosts.iter().all(|host| host.is_open() || matches!(host.state, State::Failed { .. }));
-        progress.tell(&hosts, say);
+        progress.report(&hosts, say);
         if (spec.interrupted)() {
             return Err(ClusterError::Interrupted);
         }
@@ -88,11 +90,11 @@ pub(super) fn start_all(
         if progress.copied_at.elapsed() > spec.wait {
             return outcome(hosts, Some(spec.wait));
         }
-        if hoped_at.elapsed() > HOPE_CHECK_EVERY {
+        if checked_at.elapsed() > HOPELESS_CHECK_EVERY {
             if (spec.is_hopeless)() {
                 return Err(ClusterError::Fleet("the agents cannot start".to_owned()));
             }
-            hoped_at = Instant::now();
+            checked_at = Instant::now();
         }
         thread::sleep(CHECK_EVERY);
     }
@@ -169,15 +171,15 @@ impl Host {
     fn poll(&mut self, wait_policy: &WaitPolicy) {
         let State::Started { connection, .. } = &mut self.state else { return };
         let Err(error) = connection.next_reply(Duration::ZERO, wait_policy) else { return };
-        let words = connection.last_words();
+        let last_line = connection.finish_process();
         let can_repeat = self.awaits_login()
             && self.tries < LOGIN_TRIES
-            && !FINAL_REFUSALS.iter().any(|refusal| words.contains(refusal));
+            && !FINAL_REFUSALS.iter().any(|refusal| last_line.contains(refusal));
         self.state = if can_repeat {
             State::Due(Instant::now() + Duration::from_secs(1 << (self.tries - 1)))
         } else {
             State::Failed {
-                why: if words.is_empty() { error.to_string() } else { format!("{error} ({words})") },
+                why: if last_line.is_empty() { error.to_string() } else { format!("{error} ({last_line})") },
                 at: Instant::now(),
             }
         };
@@ -192,11 +194,11 @@ struct StartProgress {
     /// The last time at which `copied_bytes` grew, or the start.
     copied_at: Instant,
     /// The time of the last line about the copies.
-    told_at: Option<Instant>,
+    reported_at: Option<Instant>,
 }
 
 impl StartProgress {
-    fn tell(&mut self, hosts: &[Host], say: &mut dyn FnMut(&str)) {
+    fn report(&mut self, hosts: &[Host], say: &mut dyn FnMut(&str)) {
         for (index, host) in hosts.iter().enumerate().filter(|(_, host)| host.is_open()) {
             if !std::mem::replace(&mut self.announced[index], true) {
                 let connected = self.announced.iter().filter(|is_announced| **is_announced).count();
@@ -215,7 +217,7 @@ impl StartProgress {
             return;
         }
         self.copied_at = Instant::now();
-        match self.told_at {
+        match self.reported_at {
             None => say("copying this program to the hosts that lack it"),
             Some(at) if at.elapsed() < COPY_PROGRESS_EVERY => return,
             Some(_) => say(&format!(
@@ -224,6 +226,6 @@ impl StartProgress {
                 units::bytes(total_bytes as f64)
             )),
         }
-        self.told_at = Some(self.copied_at);
+        self.reported_at = Some(self.copied_at);
     }
 }

@@ -36,20 +36,24 @@ pub(crate) struct Actions {
 
 impl Actions {
     /// Size from which the actions are sent immediately.
-    const BYTES: usize = 1 << 20;
+    const FULL_BYTES: usize = 1 << 20;
+    /// Estimated size of an action without its key, value or seeds.
+    const ACTION_BYTES: usize = 64;
+    /// Estimated size of one seed of a join.
+    const SEED_BYTES: usize = 32;
 
     pub(crate) fn push(&mut self, due_ns: u64, node: NodeId, action: Action) {
-        self.bytes += 64
+        self.bytes += Self::ACTION_BYTES
             + match &action {
                 Action::Command(Command::Put { key, value, .. }) => key.len() + value.len(),
                 Action::Command(Command::Propose { value, .. }) => value.len(),
-                Action::Command(Command::Join { seeds }) => 32 * seeds.len(),
+                Action::Command(Command::Join { seeds }) => Self::SEED_BYTES * seeds.len(),
                 _ => 0,
             };
         let form = match action {
             Action::Command(Command::Warm(_)) => ActionForm::Warm,
             Action::Impair { fault, impairment } => {
-                let toward = impairment.toward.clone().map(|set| self.set(set));
+                let toward = impairment.toward.clone().map(|set| self.intern_set(set));
                 ActionForm::Impair { fault, toward, impairment }
             }
             other => ActionForm::Other(other),
@@ -57,7 +61,7 @@ impl Actions {
         self.form.actions.push((due_ns, node.0, form));
     }
 
-    fn set(&mut self, set: Arc<NodeSet>) -> u32 {
+    fn intern_set(&mut self, set: Arc<NodeSet>) -> u32 {
         let known = self.sets.iter().rposition(|known| Arc::ptr_eq(known, &set));
         let index = known.unwrap_or_else(|| {
             let bytes = set.to_bytes();
@@ -70,12 +74,15 @@ impl Actions {
     }
 
     pub(crate) const fn is_full(&self) -> bool {
-        self.bytes >= Self::BYTES
+        self.bytes >= Self::FULL_BYTES
     }
 
     /// The waiting actions, if there are any.
     pub(crate) fn take(&mut self) -> Option<ActionsForm> {
-        (!self.form.actions.is_empty()).then(|| std::mem::take(self).form)
+        if self.form.actions.is_empty() {
+            return None;
+        }
+        Some(std::mem::take(self).form)
     }
 }
 
@@ -164,7 +171,8 @@ mod tests {
         assert!(read.iter().enumerate().all(|(at, &(due, node, _))| (due, node) == (at as u64, NodeId(7))));
     }
 
-    /// A partition of a cluster of 10,000 nodes needs one action per node. All actions share one set of nodes, which is sent once.
+    /// A partition of a cluster of 10,000 nodes needs one action per node.
+    /// All actions share one set of nodes, which is sent once.
     #[test]
     fn a_common_set_is_sent_once() {
         let set: Arc<NodeSet> = Arc::new((0..5_000).map(NodeId).collect());

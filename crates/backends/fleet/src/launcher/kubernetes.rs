@@ -11,6 +11,9 @@ const DEFAULT_IMAGE: &str = concat!("rumormill:", env!("CARGO_PKG_VERSION"));
 const DEFAULT_CPU: &str = "2";
 const DEFAULT_MEMORY: &str = "2Gi";
 
+/// kubectl waits this much longer for a pod than the coordinator.
+const TIMEOUT_MARGIN_SECONDS: u64 = 10;
+
 /// The name of the agent's container.
 pub(super) const CONTAINER: &str = "agent";
 
@@ -59,7 +62,8 @@ impl Pods {
             format!("--image={}", pod["spec"]["containers"][0]["image"].as_str().unwrap_or(DEFAULT_IMAGE));
         let pod = format!("--overrides={pod}");
         // The coordinator gives up first, because it knows the reason.
-        let timeout = format!("--pod-running-timeout={}s", self.start_seconds.saturating_add(10));
+        let timeout =
+            format!("--pod-running-timeout={}s", self.start_seconds.saturating_add(TIMEOUT_MARGIN_SECONDS));
         let namespace = self.namespace_option();
         let options = namespace.as_deref().into_iter().chain([
             "--stdin",
@@ -78,7 +82,8 @@ impl Pods {
         commands
     }
 
-    /// The parts of a pod that `kubectl run` has no options for. Without a template, it meets the Pod Security level `restricted`.
+    /// The parts of a pod that `kubectl run` has no options for.
+    /// Without a template, it meets the Pod Security level `restricted`.
     fn pod(&self, agent: &[&str], run: &str) -> Value {
         let labels = json!({ "app.kubernetes.io/name": "rumormill-agent", RUN_LABEL: run });
         let amounts = json!({ "cpu": DEFAULT_CPU, "memory": DEFAULT_MEMORY });
@@ -138,13 +143,22 @@ mod tests {
         let template = json!({
             "apiVersion": "v1",
             "kind": "Pod",
-            "metadata": { "name": "ignored", "namespace": "lab", "labels": { "team": "net", "app.kubernetes.io/instance": "other" } },
+            "metadata": {
+                "name": "ignored",
+                "namespace": "lab",
+                "labels": { "team": "net", "app.kubernetes.io/instance": "other" },
+            },
             "spec": {
                 "tolerations": [{ "key": "dedicated", "operator": "Exists" }],
                 "securityContext": { "runAsUser": null },
                 "containers": [
                     { "name": "sidecar", "image": "other" },
-                    { "name": "agent", "image": "ours", "command": ["sleep"], "resources": { "limits": { "cpu": "4", "memory": "8Gi" } } },
+                    {
+                        "name": "agent",
+                        "image": "ours",
+                        "command": ["sleep"],
+                        "resources": { "limits": { "cpu": "4", "memory": "8Gi" } },
+                    },
                 ],
             },
         });

@@ -29,9 +29,11 @@ const HOPELESS: [&str; 6] = [
 const AFTER_INPUT: &str =
     r#"read -r line; (sleep 70; kill -KILL 0) 2>/dev/null & "$@"; code=$?; trap "" TERM; kill 0; exit $code"#;
 
-/// The longest waits for kubectl: for the list of the pods, for their deletion, and for either after Ctrl-C.
+/// The longest wait for kubectl to list the pods.
 const LIST_WITHIN: Duration = Duration::from_secs(5);
+/// The longest wait for kubectl to delete the pods.
 const DELETE_WITHIN: Duration = Duration::from_secs(30);
+/// The longest wait for kubectl after Ctrl-C.
 const INTERRUPTED_WITHIN: Duration = Duration::from_secs(4);
 
 /// Limit for the output of kubectl.

@@ -5,7 +5,8 @@ use serde_json::{Map, Value, json};
 
 use super::kubernetes::CONTAINER;
 
-/// Parts of a pod in YAML or JSON. They are merged into each pod as in a JSON merge patch (RFC 7386), but containers are merged by their names.
+/// Parts of a pod in YAML or JSON. They are merged into each pod as in a JSON merge patch (RFC 7386),
+/// but containers are merged by their names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PodTemplate {
     /// The keys `metadata` and `spec`, without the containers, the name and the namespace.

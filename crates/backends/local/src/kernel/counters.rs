@@ -90,7 +90,7 @@ pub(super) fn counter(table: &str, protocol: &str, name: &str) -> u64 {
 /// A counter in a table that has a name and a number on each line. 0 if the counter is missing.
 pub(super) fn counter_in_list(table: &str, name: &str) -> u64 {
     let mut columns = table.lines().map(str::split_ascii_whitespace);
-    let number = columns.find_map(|mut columns| (columns.next()? == name).then(|| columns.next())?);
+    let number = columns.find_map(|mut columns| if columns.next()? == name { columns.next() } else { None });
     number.and_then(|number| number.parse().ok()).unwrap_or(0)
 }
 

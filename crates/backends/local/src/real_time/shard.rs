@@ -37,11 +37,12 @@ const YIELD_INTERVAL: Duration = Duration::from_millis(2);
 /// The number of nodes that may start to dial in one turn.
 const DIALERS_PER_TURN: usize = 8;
 
-/// A write that has waited for its shard longer than this is lost. So the queue of requests stays short, whatever the rate of writes.
+/// A write that has waited for its shard longer than this is lost.
+/// So the queue of requests stays short, whatever the rate of writes.
 const WRITE_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// A late shard loses new writes while more bytes than this wait in the connections of its nodes. Otherwise each connection would fill its
-/// own buffer of 16 MB.
+/// A late shard loses new writes while more bytes than this wait in the connections of its nodes.
+/// Otherwise each connection would fill its own buffer of 16 MB.
 const UNSENT_BYTES_MAX: usize = 16 << 20;
 /// The shortest time between two counts of these bytes.
 const UNSENT_COUNT_INTERVAL: Duration = Duration::from_millis(50);
@@ -125,7 +126,8 @@ impl Shard {
         while self.handle_waiting(&mut requests) {
             self.turn();
             let now = self.now();
-            // tokio asks the kernel for readable sockets only while this task waits. With many requests, the `select!` below never waits.
+            // tokio asks the kernel for readable sockets only while this task waits.
+            // With many requests, the `select!` below never waits.
             if self.has_work() || now.since(yielded_at) >= YIELD_INTERVAL {
                 yielded_at = now;
                 yield_now().await;
@@ -150,7 +152,8 @@ impl Shard {
         tracing::debug!(nodes = self.nodes.len(), lost_writes = self.lost_writes, "a thread ends");
     }
 
-    /// Handles the requests that wait now. Later ones must not keep the nodes from their work. Returns whether the cluster still exists.
+    /// Handles only the requests that wait now, so that new requests cannot starve the nodes.
+    /// Returns whether the cluster still exists.
     fn handle_waiting(&mut self, requests: &mut UnboundedReceiver<ShardRequest>) -> bool {
         for _ in 0..=requests.len() {
             match requests.try_recv() {
@@ -227,7 +230,8 @@ impl Shard {
         self.finish(index);
     }
 
-    /// Whether messages pile up because the thread is too slow. They also wait for slow links and paused peers, but then it is not late.
+    /// Whether messages pile up because the thread is too slow.
+    /// Messages also wait for slow links and paused peers, but the thread is not late in those cases.
     fn is_congested(&mut self, now: Time) -> bool {
         if !self.state.is_late() {
             return false;

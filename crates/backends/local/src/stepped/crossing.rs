@@ -24,12 +24,12 @@ const BUFFERED_PACKET_BYTES: usize = 4_096;
 /// The most packets of one shard in the kernel. Its queue in front of all sockets has 1,000 places for each core.
 const UNREAD_MAX: usize = 48;
 
-/// A packet counts as dropped if it has not arrived after this time. Each drop halves the time, so that a firewall cannot stop the
-/// run. A packet that comes too late restores it.
-const PATIENCE_MAX: Duration = Duration::from_secs(1);
-const PATIENCE_MIN: Duration = Duration::from_millis(1);
+/// A packet counts as dropped if it has not arrived after this timeout. Each drop halves the timeout,
+/// so that a firewall cannot stop the run. A packet that arrives too late restores the full timeout.
+const DROP_TIMEOUT_MAX: Duration = Duration::from_secs(1);
+const DROP_TIMEOUT_MIN: Duration = Duration::from_millis(1);
 
-/// The interval between two looks for a packet that the kernel still has.
+/// The interval at which a socket is polled for a packet that the kernel still has.
 const POLL_INTERVAL: Duration = Duration::from_micros(50);
 
 /// The way of a packet through the modelled network. Ways sort by their time of arrival.
@@ -56,7 +56,7 @@ pub(super) struct Crossing {
     room: usize,
     /// The packets that the kernel has, in the order of sending.
     unread: Vec<Way>,
-    patience: Duration,
+    timeout: Duration,
     arrivals: Vec<Arrival>,
     /// The kernel's answers that change the counters of a sender.
     pub(super) receipts: Vec<(NodeId, Departure)>,
@@ -72,7 +72,7 @@ impl Crossing {
             inbox: Inbox::new(),
             room: (buffer_bytes / BUFFERED_PACKET_BYTES).clamp(1, UNREAD_MAX),
             unread: Vec::new(),
-            patience: PATIENCE_MAX,
+            timeout: DROP_TIMEOUT_MAX,
             arrivals: Vec::new(),
             receipts: Vec::new(),
             missing_packets: 0,
@@ -124,7 +124,7 @@ impl Crossing {
                 self.arrivals.push(Arrival { way: self.unread.remove(position), source, packet });
             } else if context.numbers.contains_key(&source) {
                 // This packet already counts as dropped.
-                self.patience = PATIENCE_MAX;
+                self.timeout = DROP_TIMEOUT_MAX;
             } else {
                 self.arrivals.push(Arrival { way, source, packet });
             }
@@ -136,7 +136,7 @@ impl Crossing {
         if self.unread.is_empty() {
             return;
         }
-        poll_until(self.patience, || {
+        poll_until(self.timeout, || {
             let mut ways = self.unread.clone();
             ways.dedup();
             ways.into_iter().for_each(|way| self.read(way));
@@ -144,16 +144,16 @@ impl Crossing {
         });
         if !self.unread.is_empty() {
             self.missing_packets += self.unread.drain(..).count() as u64;
-            self.patience = (self.patience / 2).max(PATIENCE_MIN);
+            self.timeout = (self.timeout / 2).max(DROP_TIMEOUT_MIN);
         }
     }
 }
 
-/// Calls `is_done` until it returns true. The last call comes after `patience`, even if this process stands still in between.
-fn poll_until(patience: Duration, mut is_done: impl FnMut() -> bool) {
+/// Calls `is_done` until it returns true. The last call comes after `timeout`, even if this process stands still in between.
+fn poll_until(timeout: Duration, mut is_done: impl FnMut() -> bool) {
     let began = Instant::now();
     loop {
-        let is_last = began.elapsed() >= patience;
+        let is_last = began.elapsed() >= timeout;
         if is_done() || is_last {
             return;
         }

@@ -21,7 +21,7 @@ use crate::{
     home::Home,
     host::VirtualHost,
     log::{LogLine, LogReader},
-    machine::Usage,
+    machine::ProgramTicks,
     node::{ProgramNode, RunContext},
     process::Groups,
     spec::{Endings, Spec},
@@ -40,7 +40,7 @@ const BOOT_SPREAD: Duration = Duration::from_secs(5);
 
 /// If a smaller share of the memory that was available at the start is left, the boot ends. Otherwise the
 /// kernel would kill any process.
-const MEMORY_LEFT_LEAST: f64 = 0.05;
+const MEMORY_LEFT_SHARE_MIN: f64 = 0.05;
 
 /// Starts that are late by more than this delay the later ones.
 const CATCH_UP_MAX: Duration = Duration::from_millis(100);
@@ -64,24 +64,24 @@ impl ProgramCluster {
             .map_err(|error| ClusterError::system("start the switch", error))?;
         let watchdog = Watchdog::start(spec.time_limit, groups.clone())
             .map_err(|error| ClusterError::system("start the watchdog", error))?;
-        let (to_us, lines): (Sender<LogLine>, _) = channel();
+        let (line_sender, lines): (Sender<LogLine>, _) = channel();
         let ids = (0..spec.nodes as u32).map(NodeId);
         let names = ids.clone().zip(&hosts);
         let names = names.flat_map(|(id, host)| [(host.name.clone(), id), (host.address.to_string(), id)]);
         let names = names.collect();
-        let common = RunContext {
+        let context = RunContext {
             epoch,
-            reader: LogReader::new(epoch, &spec.recipe, &spec.logs, to_us.clone()),
+            reader: LogReader::new(epoch, &spec.recipe, &spec.logs, line_sender.clone()),
             recipe: spec.recipe,
             hosts,
             home,
-            lines: to_us,
+            lines: line_sender,
             groups,
             expected: AtomicUsize::new(spec.nodes),
             is_measuring: AtomicBool::new(false),
         };
         Ok(Self {
-            common: Arc::new(common),
+            context: Arc::new(context),
             nodes: ids.map(|id| ProgramNode::new(id, spec.nodes)).collect(),
             nodes_by_name: names,
             waiting: VecDeque::new(),
@@ -93,10 +93,10 @@ impl ProgramCluster {
             matches: Matches::new(),
             lag: Histogram::default(),
             pulse: Pulse::default(),
-            reaped: epoch,
+            reaped_at: epoch,
             has_booted: false,
             endings: Endings::default(),
-            usage: Usage::default(),
+            ticks_at_start: ProgramTicks::default(),
             memory_at_start_bytes: Resources::here().memory_available_bytes,
             watchdog,
         })
@@ -121,7 +121,7 @@ impl ProgramCluster {
             self.next_start = planned + BOOT_SPREAD / self.nodes.len() as u32;
             self.switch.plug(id.index(), true);
             let node = &mut self.nodes[id.index()];
-            node.start(&self.common).map_err(|error| ClusterError::system("start a program", error))?;
+            node.start(&self.context).map_err(|error| ClusterError::system("start a program", error))?;
         }
         Ok(())
     }
@@ -130,7 +130,7 @@ impl ProgramCluster {
         let left_bytes = Resources::here().memory_available_bytes;
         left_bytes
             .zip(self.memory_at_start_bytes)
-            .is_some_and(|(left, first)| (left as f64) < first as f64 * MEMORY_LEFT_LEAST)
+            .is_some_and(|(left, first)| (left as f64) < first as f64 * MEMORY_LEFT_SHARE_MIN)
     }
 
     /// Whether the next node of the boot may start.

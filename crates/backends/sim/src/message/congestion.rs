@@ -4,14 +4,14 @@ use rumormill_metrics::{Problem, VariantResult};
 use rumormill_net::MAX_PACKET_BYTES;
 use rumormill_scenario::Scenario;
 
-/// A result gets a warning if the mean node sends more than this share of the limit of one connection. Messages come in bursts, and
-/// can all use the same connection.
+/// A result gets a warning if the mean node sends more than this share of the limit of one connection. Messages come
+/// in bursts, and can all use the same connection.
 const WARNING_SHARE: f64 = 0.25;
 
 /// The warning, if the loss of the network would limit the connections.
 ///
-/// A connection carries √(3 / (2 · loss)) packets per round trip (Mathis and others, "The macroscopic behavior of the TCP congestion
-/// avoidance algorithm", 1997).
+/// A connection carries √(3 / (2 · loss)) packets per round trip (Mathis and others, "The macroscopic behavior of the
+/// TCP congestion avoidance algorithm", 1997).
 pub(crate) fn warning(scenario: &Scenario, result: &VariantResult) -> Option<Problem> {
     let round_trip_seconds = 2.0 * scenario.latency_max().as_secs_f64();
     let window_bytes = f64::from(MAX_PACKET_BYTES) * (1.5 / scenario.network.loss).sqrt();

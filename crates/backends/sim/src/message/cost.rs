@@ -127,7 +127,8 @@ impl QuicTimeouts {
     }
 
     /// For packets that a full queue has dropped: the time until a sender tries again after this number of failures.
-    /// QUIC doubles it without a limit, but sends again as soon as any acknowledgement arrives. The limit stands for these acknowledgements.
+    /// QUIC doubles it without a limit, but sends again as soon as any acknowledgement arrives. The limit stands for
+    /// these acknowledgements.
     pub(super) fn backed_off(&self, failures: u32) -> Duration {
         let longest = (self.probe_timeout * (1 << BACK_OFF_MAX)).max(BACK_OFF_UNTIL);
         (self.probe_timeout * (1 << failures.min(2 * BACK_OFF_MAX))).min(longest)

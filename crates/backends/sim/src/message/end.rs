@@ -96,7 +96,7 @@ pub(super) enum Arrived<M> {
     /// Messages that the protocol can receive now.
     Messages(Vec<M>),
     /// The flight is a duplicate.
-    Again,
+    Duplicate,
     /// Too many flights arrived too early.
     Overflow,
 }
@@ -177,8 +177,8 @@ impl<M> End<M> {
         self.acks.owed >= 2
     }
 
-    /// Whether the next acknowledgement must really travel. The idle timeout would otherwise end a connection that is used in only one
-    /// direction. The peer survives the loss of two such acknowledgements.
+    /// Whether the next acknowledgement must be delivered, and not only counted. The idle timeout would otherwise end
+    /// a connection that is used in only one direction. The peer survives the loss of two such acknowledgements.
     pub(super) fn owes_sign_of_life(&self, now: Time, idle_timeout: Duration) -> bool {
         self.acks.owed > 0 && now.since(self.acks.sent_at.max(self.acks.sign_of_life_at)) > idle_timeout / 4
     }
@@ -210,10 +210,9 @@ impl<M> End<M> {
         bytes
     }
 
-    /// Returns the size of the ACK frame in a packet that is sent now, and clears the owed acknowledgements.
-    /// Like quinn, an endpoint acknowledges all
-    /// received packets, including pure acknowledgements. It skips this if it owes none, and its last ACK frame is too recent
-    /// to have been acknowledged itself.
+    /// Returns the size of the ACK frame in a packet that is sent now, and clears the owed acknowledgements. Like
+    /// quinn, an endpoint acknowledges all received packets, including pure acknowledgements. It skips this if it
+    /// owes none, and its last ACK frame is too recent to have been acknowledged itself.
     pub(super) fn take_ack_frame(&mut self, now: Time, timeouts: &QuicTimeouts) -> usize {
         // The first message of a server leaves with the end of the handshake, and crosses the first message of the client.
         let crosses = self.confirms_handshake && !self.acknowledges_now();
@@ -241,11 +240,11 @@ impl<M> End<M> {
     ) -> Arrived<M> {
         let is_new = self.insert_flight_number(number);
         if messages.len() == datagrams {
-            return if is_new { Arrived::Messages(messages) } else { Arrived::Again };
+            return if is_new { Arrived::Messages(messages) } else { Arrived::Duplicate };
         }
         // Stream data is accepted however late it is.
         if sequence < self.expected || self.early.contains_key(&sequence) {
-            return Arrived::Again;
+            return Arrived::Duplicate;
         }
         let mut ordered = messages.split_off(datagrams);
         if !is_new {
@@ -315,7 +314,7 @@ mod tests {
     #[test]
     fn duplicates_are_ignored_and_late_parcels_are_accepted() {
         let mut end = end();
-        let mut take = |number| end.reorder(number, 1, 0, vec![number]) != Arrived::Again;
+        let mut take = |number| end.reorder(number, 1, 0, vec![number]) != Arrived::Duplicate;
         let taken = [1, 3, 2, 2, 3, 1, 70, 7, 5, 200, 136, 135, 199, 199].map(&mut take);
         let new = [true, true, true, false, false, false, true, true, false, true, true, false, true, false];
         assert_eq!(taken, new);
@@ -328,7 +327,7 @@ mod tests {
         assert_eq!(end.reorder(3, 0, 3, vec![31]), Arrived::Messages(vec![]));
         assert_eq!(end.reorder(1, 0, 1, vec![11]), Arrived::Messages(vec![11, 21, 31]));
         assert_eq!(end.reorder(4, 0, 4, vec![41]), Arrived::Messages(vec![41]));
-        assert_eq!(end.reorder(4, 0, 4, vec![41]), Arrived::Again);
+        assert_eq!(end.reorder(4, 0, 4, vec![41]), Arrived::Duplicate);
         for number in 0..EARLY_MAX as u32 {
             assert_eq!(end.reorder(10 + number, 0, 10 + number, vec![0]), Arrived::Messages(vec![]));
         }
@@ -341,13 +340,13 @@ mod tests {
         for number in 2..500 {
             assert_eq!(end.reorder(number, 0, number, vec![number]), Arrived::Messages(vec![]));
         }
-        assert_eq!(end.reorder(2, 0, 2, vec![2]), Arrived::Again, "held already");
+        assert_eq!(end.reorder(2, 0, 2, vec![2]), Arrived::Duplicate, "held already");
         assert_eq!(
             end.reorder(1, 1, 1, vec![0, 1]),
             Arrived::Messages((1..500).collect()),
             "a datagram is too late"
         );
-        assert_eq!(end.reorder(1, 1, 1, vec![0, 1]), Arrived::Again);
+        assert_eq!(end.reorder(1, 1, 1, vec![0, 1]), Arrived::Duplicate);
     }
 
     #[test]

@@ -3,7 +3,7 @@ use std::time::Duration;
 use rumormill_protocol::BoxedMessage;
 
 use super::cost;
-use crate::{connection_id::ConnectionId, simulated::Load};
+use crate::{connection_id::ConnectionId, simulated::Volume};
 
 /// A transfer between two nodes. It consists of one or several QUIC packets.
 #[derive(Clone, Debug)]
@@ -51,7 +51,7 @@ pub(super) enum FlightContent {
 /// Stream messages of a flight that the sender must send again.
 #[derive(Clone, Debug)]
 pub(super) struct LostFlight {
-    pub(super) load: Load,
+    pub(super) volume: Volume,
     /// See [`FlightContent::Data`].
     pub(super) sequence: u32,
     pub(super) messages: Vec<BoxedMessage>,

@@ -13,7 +13,7 @@ use crate::{
     connection_id::ConnectionId,
     connections::{ConnectedNode, ConnectionEnd, ConnectionModel, Control, OutgoingMessage, Stage},
     shortcut::{Shortcut, ShortcutCounters},
-    simulated::{FlightSize, Load, Outbox, Simulated},
+    simulated::{FlightSize, Outbox, Simulated, Volume},
 };
 
 /// The usual longest queue of a downlink.
@@ -84,8 +84,8 @@ impl QuicModel {
     }
 }
 
-/// Transfers whole messages. It models QUIC's handshakes, packets, acknowledgements and retransmissions. It does not model congestion
-/// control and flow control.
+/// Transfers whole messages. It models QUIC's handshakes, packets, acknowledgements and retransmissions. It does not
+/// model congestion control and flow control.
 pub(crate) type MessageNode = ConnectedNode<QuicMessages>;
 
 /// Packets that leave with the next `transmit`.
@@ -166,8 +166,8 @@ impl ConnectionModel for QuicMessages {
     }
 
     fn expire(node: &mut MessageNode, now: Time) {
-        let names: Vec<ConnectionId> = node.ends.keys().copied().collect();
-        for connection_id in names {
+        let connection_ids: Vec<ConnectionId> = node.ends.keys().copied().collect();
+        for connection_id in connection_ids {
             node.expire_end(now, connection_id);
         }
     }
@@ -196,7 +196,7 @@ impl QuicMessages {
 impl Simulated for MessageNode {
     type Packet = MessageFlight;
 
-    const EVERY_PACKET: bool = false;
+    const SIMULATES_EVERY_PACKET: bool = false;
 
     fn shortcut_counters(template: &Template) -> Option<&ShortcutCounters> {
         Some(&template.model.shortcut_counters)
@@ -206,8 +206,8 @@ impl Simulated for MessageNode {
         Some(&mut self.shortcut)
     }
 
-    fn load(flight: &Self::Packet) -> Option<Load> {
-        matches!(flight.content, FlightContent::Lost(_)).then_some(Load::NONE)
+    fn volume(flight: &Self::Packet) -> Option<Volume> {
+        matches!(flight.content, FlightContent::Lost(_)).then_some(Volume::NONE)
     }
 
     fn delayed_by_losses(flight: &Self::Packet) -> Duration {
@@ -217,13 +217,13 @@ impl Simulated for MessageNode {
         }
     }
 
-    fn notice_of_loss(flight: Self::Packet, load: Load) -> Option<Self::Packet> {
+    fn notice_of_loss(flight: Self::Packet, volume: Volume) -> Option<Self::Packet> {
         let FlightContent::Data { datagrams, sequence, failures, delayed, mut messages, .. } = flight.content
         else {
             return None;
         };
         let messages = messages.split_off(datagrams as usize);
-        let lost = LostFlight { load, sequence, messages, failures: failures + 1, delayed };
+        let lost = LostFlight { volume, sequence, messages, failures: failures + 1, delayed };
         (!lost.messages.is_empty()).then(|| MessageFlight {
             connection_id: flight.connection_id,
             content: FlightContent::Lost(lost),
@@ -267,7 +267,7 @@ impl Simulated for MessageNode {
         self.serve_links(now);
     }
 
-    fn collect(&mut self) {
+    fn buffer_outputs(&mut self) {
         self.take_requests();
     }
 
@@ -301,7 +301,7 @@ impl MessageNode {
         let Some(end) = self.ends.get_mut(&connection_id) else { return };
         let peer = end.peer;
         let messages = match sort(end) {
-            Arrived::Again => return,
+            Arrived::Duplicate => return,
             Arrived::Overflow => {
                 return self.abort(now, connection_id, CloseReason::Violation);
             }

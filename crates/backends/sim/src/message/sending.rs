@@ -12,7 +12,7 @@ use super::{
 use crate::{
     connection_id::ConnectionId,
     connections::{Control, OutgoingMessage, Stage},
-    simulated::{FlightSize, Load, Outbox, Undelivered},
+    simulated::{FlightSize, Outbox, Undelivered, Volume},
 };
 
 /// Messages that are sent together. Datagrams are first.
@@ -59,7 +59,7 @@ impl MessageNode {
     ) {
         flight.delayed += wait;
         let Some(end) = self.ends.get_mut(&connection_id) else { return };
-        end.lost_bytes += flight.load.bytes as usize;
+        end.lost_bytes += flight.volume.bytes as usize;
         if end.lost_bytes > BACKLOG_BYTES {
             self.abort(now, connection_id, CloseReason::Overflow);
         } else {
@@ -76,8 +76,8 @@ impl MessageNode {
         outbox: &mut Outbox<'_, MessageFlight>,
     ) {
         let Some(end) = self.ends.get_mut(&connection_id) else { return };
-        let LostFlight { load, sequence, messages, failures, delayed } = flight;
-        let Load { packets, bytes } = load;
+        let LostFlight { volume, sequence, messages, failures, delayed } = flight;
+        let Volume { packets, bytes } = volume;
         end.lost_bytes -= bytes as usize;
         end.number += 1;
         end.record_sent(now);
@@ -93,7 +93,7 @@ impl MessageNode {
         {
             let wait = self.model.timeouts(self.me, end.peer).backed_off(failures);
             let failures = failures + 1;
-            let flight = LostFlight { load, sequence, messages, failures, delayed };
+            let flight = LostFlight { volume, sequence, messages, failures, delayed };
             self.repeat_after(now, wait, connection_id, flight);
         }
     }
@@ -292,8 +292,9 @@ impl MessageNode {
         self.wake_by(again_at);
     }
 
-    /// Sends probes for a stalled stream. quinn repeats data only after the acknowledgement of a later packet has revealed its loss
-    /// (RFC 9002, section 6.1). Such a packet follows a timeout, or has new messages for which the congestion window has room.
+    /// Sends probes for a stalled stream. quinn repeats data only after the acknowledgement of a later packet has
+    /// revealed its loss (RFC 9002, section 6.1). Such a packet follows a timeout, or has new messages for which the
+    /// congestion window has room.
     fn detect_loss(
         &mut self,
         now: Time,

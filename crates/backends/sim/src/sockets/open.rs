@@ -5,7 +5,7 @@ use rumormill_protocol::{LinkEvent, NodeId, Time};
 use super::{FlightContent, SocketNode};
 use crate::{connection_id::ConnectionId, tcp};
 
-/// The connection of a sender to a receiver. Two members have one after the other.
+/// The connection of a sender to a receiver. Each new connection replaces the previous one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Connection {
     /// How often the sender has closed a connection to the receiver.

@@ -25,8 +25,8 @@ pub(crate) struct End {
     pub(super) peer: NodeId,
     pub(super) stage: Stage,
     pub(super) flow: Flow,
-    /// Messages that wait for earlier ones, and their size. The first ones are written to the connection. The others are in the node's queue,
-    /// which can still drop them.
+    /// Messages that wait for earlier ones, and their size. The first ones are written to the connection. The others
+    /// are in the node's queue, which can still drop them.
     waiting: VecDeque<QueuedMessage>,
     pub(super) waiting_bytes: usize,
     /// Number and size of the written messages.
@@ -49,7 +49,7 @@ pub(crate) struct End {
     /// Since when the peer owes an acknowledgement.
     pub(super) unanswered_since: Option<Time>,
     /// When this node asks the peer whether it still knows the connection.
-    pub(super) asks_at: Option<Time>,
+    pub(super) probe_at: Option<Time>,
 }
 
 /// A message that will be sent on a connection.
@@ -79,13 +79,14 @@ pub(super) struct SentMessage {
 }
 
 impl SentMessage {
-    /// Where the time went of a message that arrives now. `travels` is the longest time that a packet takes on the path. `is_late` tells
-    /// whether a lost packet delayed it.
-    pub(super) fn times(&self, now: Time, travels: Duration, is_late: bool) -> TransitTimes {
+    /// The latency breakdown of a message that arrives now. `latency_max` is the longest time that a packet takes on
+    /// the path. `is_late` tells whether a lost packet delayed the message.
+    pub(super) fn times(&self, now: Time, latency_max: Duration, is_late: bool) -> TransitTimes {
         let window = (self.left - self.since).saturating_sub(self.turns);
         let transit = now - self.left;
-        let passing = transit.saturating_sub(travels);
-        let mut times = TransitTimes { distance_us: micros(transit.min(travels)), ..TransitTimes::default() };
+        let extra_delay = transit.saturating_sub(latency_max);
+        let mut times =
+            TransitTimes { distance_us: micros(transit.min(latency_max)), ..TransitTimes::default() };
         if self.is_throttled {
             times.losses_us = micros(window);
         } else {
@@ -93,9 +94,9 @@ impl SentMessage {
         }
         times.links_us = micros(self.turns);
         if is_late {
-            times.losses_us += micros(passing);
+            times.losses_us += micros(extra_delay);
         } else {
-            times.links_us += micros(passing);
+            times.links_us += micros(extra_delay);
         }
         times
     }
@@ -130,7 +131,7 @@ impl ConnectionEnd for End {
             early: BTreeMap::new(),
             segments_received: 0,
             unanswered_since: None,
-            asks_at: None,
+            probe_at: None,
         }
     }
 

@@ -2,16 +2,16 @@ use std::time::Duration;
 
 use rumormill_protocol::Time;
 
-use crate::tcp::FIRST_WINDOW;
+use crate::tcp::{FIRST_WINDOW, SEGMENT_BYTES};
 
 /// Largest window, in segments: the default limit of Linux for the receive buffer (`tcp_rmem`, 6 MB).
-const WINDOW_MAX: usize = 6 * 1_024 * 1_024 / 1_428;
+const WINDOW_MAX: usize = 6 * 1_024 * 1_024 / SEGMENT_BYTES;
 
 /// The smallest window after a loss, in segments (RFC 5681).
 const WINDOW_MIN: usize = 2;
 
-/// Congestion control for one direction of a TCP connection, like Linux with `reno`: slow start and congestion avoidance (RFC 5681), and the
-/// restart after a pause (RFC 2861). Counts in segments.
+/// Congestion control for one direction of a TCP connection, like Linux with `reno`: slow start and congestion
+/// avoidance (RFC 5681), and the restart after a pause (RFC 2861). Counts in segments.
 #[derive(Debug)]
 pub(super) struct Flow {
     window: usize,
@@ -26,7 +26,7 @@ pub(super) struct Flow {
     credit: usize,
     /// When the last segment left.
     left_at: Time,
-    /// Losses of earlier segments belong to the last one.
+    /// The end of the recovery. Further losses before this segment do not shrink the window again.
     recovers_until: u64,
     /// Whether later segments revealed the last loss. Then the window only widens after the recovery.
     is_revealed: bool,
@@ -52,7 +52,8 @@ impl Flow {
         (self.sent - self.acknowledged) as usize
     }
 
-    /// Shrinks the window of an idle connection, and returns the number of segments that may leave now. `timeout` is that of a retransmission.
+    /// Shrinks the window of an idle connection, and returns the number of segments that may leave now. `timeout` is
+    /// the retransmission timeout.
     pub(super) fn update_sendable_segments(&mut self, now: Time, timeout: Duration) -> usize {
         if self.in_flight() == 0 {
             // An idle connection halves its window with each timeout.
@@ -63,7 +64,7 @@ impl Flow {
     }
 
     /// Segments leave for the first time.
-    pub(super) fn leave(&mut self, now: Time, segments: usize) {
+    pub(super) fn record_sent(&mut self, now: Time, segments: usize) {
         if self.in_flight() == 0 {
             self.peak_in_flight = 0;
         }
@@ -95,8 +96,8 @@ impl Flow {
         }
     }
 
-    /// Segments are lost. The window halves once for all segments that are under way. If no acknowledgement reveals the loss, it starts again
-    /// with one segment.
+    /// Records a loss. The window halves once for all segments in flight. If no acknowledgement reveals the loss, the
+    /// window restarts at one segment.
     pub(super) fn lose(&mut self, is_revealed: bool) {
         if self.acknowledged >= self.recovers_until {
             self.threshold = (self.window / 2).max(WINDOW_MIN);
@@ -132,7 +133,7 @@ mod tests {
     fn round_trips(flow: &mut Flow, mut now: Time, mut segments: usize) -> usize {
         for round in 0.. {
             let leaves = flow.update_sendable_segments(now, TIMEOUT).min(segments);
-            flow.leave(now, leaves);
+            flow.record_sent(now, leaves);
             segments -= leaves;
             now += ROUND_TRIP;
             flow.acknowledge(flow.sent);
@@ -176,12 +177,12 @@ mod tests {
     fn a_loss_halves_the_window_once_per_round_trip() {
         let mut flow = Flow::new(Time::ZERO);
         round_trips(&mut flow, Time::ZERO, 70);
-        flow.leave(at(300), 80);
+        flow.record_sent(at(300), 80);
         flow.lose(true);
         flow.lose(true);
         flow.acknowledge(flow.sent);
         assert_eq!(flow.update_sendable_segments(at(400), TIMEOUT), 40);
-        flow.leave(at(400), 40);
+        flow.record_sent(at(400), 40);
         flow.acknowledge(flow.sent);
         assert_eq!(flow.update_sendable_segments(at(500), TIMEOUT), 41);
     }
@@ -191,14 +192,14 @@ mod tests {
     fn a_timeout_shrinks_the_window_to_one_segment() {
         let mut flow = Flow::new(Time::ZERO);
         round_trips(&mut flow, Time::ZERO, 70);
-        flow.leave(at(300), 1);
+        flow.record_sent(at(300), 1);
         flow.lose(false);
         flow.acknowledge(flow.sent);
         let mut windows = Vec::new();
         for round in 0..7 {
             let room = flow.update_sendable_segments(at(400 + 100 * round), TIMEOUT);
             windows.push(room);
-            flow.leave(at(400 + 100 * round), room);
+            flow.record_sent(at(400 + 100 * round), room);
             flow.acknowledge(flow.sent);
         }
         assert_eq!(windows, [2, 4, 8, 16, 32, 40, 41]);

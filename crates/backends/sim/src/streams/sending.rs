@@ -16,7 +16,8 @@ use crate::{
     tcp::{self, TcpTimeouts},
 };
 
-/// A node asks after this time whether a silent peer still knows the connection, and then after twice the time. So it notices a restart.
+/// A node probes a silent peer after this time, and again whenever the silence has doubled. A restarted peer does not
+/// know the connection, and closes it.
 const SILENCE_PROBE_DELAY: Duration = Duration::from_secs(1);
 
 /// Noise and Yamux add a tag, a length and a header to each frame. Yamux splits messages into frames of at most 16 KiB.
@@ -27,7 +28,7 @@ const FRAME_BYTES: usize = 16 * 1_024;
 const SEGMENTS_PER_TURN: usize = 16;
 
 /// Maximum number of attempts to tell a peer that a connection has ended (`tcp_orphan_retries`).
-const GOODBYES_MAX: u32 = 8;
+const CLOSE_TRIES_MAX: u32 = 8;
 
 impl StreamNode {
     pub(super) fn hand_over(&mut self, now: Time, connection_id: ConnectionId, queued: QueuedMessage) {
@@ -120,7 +121,10 @@ impl StreamNode {
         }
         let timeouts = TcpTimeouts::for_path(self.model.network.path(self.me, to));
         let packets = end.flow.update_sendable_segments(now, timeouts.retransmission()).min(segments_max);
-        let partial = end.partial.as_mut().filter(|_| packets > 0)?;
+        if packets == 0 {
+            return None;
+        }
+        let partial = end.partial.as_mut()?;
         let payload = partial.bytes.min(packets * tcp::SEGMENT_BYTES);
         let message_bytes = partial.uncounted.min(payload);
         partial.uncounted -= message_bytes;
@@ -137,10 +141,10 @@ impl StreamNode {
             let message = SentMessage { message, since: queued.since, left: now, turns, is_throttled };
             (segments, Some(message))
         };
-        end.flow.leave(now, packets);
+        end.flow.record_sent(now, packets);
         end.sent += 1;
         let since = *end.unanswered_since.get_or_insert(now);
-        let asks_at = *end.asks_at.get_or_insert(now + SILENCE_PROBE_DELAY);
+        let probe_at = *end.probe_at.get_or_insert(now + SILENCE_PROBE_DELAY);
         let bytes = payload + packets * tcp::SEGMENT_OVERHEAD_BYTES;
         let segments = StreamFlight {
             connection_id,
@@ -148,7 +152,7 @@ impl StreamNode {
             bytes: bytes as u32,
             content: Content::Data { number: end.sent, is_repeated: false, message },
         };
-        self.wake_by(asks_at.min(since + self.protocol.stream_limits().answered_within));
+        self.wake_by(probe_at.min(since + self.protocol.stream_limits().answered_within));
         Some(Departure { to, segments, packets, bytes, message_bytes, tries: 0 })
     }
 
@@ -191,8 +195,8 @@ impl StreamNode {
         }
     }
 
-    /// Sends lost segments again after TCP has noticed the loss. `lost` has their number and size, and `packets` is the number of all segments
-    /// that were sent together.
+    /// Sends lost segments again after TCP has noticed the loss. `lost` has their number and size, and `packets` is
+    /// the number of all segments that were sent together.
     pub(super) fn repeat(
         &mut self,
         now: Time,
@@ -204,7 +208,7 @@ impl StreamNode {
     ) {
         let connection_id = flight.connection_id;
         let is_data = matches!(flight.content, Content::Data { .. });
-        if tries > GOODBYES_MAX && !self.ends.contains_key(&connection_id) {
+        if tries > CLOSE_TRIES_MAX && !self.ends.contains_key(&connection_id) {
             return;
         }
         let timeouts = TcpTimeouts::for_path(self.model.network.path(self.me, to));
@@ -242,7 +246,7 @@ impl StreamNode {
         let Some(end) = self.ends.get_mut(&connection_id) else { return };
         end.flow.acknowledge(total);
         end.unanswered_since = end.flow.is_waiting().then_some(now);
-        end.asks_at = end.unanswered_since.map(|since| since + SILENCE_PROBE_DELAY);
+        end.probe_at = end.unanswered_since.map(|since| since + SILENCE_PROBE_DELAY);
         self.write(now, connection_id);
     }
 }

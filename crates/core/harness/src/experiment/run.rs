@@ -77,10 +77,10 @@ impl Experiment {
             false => format!("on {}", self.variants[0].backend.name()),
         };
         let duration_max = format_duration(self.duration_max());
-        let of_clock =
+        let clock_note =
             if self.scenario.clock() == Some(Clock::Stepped) { " of the stepped clock" } else { "" };
         progress.say(&format!(
-            "{name}: {nodes} nodes {place}, at most {duration_max}{of_clock} besides booting and settling"
+            "{name}: {nodes} nodes {place}, at most {duration_max}{clock_note} besides booting and settling"
         ));
         self.warn(registry, progress);
     }
@@ -88,10 +88,10 @@ impl Experiment {
     /// The warnings of [`announce`](Self::announce).
     pub fn warn(&self, registry: &Registry, progress: &mut dyn Progress) {
         let name = &self.scenario.name;
-        if let Some(problem) = self.idle_settings(registry).filter(|_| self.scenario.epidemic.is_none()) {
+        if let Some(problem) = self.no_effect_warning(registry) {
             progress.say(&format!("{name}: {problem}"));
         }
-        if let Some(sentence) = self.long_variants() {
+        if let Some(sentence) = self.long_variants_warning() {
             progress.say(&format!("{name}: {sentence}"));
         }
         let mut scenarios = self.variants.iter().map(|variant| &variant.scenario);
@@ -101,27 +101,28 @@ impl Experiment {
             && let Some(share) = busy_share().filter(|&share| share > BUSY_BEFORE_START_SHARE)
         {
             progress.say(&format!(
-                "{name}: other programs use {} of this machine's CPU, which can make the measured times invalid. Stop them, or use --clock stepped or --on sim.",
+                "{name}: other programs use {} of this machine's CPU, which can make the measured times invalid. \
+                 Stop them, or use --clock stepped or --on sim.",
                 units::percent(share)
             ));
         }
     }
 
     /// The sentences about the variants of a comparison that take long with real nodes.
-    fn long_variants(&self) -> Option<String> {
+    fn long_variants_warning(&self) -> Option<String> {
         let mut long = Vec::new();
         let mut others = Vec::new();
         for variant in self.variants.iter().filter(|variant| variant.replication.is_some()) {
-            let is_stepped = variant.scenario.clock() == Some(Clock::Stepped);
-            match is_stepped
-                .then(|| variant.backend.wall_time(variant))
-                .filter(|duration| *duration > LONG_VARIANT)
-            {
-                Some(duration) => {
-                    let whole_minutes = Duration::from_secs(duration.as_secs() / 60 * 60);
-                    long.push(format!("{} takes about {}", variant.name, format_duration(whole_minutes)));
-                }
-                None => others.push(variant.name),
+            if variant.scenario.clock() != Some(Clock::Stepped) {
+                others.push(variant.name);
+                continue;
+            }
+            let duration = variant.backend.wall_time(variant);
+            if duration > LONG_VARIANT {
+                let whole_minutes = Duration::from_secs(duration.as_secs() / 60 * 60);
+                long.push(format!("{} takes about {}", variant.name, format_duration(whole_minutes)));
+            } else {
+                others.push(variant.name);
             }
         }
         let fewer = if others.is_empty() {
@@ -133,20 +134,23 @@ impl Experiment {
             .then(|| format!("With real nodes, {}. Simulate all with --on sim, or {fewer}.", list(&long)))
     }
 
-    /// Warns of settings that have no effect, if there are any.
-    fn idle_settings(&self, registry: &Registry) -> Option<Problem> {
+    /// The warning about settings without an effect. `None` if there are none, and for an epidemic.
+    fn no_effect_warning(&self, registry: &Registry) -> Option<Problem> {
+        if self.scenario.epidemic.is_some() {
+            return None;
+        }
         let settings = self.settings_without_effect(registry);
         (!settings.is_empty()).then_some(Problem::SettingsWithoutEffect { settings })
     }
 
     /// Puts the measured variants together, in the order of the experiment. Also returns the recorded data of each.
     pub fn result(&self, registry: &Registry, measured: Vec<MeasuredVariant>) -> (RunResult, Vec<Record>) {
-        let idle = self.idle_settings(registry).filter(|_| self.scenario.epidemic.is_none());
+        let warning = self.no_effect_warning(registry);
         let mut variants = Vec::new();
         let mut records = Vec::new();
         let mut environment = environment();
         for MeasuredVariant { mut variant, record, capabilities } in measured {
-            for problem in idle.iter().cloned() {
+            for problem in warning.iter().cloned() {
                 variant.verdict.add(problem);
             }
             add_capabilities(&mut environment, capabilities);

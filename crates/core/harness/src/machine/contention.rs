@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-/// The time between two decisions. A shorter time would judge single interruptions by other programs.
+/// The time between two decisions. With a shorter time, a single preemption could decide.
 const JUDGED_AFTER: Duration = Duration::from_millis(250);
 
 /// Threads are worth their cost if together they work at least this much longer than one thread could.

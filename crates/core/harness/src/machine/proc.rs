@@ -1,12 +1,12 @@
 //! Parsers for files in `/proc`.
 
-/// The value of a field in `/proc/vmstat`, `/proc/meminfo` or `/proc/self/status`. Lines have the form `name
-/// <number>` or `name: <number> kB`.
+/// The value of a field in `/proc/vmstat`, `/proc/meminfo` or `/proc/self/status`.
+/// Lines have the form `name <number>` or `name: <number> kB`.
 pub(super) fn field(text: &str, name: &str) -> Option<u64> {
     text.lines().find_map(|line| {
         let mut words = line.split_whitespace();
         let found = words.next()?.trim_end_matches(':') == name;
-        found.then(|| words.next()?.parse().ok()).flatten()
+        if found { words.next()?.parse().ok() } else { None }
     })
 }
 

@@ -59,13 +59,13 @@ impl Resources {
 /// allow.
 pub(super) fn memory_available_bytes() -> Option<u64> {
     let machine = read("/proc/meminfo").and_then(|meminfo| proc::field(&meminfo, "MemAvailable"));
-    let group = read("/proc/self/cgroup").and_then(|groups| group_leaves(&groups));
+    let group = read("/proc/self/cgroup").and_then(|groups| left_in_groups(&groups));
     machine.map(|kib| kib * 1_024).into_iter().chain(group).min()
 }
 
 /// The memory that the control groups of this process leave, in bytes. Limits of parent groups apply as well.
 /// The kernel can free the file cache, so that memory does not count as used.
-fn group_leaves(groups: &str) -> Option<u64> {
+fn left_in_groups(groups: &str) -> Option<u64> {
     groups
         .lines()
         .filter_map(|line| {
@@ -137,11 +137,11 @@ mod tests {
     #[test]
     fn missing_control_groups_set_no_limit() {
         let [named, root] =
-            ["0::/none/such\n4:memory:/none/such\n3:cpuset:/\n", "0::/\n4:memory:/\n"].map(group_leaves);
+            ["0::/none/such\n4:memory:/none/such\n3:cpuset:/\n", "0::/\n4:memory:/\n"].map(left_in_groups);
         // Memory use changes between the two reads.
         let apart = named.zip(root).map(|(named, root)| named.abs_diff(root));
         assert_eq!(named.is_some(), root.is_some());
         assert!(apart.is_none_or(|bytes| bytes < 1 << 30), "{named:?}, {root:?}");
-        assert_eq!(group_leaves(""), None);
+        assert_eq!(left_in_groups(""), None);
     }
 }

@@ -10,6 +10,9 @@ use super::{
     resources::memory_available_bytes,
 };
 
+/// The time for which [`busy_share`] measures.
+const BUSY_SAMPLE_TIME: Duration = Duration::from_millis(250);
+
 /// Measures the resources that a phase uses. Run only one at a time, because the start resets the peak memory
 /// of the process.
 #[derive(Debug)]
@@ -42,14 +45,15 @@ impl UsageMeter {
     }
 }
 
-/// The share of this machine's CPU that other programs use now. The measurement takes a quarter of a second. `None` if it cannot be read.
+/// The share of this machine's CPU that other programs use now.
+/// The measurement takes a quarter of a second. `None` if it cannot be read.
 pub fn busy_share() -> Option<f64> {
     let mut gauge = Gauge::start();
-    thread::sleep(Duration::from_millis(250));
+    thread::sleep(BUSY_SAMPLE_TIME);
     gauge.take_report().foreign_share
 }
 
-/// Measures the resources used between two looks. Independent of [`UsageMeter`].
+/// Measures the resources used between two reports. Independent of [`UsageMeter`].
 #[derive(Debug)]
 pub struct Gauge {
     at: Instant,
@@ -111,12 +115,12 @@ impl Reading {
         // A control group can limit CPU time while the cores are idle. So compare with the granted time as
         // well.
         let granted = usable_cores() * wall.as_secs_f64();
-        let of_granted = if granted > 0.0 { (cpu_seconds / granted).min(1.0) } else { 0.0 };
+        let granted_share = if granted > 0.0 { (cpu_seconds / granted).min(1.0) } else { 0.0 };
         MachineUsage {
             wall_seconds: wall.as_secs_f64(),
             cpu_seconds,
             nodes_cpu_seconds: None,
-            machine_busy_share: shares.map(|(busy, _)| busy.max(of_granted)),
+            machine_busy_share: shares.map(|(busy, _)| busy.max(granted_share)),
             foreign_share: shares.map(|(_, foreign)| foreign),
             swapped_in_pages: self.swapped_in.zip(now.swapped_in).map(|(then, now)| now.saturating_sub(then)),
             memory_stalled_share: stalled
@@ -155,12 +159,12 @@ mod tests {
 
     #[test]
     fn work_costs_cpu_and_no_more_than_the_cores_have() {
-        let load = UsageMeter::start();
+        let meter = UsageMeter::start();
         let mut sum = 0u64;
         for number in 0..20_000_000u64 {
             sum = black_box(sum.wrapping_add(number));
         }
-        let report = load.stop();
+        let report = meter.stop();
         // Other tests of this process run on the other cores meanwhile.
         let cores = thread::available_parallelism().map_or(1, usize::from) as f64;
         assert!(report.cpu_seconds > 0.0, "{report:?}");
@@ -170,9 +174,9 @@ mod tests {
     #[test]
     fn the_peak_is_that_of_the_phase() {
         let used = {
-            let load = UsageMeter::start();
+            let meter = UsageMeter::start();
             let block = black_box(vec![1u8; 64 << 20]);
-            let report = load.stop();
+            let report = meter.stop();
             drop(block);
             report.peak_rss_bytes
         };

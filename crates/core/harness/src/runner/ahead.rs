@@ -12,8 +12,9 @@ use crate::{
     stop::Abort,
 };
 
-/// The memory for the writes that wait in all agents, and the part of each write beside its value.
+/// Memory limit for the writes that wait in all agents.
 const WAITING_BYTES_MAX: f64 = 256e6;
+/// Memory of a waiting write, without its value.
 const BYTES_PER_WRITE: usize = 200;
 
 /// Actions leave at least this far ahead, even if that needs more memory.
@@ -27,7 +28,8 @@ const BATCH_TIME: Duration = Duration::from_secs(1);
 const REPORT_AGE_MAX: Duration = Duration::from_secs(2);
 
 impl Run<'_, '_> {
-    /// Waits for the reports of a remote cluster until `stop`. Meanwhile the actions keep leaving, so a slow agent delays no other one.
+    /// Waits for the reports of a remote cluster until `stop`.
+    /// Meanwhile the actions keep leaving, so a slow agent delays no other one.
     pub(super) fn send_ahead_until_reported(&mut self, stop: Time) -> Result<(), Abort> {
         let lead = lead(self.scenario);
         // The distance to the reports limits the queues of a connection that is too slow.

@@ -6,7 +6,7 @@ use rumormill_metrics::{CrashCost, Record, Recorder, TrafficWindow, VariantResul
 use rumormill_protocol::{NodeId, Unreported};
 use rumormill_scenario::Scenario;
 
-use super::{BootedCluster, Run, SLICE, was_interrupted};
+use super::{BootedCluster, COLLECT_INTERVAL, Run, was_interrupted};
 use crate::{
     Action, ClusterError, Phase,
     dispatch::{Dispatcher, Transition},
@@ -16,15 +16,16 @@ use crate::{
 /// The length of a window of idle traffic, in protocol periods.
 const IDLE_PERIODS: u32 = 4;
 
-/// The protocol periods after the last detection that still belong to a crash. Nodes pass on the news, and replace their dead partners.
+/// The protocol periods after the last detection that still belong to a crash.
+/// Nodes pass on the news, and replace their dead partners.
 const AFTERMATH_PERIODS: u32 = 2;
 
 /// A remote cluster reports its traffic once in this time.
 const WINDOW_MIN: Duration = Duration::from_secs(1);
 
 impl BootedCluster<'_> {
-    /// Runs the crash rounds of the scenario that was just [measured](Self::measure), and adds their detection to its result. Nodes that
-    /// report no deaths have no rounds. No measurement can follow.
+    /// Runs the crash rounds of the scenario that was just [measured](Self::measure), and adds their detection
+    /// to its result. Nodes that report no deaths have no rounds. No measurement can follow.
     pub(crate) fn measure_crashes(
         &mut self,
         scenario: &Scenario,
@@ -35,7 +36,7 @@ impl BootedCluster<'_> {
         if rounds.is_empty() || self.is_interrupted || variant.lacks(Unreported::Deaths) {
             return Ok(());
         }
-        let quiet = without_load(scenario);
+        let quiet = without_workload(scenario);
         let warm_up_at = self.warm_up_at;
         self.state.at = warm_up_at;
         let recorder = Recorder::new(&quiet, &self.state);
@@ -43,14 +44,14 @@ impl BootedCluster<'_> {
         run.ticker.begin(Phase::Crashes, run.cluster.now(), None);
         let snapshot = run.take_snapshot()?;
         run.recorder.begin_measured(snapshot);
-        // Agents measure their load only by a timetable. Their lag still shows an overload.
+        // Agents measure their usage only by a timetable. Their lag still shows an overload.
         if run.cluster.remote().is_some() {
             run.machine_usage = variant.load;
         } else {
-            run.start_load();
+            run.begin_usage();
         }
         let mut cost = CrashCost::default();
-        let is_interrupted = was_interrupted(run.pass_rounds(&rounds, &mut cost))?;
+        let is_interrupted = was_interrupted(run.run_rounds(&rounds, &mut cost))?;
         let mut ending = run.end(is_interrupted)?;
         // The age of the failure detector counts from the warm-up.
         ending.timeline.insert(0, (Phase::WarmUp, warm_up_at));
@@ -60,7 +61,7 @@ impl BootedCluster<'_> {
 }
 
 /// The scenario without writes and proposals. Its measured phase lasts until the end of the rounds.
-fn without_load(scenario: &Scenario) -> Scenario {
+fn without_workload(scenario: &Scenario) -> Scenario {
     let mut quiet = Scenario { writes: Vec::new(), stages: Vec::new(), ..scenario.clone() };
     quiet.workload.writes_per_second = 0.0;
     quiet.workload.proposals_per_second = 0.0;
@@ -70,7 +71,7 @@ fn without_load(scenario: &Scenario) -> Scenario {
 
 impl Run<'_, '_> {
     /// Runs the rounds. They end early if a node misses a crash.
-    fn pass_rounds(&mut self, rounds: &[Vec<NodeId>], cost: &mut CrashCost) -> Result<(), Abort> {
+    fn run_rounds(&mut self, rounds: &[Vec<NodeId>], cost: &mut CrashCost) -> Result<(), Abort> {
         let idle = self.idle_until(|_, window| Ok(!window.has_values()))?;
         for (index, victims) in rounds.iter().enumerate() {
             self.catch_up()?;
@@ -92,16 +93,16 @@ impl Run<'_, '_> {
         while self.cluster.now() < deadline
             && !(self.sent_transitions.is_empty() && self.recorder.are_crashes_known())
         {
-            self.advance(self.cluster.now() + SLICE)?;
+            self.advance(self.cluster.now() + COLLECT_INTERVAL)?;
         }
-        self.pass_periods(AFTERMATH_PERIODS)
+        self.advance_periods(AFTERMATH_PERIODS)
     }
 
     /// Restarts nodes, and waits until their traffic has ended and all nodes know each other again.
     fn restart(&mut self, victims: &[NodeId], idle: &TrafficWindow) -> Result<(), Abort> {
         self.catch_up()?;
         self.carry_out(victims.iter().map(|&node| self.dispatcher.restart(node)).collect())?;
-        self.pass_periods(AFTERMATH_PERIODS)?;
+        self.advance_periods(AFTERMATH_PERIODS)?;
         self.idle_until(|run, window| Ok(window.is_like(idle) && run.check_agreement()?)).map(drop)
     }
 
@@ -112,14 +113,15 @@ impl Run<'_, '_> {
     ) -> Result<TrafficWindow, Abort> {
         let deadline = self.cluster.now() + self.scenario.phases.cool_down;
         loop {
-            let window = self.traffic_during(self.cluster.nodes(), |run| run.pass_periods(IDLE_PERIODS))?;
+            let window =
+                self.traffic_during(self.cluster.nodes(), |run| run.advance_periods(IDLE_PERIODS))?;
             if is_last(self, &window)? || self.cluster.now() >= deadline {
                 return Ok(window);
             }
         }
     }
 
-    fn pass_periods(&mut self, periods: u32) -> Result<(), Abort> {
+    fn advance_periods(&mut self, periods: u32) -> Result<(), Abort> {
         self.advance(self.cluster.now() + WINDOW_MIN.max(self.scenario.node.traits.period * periods))
     }
 
@@ -134,7 +136,7 @@ impl Run<'_, '_> {
         work(self)?;
         // A large remote cluster reports less often.
         while self.cluster.look_time() == began {
-            self.advance(self.cluster.now() + SLICE)?;
+            self.advance(self.cluster.now() + COLLECT_INTERVAL)?;
         }
         let seconds = (self.cluster.look_time() - began).as_secs_f64();
         Ok(TrafficWindow::new(

@@ -60,8 +60,8 @@ pub(crate) fn initial_version(scenario: &Scenario, writer: NodeId) -> u64 {
 
 /// The number of a node's writes before a warm boot that later ones have replaced. They show only in its version.
 ///
-/// The cluster has made the writes of the scenario for `cluster.age`, and at least one per second. Each write had a random writer, so the
-/// number has a Poisson distribution.
+/// The cluster has made the writes of the scenario for `cluster.age`, and at least one per second.
+/// Each write had a random writer, so the number has a Poisson distribution.
 fn replaced_writes(scenario: &Scenario, writer: NodeId) -> u64 {
     let cluster = &scenario.cluster;
     let writers = scenario.writers.nodes();

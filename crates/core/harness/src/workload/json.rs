@@ -1,12 +1,13 @@
 //! Values that look like the records of a service registry, as JSON of an exact size.
 //!
-//! zstd shortens these values about as much as two public samples of real gossip state. Each sample was measured with zstd at level 1, in
-//! pages of 64 KiB, with one minified record on each line.
+//! zstd shortens these values about as much as two public samples of real gossip state.
+//! Each sample was measured with zstd at level 1, in pages of 64 KiB, with one minified record on each line.
 //!
-//! - zstd saves **73 %** of the 1,995 contact records of Solana's testnet, from `getClusterNodes` in June 2021. The sample is
-//!   `spec/fixtures/vcr_cassettes/get_cluster_nodes.yml` in <https://github.com/Block-Logic/solana-rpc-ruby>, at commit `c498ba26783e`.
-//! - zstd saves **84 %** of the 259 records in the address book of an Axelar node, which Tendermint's peer exchange fills. The sample is
-//!   `addrbook.json` in <https://github.com/SecorD0/Axelar>, at commit `d73fe00e80d1`.
+//! - zstd saves **73 %** of the 1,995 contact records of Solana's testnet, from `getClusterNodes` in June 2021.
+//!   The sample is `spec/fixtures/vcr_cassettes/get_cluster_nodes.yml` in
+//!   <https://github.com/Block-Logic/solana-rpc-ruby>, at commit `c498ba26783e`.
+//! - zstd saves **84 %** of the 259 records in the address book of an Axelar node, which Tendermint's peer exchange
+//!   fills. The sample is `addrbook.json` in <https://github.com/SecorD0/Axelar>, at commit `d73fe00e80d1`.
 
 use rand::RngExt;
 use rumormill_protocol::Random;
@@ -90,7 +91,8 @@ fn record(random: &mut Random, bytes: usize) -> String {
     text
 }
 
-/// Enough tags for the largest record. Constant and random tags alternate, so zstd saves about the same share wherever the text is cut.
+/// Enough tags for the largest record.
+/// Constant and random tags alternate, so zstd saves about the same share wherever the text is cut.
 fn tags(random: &mut Random, service: &str) -> String {
     let zone = pick(random, &ZONES);
     let minor = random.random_range(0..20_u8);

@@ -22,7 +22,10 @@ impl Keys {
     /// The shared key of the next write. `None` if it goes to a key of the writer.
     pub(super) fn draw_shared(&self, random: &mut Random) -> Option<Key> {
         let is_shared = self.shared_count > 0 && random.random_bool(self.to_shared);
-        is_shared.then(|| format!("{SHARED_KEY_PREFIX}h{}", random.random_range(0..self.shared_count)).into())
+        if !is_shared {
+            return None;
+        }
+        Some(format!("{SHARED_KEY_PREFIX}h{}", random.random_range(0..self.shared_count)).into())
     }
 
     /// A random key of the writer.

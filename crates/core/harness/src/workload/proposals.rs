@@ -45,7 +45,8 @@ impl Proposals {
         }
         let seconds = -(1.0 - self.random.random::<f64>()).ln() / self.per_second;
         let interval = Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX);
-        Some(at + interval).filter(|&next| next < self.end)
+        let next = at + interval;
+        if next < self.end { Some(next) } else { None }
     }
 }
 

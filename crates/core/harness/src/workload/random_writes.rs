@@ -11,9 +11,9 @@ use super::{
 };
 use crate::schedule::ScheduledStep;
 
-/// The writes of one phase, at random times. Each comes from one of the writers, and sets or deletes a random key of this node, or a shared key.
+/// The writes of one phase, at random times. Each sets or deletes a random key of its writer, or a shared key.
 ///
-/// The number of writes in each [`Slot`] is exact, so no seed has more load than another.
+/// The number of writes in each [`Slot`] is exact, so all seeds give the same number of writes.
 pub(super) struct RandomWrites {
     random: Random,
     bytes: usize,
@@ -26,7 +26,7 @@ pub(super) struct RandomWrites {
 }
 
 impl RandomWrites {
-    /// The writes of a phase that begins at `start`. Each `purpose` has other ones.
+    /// The writes of a phase that begins at `start`. `purpose` selects the stream of random numbers.
     pub(super) fn new(
         scenario: &Scenario,
         start: Time,
@@ -79,7 +79,7 @@ impl StepGenerator for RandomWrites {
         let shared = self.keys.draw_shared(&mut self.random);
         let key = shared.unwrap_or_else(|| self.keys.draw_own(&mut self.random));
         let deletes = self.deletes > 0.0 && self.random.random_bool(self.deletes);
-        let value = (!deletes).then(|| values.next(&mut self.random, self.bytes));
+        let value = if deletes { None } else { Some(values.next(&mut self.random, self.bytes)) };
         Some(ScheduledStep::Write { writer, key, value })
     }
 }

@@ -3,20 +3,20 @@ use std::time::Duration;
 use rumormill_protocol::Time;
 use rumormill_scenario::WriteStage;
 
-/// A burst takes this part of its interval, and at most [`BURST_MAX`].
+/// A burst lasts its interval divided by this number, and at most [`BURST_MAX`].
 const BURST_PARTS: u64 = 5;
 const BURST_MAX: Duration = Duration::from_secs(1);
 
-/// A time of about one second or one burst, with an exact number of writes. At constant rates below one per second, a slot is longer and has
-/// one write.
+/// A time of about one second or one burst, with an exact number of writes.
+/// At constant rates below one per second, a slot is longer and has one write.
 pub(super) struct Slot {
     pub(super) start: Time,
     pub(super) length_ns: u64,
     pub(super) writes: u64,
 }
 
-/// The slots of stages that follow each other from `start`. A ramp in the first stage begins at `rate_before`, in writes per second.
-/// Without bursts, `burst_interval` is zero.
+/// The slots of stages that follow each other from `start`. A ramp in the first stage begins at `rate_before`,
+/// in writes per second. Without bursts, `burst_interval` is zero.
 pub(super) fn slots(
     stages: Vec<WriteStage>,
     mut start: Time,

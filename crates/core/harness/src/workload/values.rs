@@ -9,7 +9,8 @@ use rumormill_scenario::{Scenario, Values};
 
 use super::{json::json, key};
 
-/// The golden ratio minus 1. Steps of this share of a circle spread most evenly (Knuth, The Art of Computer Programming 3, section 6.4).
+/// The golden ratio minus 1. Steps of this share of a circle spread most evenly
+/// (Knuth, The Art of Computer Programming 3, section 6.4).
 const GOLDEN_SHARE: f64 = 0.618_033_988_749_895;
 
 /// Makes the values of a scenario.
@@ -22,13 +23,13 @@ pub(crate) enum ValueSource<'a> {
 
 /// The values of a file in a mixed order. Each one comes once before any comes again.
 ///
-/// Neighbours in a file resemble each other, and writes would separate them. In the order of the file, the state would therefore compress
-/// worse and worse.
+/// Neighbours in a file resemble each other, and writes would separate them.
+/// In the order of the file, the state would therefore compress worse and worse.
 #[derive(Clone, Copy)]
 pub(crate) struct MixedFile<'a> {
     values: &'a [Value],
     first: u64,
-    /// It has no common divisor with the number of values.
+    /// The step between two indexes. It is coprime to the number of values.
     stride: u64,
 }
 
@@ -46,7 +47,7 @@ impl<'a> ValueSource<'a> {
         }
     }
 
-    /// The value with this number in the cluster. A file needs only the number, and the others only `random` and the size in bytes.
+    /// The value with this number in the cluster. A file uses only `number`, other sources only `random` and `bytes`.
     pub(crate) fn value(&self, number: u64, random: &mut Random, bytes: usize) -> Value {
         match self {
             Self::Random => random_value(random, bytes),
@@ -83,7 +84,8 @@ pub(crate) fn random_value(random: &mut Random, bytes: usize) -> Value {
     Arc::from(value)
 }
 
-/// The values of the writes after a boot. They continue where the initial values end, also in later measurements of the same cluster.
+/// The values of the writes after a boot.
+/// They continue where the initial values end, also in later measurements of the same cluster.
 pub(crate) struct WrittenValues<'a> {
     source: ValueSource<'a>,
     next_number: u64,

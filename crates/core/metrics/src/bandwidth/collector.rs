@@ -1,4 +1,5 @@
-//! Computes the bandwidth from the counters of the measured phase. It needs the blocks of faults and convergence, so it is no `Collector`.
+//! Computes the bandwidth from the counters of the measured phase.
+//! It needs the blocks of faults and convergence, so it is no `Collector`.
 
 use std::collections::BTreeMap;
 
@@ -33,8 +34,10 @@ pub(crate) fn finish(
     let seconds = traffic.seconds();
     bandwidth.cluster_wire_bytes_per_second =
         (seconds > 0.0).then(|| bandwidth.reported_wire_bytes as f64 / seconds);
-    let undisturbed = undisturbed_slices(traffic, faults);
-    if let Some((parts, _)) = undisturbed.as_ref().filter(|_| !faults.is_empty()) {
+    let undisturbed = undisturbed_parts(traffic, faults);
+    if let Some((parts, _)) = &undisturbed
+        && !faults.is_empty()
+    {
         let bytes: u64 = parts.iter().map(|part| part.traffic_counters.wire_bytes(scenario.network.ip)).sum();
         let node_seconds: f64 = parts.iter().map(|part| part.node_seconds).sum();
         bandwidth.undisturbed_wire_bytes_per_node_per_second = Some(bytes as f64 / node_seconds);
@@ -102,7 +105,7 @@ fn mesh_peers(traffic: &Traffic<'_>) -> Option<f64> {
 }
 
 /// The parts of the phase that no fault disturbs, and their length in seconds. `None` if they are too short.
-fn undisturbed_slices<'a>(
+fn undisturbed_parts<'a>(
     traffic: &'a Traffic<'_>,
     faults: &[FaultReport],
 ) -> Option<(Vec<&'a PartCounts>, f64)> {

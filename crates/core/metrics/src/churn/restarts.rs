@@ -1,4 +1,4 @@
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
 
 use rumormill_protocol::{NodeId, NodeSet, Time};
 
@@ -13,23 +13,8 @@ use crate::{Anomaly, AnomalyKind, CensoredHistogram, time::micros_between};
 pub(super) struct Restarts {
     /// Number of all stops.
     count: u64,
-    /// By node, its stops in the order of time.
+    /// By node, its stops in the order of time. A stop during an absence extends the previous entry.
     stops: BTreeMap<NodeId, Vec<NodeStop>>,
-}
-
-#[derive(Debug)]
-struct NodeStop {
-    at: Time,
-    /// Whether the node has started again.
-    is_up: bool,
-    /// The time at which the first live node declared it dead.
-    declared_dead: Option<Time>,
-    missing_from: Option<Time>,
-    missing_until: Option<Time>,
-    /// Live nodes that consider it dead or gone, and their number.
-    missed_by: (NodeSet, usize),
-    /// The last node that missed it.
-    last: NodeId,
 }
 
 impl Restarts {
@@ -37,7 +22,7 @@ impl Restarts {
     pub(super) fn record_stop(&mut self, at: Time, node: NodeId, declared_dead_by: &[NodeId]) {
         self.count += 1;
         let stops = self.stops.entry(node).or_default();
-        match stops.last_mut().filter(|stop| stop.missed_by.1 > 0) {
+        match stops.last_mut().filter(|stop| stop.missed_by_count > 0) {
             Some(stop) => stop.is_up = false,
             None => stops.push(NodeStop {
                 at,
@@ -45,8 +30,9 @@ impl Restarts {
                 declared_dead: None,
                 missing_from: None,
                 missing_until: None,
-                missed_by: (NodeSet::default(), 0),
-                last: node,
+                missed_by: NodeSet::default(),
+                missed_by_count: 0,
+                last_observer: node,
             }),
         }
         for &observer in declared_dead_by {
@@ -58,7 +44,7 @@ impl Restarts {
     pub(super) fn record_return(&mut self, at: Time, node: NodeId) {
         if let Some(stop) = self.latest_stop_mut(node) {
             stop.is_up = true;
-            stop.check_return(at);
+            stop.end_absence_if_over(at);
         }
     }
 
@@ -98,12 +84,22 @@ impl Restarts {
         let absences = stops.filter_map(|(node, stop)| {
             let from = stop.missing_from?;
             let until = stop.missing_until?;
-            Some((until - from, Reverse(from), node, stop.last))
+            Some(Absence { duration: until - from, from, node, last_observer: stop.last_observer })
         });
-        let (_, Reverse(from), node, last) = absences.max()?;
+        let Absence { from, node, last_observer, .. } = absences.max_by_key(|absence| {
+            (absence.duration, Reverse(absence.from), absence.node, absence.last_observer)
+        })?;
         let at_us = micros_between(start, from);
         let kind = AnomalyKind::RestartMissing;
-        Some(Anomaly { kind, at_us, node: node.0, first: last.0, nodes: 1, write: None, lasts_us: None })
+        Some(Anomaly {
+            kind,
+            at_us,
+            node: node.0,
+            first: last_observer.0,
+            nodes: 1,
+            write: None,
+            lasts_us: None,
+        })
     }
 
     fn latest_stop_mut(&mut self, node: NodeId) -> Option<&mut NodeStop> {
@@ -133,32 +129,56 @@ impl Restarts {
     }
 }
 
+/// An absence that has ended.
+struct Absence {
+    duration: Duration,
+    from: Time,
+    node: NodeId,
+    last_observer: NodeId,
+}
+
+#[derive(Debug)]
+struct NodeStop {
+    at: Time,
+    /// Whether the node has started again.
+    is_up: bool,
+    /// The time at which the first live node declared it dead.
+    declared_dead: Option<Time>,
+    missing_from: Option<Time>,
+    missing_until: Option<Time>,
+    /// Live nodes that consider the stopped node dead or gone.
+    missed_by: NodeSet,
+    /// The size of `missed_by`.
+    missed_by_count: usize,
+    /// The last observer that missed the stopped node.
+    last_observer: NodeId,
+}
+
 impl NodeStop {
     fn record_missed_by(&mut self, at: Time, observer: NodeId) {
         self.missing_from.get_or_insert(at);
         self.missing_until = None;
-        let (observers, count) = &mut self.missed_by;
-        if !observers.contains(observer) {
-            observers.insert(observer);
-            *count += 1;
+        if !self.missed_by.contains(observer) {
+            self.missed_by.insert(observer);
+            self.missed_by_count += 1;
         }
     }
 
     fn record_known_by(&mut self, at: Time, observer: NodeId) {
-        let (observers, count) = &mut self.missed_by;
-        if observers.contains(observer) {
-            observers.remove(observer);
-            *count -= 1;
-            self.last = observer;
-            self.check_return(at);
+        if self.missed_by.contains(observer) {
+            self.missed_by.remove(observer);
+            self.missed_by_count -= 1;
+            self.last_observer = observer;
+            self.end_absence_if_over(at);
         }
     }
 
     /// Ends the absence if the node is up and no observer misses it.
-    fn check_return(&mut self, at: Time) {
-        if self.is_up && self.missed_by.1 == 0 && self.missing_from.is_some() {
+    fn end_absence_if_over(&mut self, at: Time) {
+        if self.is_up && self.missed_by_count == 0 && self.missing_from.is_some() {
             self.missing_until = Some(at);
-            self.missed_by.0 = NodeSet::default();
+            // The set is already empty. Replacing it frees its memory.
+            self.missed_by = NodeSet::default();
         }
     }
 }

@@ -67,7 +67,7 @@ impl ConsensusCollector {
     /// has been up without a restart.
     fn all_settled(&self, up_since: &[Option<Time>]) -> bool {
         let mut proposed = self.slots.values().filter_map(|slot| Some((slot, slot.intended_at?)));
-        proposed.all(|(slot, intended)| slot.last(intended, up_since).is_some())
+        proposed.all(|(slot, intended)| slot.settled_at(intended, up_since).is_some())
     }
 
     /// Computes the metrics of a run that ended at `end`. `None` if nothing was proposed. `up_since` holds
@@ -84,7 +84,7 @@ impl ConsensusCollector {
                 open.entry(slot.open_reason(intended, up_since)).or_default().push(number);
             }
             for (times, at) in
-                [(&mut first, slot.first_acted_at()), (&mut all, slot.last(intended, up_since))]
+                [(&mut first, slot.first_acted_at()), (&mut all, slot.settled_at(intended, up_since))]
             {
                 match at {
                     Some(at) => times.record_observed(at - intended),
@@ -127,15 +127,15 @@ impl Slot {
     ///
     /// After a rolling restart of all nodes, the nodes that have been up since the proposal count instead. If
     /// there are none, the first node that acted is enough.
-    fn last(&self, intended: Time, up_since: &[Option<Time>]) -> Option<Time> {
+    fn settled_at(&self, intended: Time, up_since: &[Option<Time>]) -> Option<Time> {
         let start = if up_since.contains(&Some(Time::ZERO)) { Time::ZERO } else { intended };
-        let wanted = up_since.iter().filter(|since| was_up(**since, start)).count();
-        if wanted == 0 {
+        let awaited_count = up_since.iter().filter(|since| was_up(**since, start)).count();
+        if awaited_count == 0 {
             return self.first_acted_at();
         }
         let decisions = self.acted.iter().filter(|(node, _)| was_up(up_since[node.index()], start));
         let nodes: BTreeSet<NodeId> = decisions.clone().map(|(node, _)| *node).collect();
-        decisions.map(|(_, at)| *at).max().filter(|_| nodes.len() == wanted)
+        if nodes.len() == awaited_count { decisions.map(|(_, at)| *at).max() } else { None }
     }
 }
 

@@ -1,4 +1,4 @@
-use std::{cmp::Reverse, time::Duration};
+use std::{cmp::Reverse, ops::Range, time::Duration};
 
 use rumormill_protocol::{Cause, Dot, NodeId, Time};
 
@@ -19,8 +19,8 @@ const COMPLETIONS_MAX: usize = 10_000;
 
 /// Computes how fast writes reached the nodes.
 ///
-/// Latencies start at the *scheduled* time of a write. If a node never gets a write, the time until the end of the run counts as a lower
-/// bound. A write is ignored if its writer crashed and no live node has the write.
+/// Latencies start at the *scheduled* time of a write. If a node never gets a write, the time until the end of
+/// the run counts as a lower bound. A write is ignored if its writer crashed and no live node has the write.
 #[derive(Debug)]
 pub(crate) struct ConvergenceCollector {
     /// These cover the finished writes. The ground truth has the open ones.
@@ -52,8 +52,8 @@ struct SlowestWrite {
 #[derive(Clone, Debug, Default)]
 struct ClockEffects {
     negative_latencies: u64,
-    /// For writes that reached all nodes, the time from which they count, and their last arrival.
-    completions: WriteSample<(Time, Time)>,
+    /// For writes that reached all nodes, the time from the write to its last arrival.
+    completions: WriteSample<Range<Time>>,
 }
 
 impl Collector for ConvergenceCollector {
@@ -123,9 +123,9 @@ impl ConvergenceCollector {
         self.all_clock_effects(truth).negative_latencies
     }
 
-    /// For counted writes that reached all nodes, the time from which they count, and their last arrival.
-    pub(crate) fn completions(&self, truth: &GroundTruth) -> Vec<(Time, Time)> {
-        self.all_clock_effects(truth).completions.values().copied().collect()
+    /// For counted writes that reached all nodes, the time from the write to its last arrival.
+    pub(crate) fn completions(&self, truth: &GroundTruth) -> Vec<Range<Time>> {
+        self.all_clock_effects(truth).completions.values().cloned().collect()
     }
 
     fn all_clock_effects(&self, truth: &GroundTruth) -> ClockEffects {
@@ -190,7 +190,7 @@ impl ClockEffects {
         if reach.awaited().next().is_some()
             && let Some(last) = reach.completed()
         {
-            self.completions.add(reach.number(), (reach.intended_at, last.max(reach.intended_at)));
+            self.completions.add(reach.number(), reach.intended_at..last.max(reach.intended_at));
             self.completions.limit(COMPLETIONS_MAX);
         }
     }

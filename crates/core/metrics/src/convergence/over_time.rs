@@ -38,7 +38,8 @@ impl OverTime {
         Self { start: measured.start, length, parts: vec![TimeSlice::default(); PARTS] }
     }
 
-    /// Adds the write with this number, which was due at `at`. `times` has its sorted delivery times, and `awaited` is the number of live nodes.
+    /// Adds the write with this number, which was due at `at`.
+    /// `times` has its sorted delivery times, and `awaited` is the number of live nodes.
     pub(super) fn add(
         &mut self,
         number: u64,

@@ -10,10 +10,11 @@ use crate::{
     truth::{GroundTruth, Reach, Receiver},
 };
 
-/// Computes how often reads return old data in the measured phase. It adds up how long each node lacked the latest write of each writer.
+/// Computes how often reads return old data in the measured phase.
+/// It adds up how long each node lacked the latest write of each writer.
 ///
-/// A node is stale from the scheduled time of a write until it has the write. To count overlapping gaps once, each write adds only the time
-/// after the node had the previous write.
+/// A node is stale from the scheduled time of a write until it has the write.
+/// To count overlapping gaps once, each write adds only the time after the node had the previous write.
 #[derive(Clone, Debug)]
 pub(crate) struct StalenessCollector {
     measured: Range<Time>,
@@ -33,7 +34,8 @@ pub(crate) struct StalenessCollector {
 struct StaleWrite {
     dot: Dot,
     intended_at: Time,
-    /// By node number, the time at which the node got the write or went down. [`Time::ZERO`] if the write does not count for the node.
+    /// By node number, the time at which the node got the write or went down.
+    /// [`Time::ZERO`] if the write does not count for the node.
     until: Vec<Time>,
 }
 

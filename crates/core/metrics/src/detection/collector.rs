@@ -1,4 +1,4 @@
-use std::time::Duration;
+use std::{ops::Range, time::Duration};
 
 use rumormill_protocol::{Event, Status, Time};
 use rumormill_scenario::FaultKind;
@@ -23,8 +23,8 @@ const SPLIT_AFTER: Duration = Duration::from_secs(30);
 
 /// Measures how fast nodes detect crashes, and how often they are wrong.
 ///
-/// Detection times start at the crash. Only nodes that are live for the whole run count as observers of crashes. A false suspicion counts if
-/// it exists in the measured phase. A false death counts until the end of the run.
+/// Detection times start at the crash. Only nodes that are live for the whole run count as observers of crashes.
+/// A false suspicion counts if it exists in the measured phase. A false death counts until the end of the run.
 #[derive(Debug, Default)]
 pub(crate) struct DetectionCollector {
     failures: Failures,
@@ -86,8 +86,8 @@ impl Collector for DetectionCollector {
                 &mut details.standard_errors,
             )
         };
-        self.pairs.detection(zones, &mut detection);
-        self.false_deaths.detection(measured.start, end.at, &mut detection);
+        self.pairs.fill_in(zones, &mut detection);
+        self.false_deaths.fill_in(measured.start, end.at, &mut detection);
         detection
     }
 }
@@ -107,8 +107,8 @@ impl DetectionCollector {
         self.failures.first_crash_at()
     }
 
-    /// For each crash that all observers know, its time and the time of the last detection.
-    pub(crate) fn detection_times(&self, truth: &GroundTruth) -> Vec<(Time, Time)> {
+    /// For each crash that all observers know, the time from the crash to its last detection.
+    pub(crate) fn detection_times(&self, truth: &GroundTruth) -> Vec<Range<Time>> {
         self.failures.detection_times(&truth.generations.up_throughout_by_node())
     }
 
@@ -177,7 +177,7 @@ impl DetectionCollector {
     /// Checks the final view of a member that is down.
     fn check_gone_member(&mut self, Pair { observer, member }: Pair, status: Status, truth: &GroundTruth) {
         // Some protocols forget dead members after a while.
-        let has_forgotten = status == Status::Unknown && self.failures.is_known(observer, member);
+        let has_forgotten = status == Status::Unknown && self.failures.has_declared_dead(observer, member);
         if truth.generations.is_throughout(observer)
             && status != Status::Dead
             && !has_forgotten
@@ -189,7 +189,8 @@ impl DetectionCollector {
 }
 
 impl Detection {
-    /// A run that ends sooner after a fault cannot show whether the cluster recovers. Nodes that do not know of a restart yet make no mistake then.
+    /// The shortest time between a fault and the end of a run that can show whether the cluster recovers.
+    /// Within this time, it is no anomaly if an observer does not know of a restart.
     pub const RECOVERY_WAIT_MIN: Duration = Duration::from_secs(5);
 
     /// Adds the longest times in which nodes noticed these faults and recovered from them.

@@ -46,8 +46,8 @@ impl TrafficWindow {
         self.nodes * self.seconds / (other.nodes * other.seconds)
     }
 
-    /// The bytes beyond those of an idle cluster. Exchanges with dead nodes fall out, which would hide the cost of a crash. So the idle
-    /// traffic counts for each exchanged byte, if it consists mostly of exchanges.
+    /// The bytes beyond those of an idle cluster. Nodes exchange no state with dead nodes, and this saving would hide
+    /// the cost of a crash. So idle traffic that consists mostly of exchanges is scaled by exchanged bytes, not by time.
     fn added_bytes(&self, idle: &Self) -> f64 {
         let ratio = if 2 * idle.exchange_bytes > idle.message_bytes {
             self.exchange_bytes as f64 / idle.exchange_bytes as f64

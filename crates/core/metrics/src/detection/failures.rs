@@ -1,4 +1,4 @@
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Range};
 
 use rumormill_protocol::{NodeId, Time};
 
@@ -22,42 +22,44 @@ struct Crash {
     at: Time,
     suspected_at: Option<Time>,
     /// By observer number, the time at which it first declared the node dead. [`NEVER`] if it did not.
-    dead: Vec<Time>,
-    /// Whether an observer did not consider it dead at the end.
+    declared_dead_at: Vec<Time>,
+    /// Whether an observer did not consider the crashed node dead at the end.
     is_missed: bool,
 }
 
 impl Failures {
     pub(super) fn record_crash(&mut self, node: NodeId, at: Time) {
-        let crash = Crash { at, suspected_at: None, dead: Vec::new(), is_missed: false };
+        let crash = Crash { at, suspected_at: None, declared_dead_at: Vec::new(), is_missed: false };
         self.crashes.entry(node).or_insert(crash);
     }
 
-    pub(super) fn record_suspicion(&mut self, at: Time, victim: NodeId) {
-        if let Some(crash) = self.crashes.get_mut(&victim) {
+    pub(super) fn record_suspicion(&mut self, at: Time, member: NodeId) {
+        if let Some(crash) = self.crashes.get_mut(&member) {
             crash.suspected_at = Some(crash.suspected_at.map_or(at, |first| first.min(at)));
         }
     }
 
-    pub(super) fn record_declared_dead(&mut self, at: Time, observer: NodeId, victim: NodeId) {
-        if let Some(crash) = self.crashes.get_mut(&victim) {
-            if crash.dead.len() <= observer.index() {
-                crash.dead.resize(observer.index() + 1, NEVER);
+    pub(super) fn record_declared_dead(&mut self, at: Time, observer: NodeId, member: NodeId) {
+        if let Some(crash) = self.crashes.get_mut(&member) {
+            if crash.declared_dead_at.len() <= observer.index() {
+                crash.declared_dead_at.resize(observer.index() + 1, NEVER);
             }
-            let first = &mut crash.dead[observer.index()];
+            let first = &mut crash.declared_dead_at[observer.index()];
             *first = at.min(*first);
         }
     }
 
     /// Whether an observer has declared this node dead.
-    pub(super) fn is_known(&self, observer: NodeId, victim: NodeId) -> bool {
-        let dead = self.crashes.get(&victim).and_then(|crash| crash.dead.get(observer.index()));
-        dead.is_some_and(|&at| at != NEVER)
+    pub(super) fn has_declared_dead(&self, observer: NodeId, member: NodeId) -> bool {
+        let declared_dead_at =
+            self.crashes.get(&member).and_then(|crash| crash.declared_dead_at.get(observer.index()));
+        declared_dead_at.is_some_and(|&at| at != NEVER)
     }
 
-    /// An observer does not consider this node dead at the end. Returns when the node failed. Ignored if it did not fail.
-    pub(super) fn mark_missed(&mut self, victim: NodeId) -> Option<Time> {
-        let crash = self.crashes.get_mut(&victim)?;
+    /// Marks a crash as missed, because an observer does not consider the node dead at the end.
+    /// Returns the time of the crash, or `None` if the node did not crash.
+    pub(super) fn mark_missed(&mut self, member: NodeId) -> Option<Time> {
+        let crash = self.crashes.get_mut(&member)?;
         crash.is_missed = true;
         Some(crash.at)
     }
@@ -69,15 +71,16 @@ impl Failures {
 
     /// Whether all observers have declared all failed nodes dead.
     pub(super) fn is_settled(&self, live: &[bool]) -> bool {
-        let nodes = live.iter().filter(|&&live| live).count();
-        self.crashes.values().all(|crash| crash.observers(live).count() == nodes)
+        let observer_count = live.iter().filter(|&&live| live).count();
+        self.crashes.values().all(|crash| crash.declaration_times(live).count() == observer_count)
     }
 
-    /// For each failure that all observers know, its time and the time of the last detection.
-    pub(super) fn detection_times(&self, live: &[bool]) -> Vec<(Time, Time)> {
-        let nodes = live.iter().filter(|&&live| live).count();
-        let known = self.crashes.values().filter(|crash| crash.observers(live).count() == nodes);
-        known.filter_map(|crash| Some((crash.at, crash.observers(live).max()?))).collect()
+    /// For each failure that all observers know, the time from the crash to its last detection.
+    pub(super) fn detection_times(&self, live: &[bool]) -> Vec<Range<Time>> {
+        let observer_count = live.iter().filter(|&&live| live).count();
+        let known =
+            self.crashes.values().filter(|crash| crash.declaration_times(live).count() == observer_count);
+        known.filter_map(|crash| Some(crash.at..crash.declaration_times(live).max()?)).collect()
     }
 
     /// The time of the first failure.
@@ -88,10 +91,19 @@ impl Failures {
     /// The detection times by zone, for a run that ended at `end`.
     pub(super) fn by_zone(&self, end: Time, live: &[bool], zones: &ZoneMap) -> ZoneTimes {
         let mut times = ZoneTimes::new(zones);
-        for (&victim, crash) in self.crashes.iter().filter(|_| !zones.names().is_empty()) {
+        if zones.names().is_empty() {
+            return times;
+        }
+        for (&member, crash) in &self.crashes {
             for (observer, _) in (0..).zip(live).filter(|(_, live)| **live) {
-                let dead = crash.dead.get(observer as usize).filter(|&&at| at != NEVER);
-                times.add(victim, NodeId(observer), dead.map(|&at| at - crash.at), end - crash.at);
+                let declared_dead_at =
+                    crash.declared_dead_at.get(observer as usize).filter(|&&at| at != NEVER);
+                times.add(
+                    member,
+                    NodeId(observer),
+                    declared_dead_at.map(|&at| at - crash.at),
+                    end - crash.at,
+                );
             }
         }
         times
@@ -106,57 +118,67 @@ impl Failures {
         histograms: &mut Histograms,
         errors: &mut BTreeMap<String, f64>,
     ) -> Detection {
-        let nodes = live.iter().filter(|&&live| live).count();
+        let observer_count = live.iter().filter(|&&live| live).count();
         let mut first_suspect = CensoredHistogram::default();
         let mut first_dead = CensoredHistogram::default();
         let mut half_dead = CensoredHistogram::default();
         let mut most_dead = CensoredHistogram::default();
         let mut all_dead = CensoredHistogram::default();
         let mut pairs = CensoredHistogram::default();
-        let mut each = Vec::new();
+        let mut times_by_failure = Vec::new();
+
         for (node, crash) in &self.crashes {
             let waited = end - crash.at;
-            let dead = crash.dead.iter().min().filter(|&&at| at != NEVER);
+            let first_dead_at = crash.declared_dead_at.iter().min().filter(|&&at| at != NEVER);
             match crash.suspected_at {
                 Some(at) => first_suspect.record_observed(at - crash.at),
-                None if dead.is_none() && nodes > 0 => first_suspect.record_censored(waited),
+                None if first_dead_at.is_none() && observer_count > 0 => {
+                    first_suspect.record_censored(waited);
+                }
                 // Some detectors declare nodes dead without suspecting them first.
                 None => {}
             }
-            match dead {
+            match first_dead_at {
                 Some(&at) => first_dead.record_observed(at - crash.at),
-                None if nodes > 0 => first_dead.record_censored(waited),
+                None if observer_count > 0 => first_dead.record_censored(waited),
                 None => {}
             }
-            let mut declared: Vec<Time> = crash.observers(live).collect();
-            declared.sort_unstable();
-            for &at in &declared {
+
+            let mut declarations: Vec<Time> = crash.declaration_times(live).collect();
+            declarations.sort_unstable();
+            for &at in &declarations {
                 pairs.record_observed(at - crash.at);
             }
-            for _ in declared.len()..nodes {
+            for _ in declarations.len()..observer_count {
                 pairs.record_censored(waited);
             }
             for (times, percent) in [(&mut half_dead, 50), (&mut most_dead, 99)] {
-                match (nodes * percent).div_ceil(100).checked_sub(1).map(|last| declared.get(last)) {
-                    Some(Some(&at)) => times.record_observed(at - crash.at),
-                    Some(None) => times.record_censored(waited),
-                    None => {}
+                let quorum = (observer_count * percent).div_ceil(100);
+                if quorum == 0 {
+                    continue;
+                }
+                match declarations.get(quorum - 1) {
+                    Some(&at) => times.record_observed(at - crash.at),
+                    None => times.record_censored(waited),
                 }
             }
+
             // A node that considers the dead one alive again has not noticed the failure.
-            let known_to_all = declared.last().filter(|_| declared.len() == nodes && !crash.is_missed);
-            match known_to_all {
+            let is_known_to_all = declarations.len() == observer_count && !crash.is_missed;
+            let all_dead_at = if is_known_to_all { declarations.last() } else { None };
+            match all_dead_at {
                 Some(&at) => all_dead.record_observed(at - crash.at),
-                None if nodes > 0 => all_dead.record_censored(waited),
+                None if observer_count > 0 => all_dead.record_censored(waited),
                 None => {}
             }
-            each.push(FailureTimes {
+            times_by_failure.push(FailureTimes {
                 node: node.0,
                 first_suspect_us: crash.suspected_at.map(|at| micros(at - crash.at)),
-                first_dead_us: dead.map(|&at| micros(at - crash.at)),
-                all_dead_us: known_to_all.map(|&at| micros(at - crash.at)),
+                first_dead_us: first_dead_at.map(|&at| micros(at - crash.at)),
+                all_dead_us: all_dead_at.map(|&at| micros(at - crash.at)),
             });
         }
+
         let failures = self.count();
         errors.extend(time_errors(PAIRS, &pairs.at_least(), failures));
         for (row, times) in
@@ -174,15 +196,15 @@ impl Failures {
             all_dead_us: histograms.keep(ALL_DEAD, all_dead),
             pairs_us: histograms.keep(PAIRS, pairs),
             undetected: self.crashes.values().filter(|crash| crash.is_missed).count() as u64,
-            each: if failures < FEW_FAILURES { each } else { Vec::new() },
+            each: if failures < FEW_FAILURES { times_by_failure } else { Vec::new() },
             ..Detection::default()
         }
     }
 }
 
 impl Crash {
-    /// The times at which live nodes declared it dead.
-    fn observers(&self, live: &[bool]) -> impl Iterator<Item = Time> {
-        self.dead.iter().zip(live).filter(|&(&at, &live)| live && at != NEVER).map(|(&at, _)| at)
+    /// The times at which live observers declared the crashed node dead.
+    fn declaration_times(&self, live: &[bool]) -> impl Iterator<Item = Time> {
+        self.declared_dead_at.iter().zip(live).filter(|&(&at, &live)| live && at != NEVER).map(|(&at, _)| at)
     }
 }

@@ -71,7 +71,7 @@ impl FalseDeathPairs {
     }
 
     /// Fills in the metrics about members without faults, and the pairs of each zone.
-    pub(super) fn detection(&self, zones: &ZoneMap, detection: &mut Detection) {
+    pub(super) fn fill_in(&self, zones: &ZoneMap, detection: &mut Detection) {
         detection.false_deaths_of_healthy = self.of_healthy;
         detection.false_deaths_of_healthy_at_healthy = self.of_healthy_at_healthy;
         for &(observer, member) in self.pairs.keys() {

@@ -8,8 +8,8 @@ use rumormill_protocol::{NodeId, Time};
 use super::{DeathsInReach, Detection};
 use crate::{time::micros, truth::Pair};
 
-/// Live members that observers in reach considered dead. They count until the end of the run, because an observer can declare a member
-/// dead minutes after the fault that made it suspicious.
+/// Live members that observers in reach considered dead. They count until the end of the run,
+/// because an observer can declare a member dead minutes after the fault that made it suspicious.
 #[derive(Debug, Default)]
 pub(super) struct FalseDeaths {
     declared: BTreeMap<NodeId, Member>,
@@ -80,7 +80,7 @@ impl FalseDeaths {
     }
 
     /// Fills in the metrics of a run that ended at `end`, and whose measured phase began at `start`.
-    pub(super) fn detection(&self, start: Time, end: Time, detection: &mut Detection) {
+    pub(super) fn fill_in(&self, start: Time, end: Time, detection: &mut Detection) {
         let declared = self.declared.iter().map(|(member, record)| (member, record.observers_max));
         let mut observers: BTreeMap<_, _> =
             self.at_end.iter().map(|(member, count)| (member, *count)).collect();
@@ -121,5 +121,5 @@ impl FalseDeaths {
 /// The number of the fault that has hit all these members. `None` if they differ.
 fn common_fault(members: &[&Member]) -> Option<usize> {
     let first = members.first()?.hit_by;
-    first.filter(|_| members.iter().all(|member| member.hit_by == first))
+    if members.iter().all(|member| member.hit_by == first) { first } else { None }
 }

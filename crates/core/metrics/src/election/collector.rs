@@ -40,7 +40,7 @@ pub(crate) struct ElectionCollector {
     agreed_ended: bool,
     broken_at: Option<Time>,
     agreements: Histogram,
-    last: Time,
+    accumulated_until: Time,
     time_without_leader: Duration,
     /// The time at which a node first led after the start.
     first_led: Option<Time>,
@@ -96,7 +96,7 @@ impl ElectionCollector {
             agreed_ended: false,
             broken_at: None,
             agreements: Histogram::default(),
-            last: Time::ZERO,
+            accumulated_until: Time::ZERO,
             time_without_leader: Duration::ZERO,
             first_led: None,
             first_several: None,
@@ -107,28 +107,28 @@ impl ElectionCollector {
     /// A live node now follows this leader, or none.
     fn follow(&mut self, at: Time, node: NodeId, term: Option<Term>) {
         self.accumulate_until(at);
-        self.set(node, term);
-        self.compare(at);
+        self.set_leader(node, term);
+        self.update_agreement(at);
     }
 
     /// A node went down.
     fn record_down(&mut self, at: Time, node: NodeId) {
         self.accumulate_until(at);
-        self.set(node, None);
+        self.set_leader(node, None);
         self.paused.remove(&node);
         self.fresh_nodes.remove(&node);
         self.agreed_ended |= self.agreed_term.is_some_and(|(leader, _)| leader == node);
         self.live -= 1;
-        self.compare(at);
+        self.update_agreement(at);
     }
 
     /// A node restarts, or joins late.
     fn record_up(&mut self, at: Time, node: NodeId) {
         self.accumulate_until(at);
-        self.set(node, None);
+        self.set_leader(node, None);
         self.fresh_nodes.insert(node);
         self.live += 1;
-        self.compare(at);
+        self.update_agreement(at);
     }
 
     /// A pause of a node begins.
@@ -172,7 +172,7 @@ impl ElectionCollector {
         }
     }
 
-    fn set(&mut self, node: NodeId, term: Option<Term>) {
+    fn set_leader(&mut self, node: NodeId, term: Option<Term>) {
         if let Some(before) = self.leader_by_node[node.index()].take()
             && let Some(count) = self.followers.get_mut(&before)
         {
@@ -194,9 +194,9 @@ impl ElectionCollector {
 
     /// Adds the time since the last event to the totals.
     fn accumulate_until(&mut self, now: Time) {
-        let from = self.last.max(self.start);
+        let from = self.accumulated_until.max(self.start);
         let passed = now.since(from);
-        self.last = self.last.max(now);
+        self.accumulated_until = self.accumulated_until.max(now);
         let leading = self.acting_leaders.difference(&self.paused).count();
         if leading > 0 && passed > Duration::ZERO {
             self.first_led.get_or_insert(from);
@@ -214,7 +214,7 @@ impl ElectionCollector {
     }
 
     /// Checks whether all nodes now follow the same leader.
-    fn compare(&mut self, now: Time) {
+    fn update_agreement(&mut self, now: Time) {
         let voters = self.live - self.fresh_nodes.len();
         let mut leaders = self.acting_leaders.iter().filter_map(|leader| self.leader_by_node[leader.index()]);
         match leaders.find(|term| self.followers.get(term) == Some(&voters)) {
@@ -226,7 +226,10 @@ impl ElectionCollector {
                 let has_ended = std::mem::take(&mut self.agreed_ended);
                 let changed =
                     self.agreed_term.replace(term).is_some_and(|before| has_ended || before != term);
-                if let Some(broken_at) = broken_at.filter(|_| changed && now >= self.start) {
+                if let Some(broken_at) = broken_at
+                    && changed
+                    && now >= self.start
+                {
                     self.agreements.record(now - broken_at);
                 }
             }

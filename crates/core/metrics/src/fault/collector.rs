@@ -20,7 +20,7 @@ const NOTICED_SHARES: [f64; 3] = [0.5, 0.99, 1.0];
 #[derive(Debug)]
 pub(crate) struct RecoveryCollector {
     /// By the number of the fault.
-    all: Vec<Recovery>,
+    recoveries: Vec<Recovery>,
     /// Numbers of faults that have ended, but whose effects remain.
     healing: Vec<usize>,
     /// Whether there are false alarms about live nodes, and whether live nodes are considered dead.
@@ -81,12 +81,12 @@ impl Collector for RecoveryCollector {
         match *observation {
             Observation::FaultBegan(number) => self.begin(at, number, truth),
             Observation::FaultEnded(number) => {
-                self.all[number].awaited_nodes = truth.generations.not_known_again();
+                self.recoveries[number].awaited_nodes = truth.generations.not_known_again();
                 self.healing.push(number);
             }
             Observation::WronglyDeclaredDead(pair) => self.record_false_death(at, pair, truth),
             Observation::WriteFinished(reach) => {
-                for (fault, recovery) in truth.faults.all().iter().zip(&mut self.all) {
+                for (fault, recovery) in truth.faults.all().iter().zip(&mut self.recoveries) {
                     if fault.planned.lasts.is_some() {
                         recovery.agreement.add(reach, fault);
                     }
@@ -99,14 +99,14 @@ impl Collector for RecoveryCollector {
     /// Whether all temporary faults that began have ended and healed.
     fn is_settled(&self, truth: &GroundTruth) -> bool {
         truth.has_partial_views
-            || truth.faults.all().iter().zip(&self.all).all(|(fault, recovery)| {
+            || truth.faults.all().iter().zip(&self.recoveries).all(|(fault, recovery)| {
                 let heals = fault.planned.lasts.is_some() || fault.planned.kind == FaultKind::JoinStorm;
                 recovery.healed_at.is_some() || fault.began_at.is_none() || !heals
             })
     }
 
     fn finish(&self, end: &End<'_>, _: &mut Details) -> Vec<FaultReport> {
-        let faults = end.truth.faults.all().iter().zip(&self.all);
+        let faults = end.truth.faults.all().iter().zip(&self.recoveries);
         faults.filter_map(|(fault, recovery)| self.report(fault, recovery, end.truth)).collect()
     }
 }
@@ -114,7 +114,7 @@ impl Collector for RecoveryCollector {
 impl RecoveryCollector {
     pub(crate) fn new(truth: &GroundTruth) -> Self {
         Self {
-            all: vec![Recovery::default(); truth.faults.all().len()],
+            recoveries: vec![Recovery::default(); truth.faults.all().len()],
             healing: Vec::new(),
             has_alarms: false,
             has_false_deaths: false,
@@ -124,7 +124,7 @@ impl RecoveryCollector {
 
     fn begin(&mut self, at: Time, number: usize, truth: &GroundTruth) {
         let planned = &truth.faults.all()[number].planned;
-        let recovery = &mut self.all[number];
+        let recovery = &mut self.recoveries[number];
         recovery.live = planned.nodes.iter().filter(|node| truth.generations.is_up(**node, at)).count();
         // A join storm ends when it begins. Only its effects must heal.
         if planned.kind == FaultKind::JoinStorm {
@@ -133,31 +133,31 @@ impl RecoveryCollector {
         }
     }
 
-    /// Checks which faults have healed. The recorder calls this after all observations of an event or an action, because the truth is
-    /// incomplete between them.
+    /// Checks which faults have healed. The recorder calls this after all observations of an event or an action,
+    /// because the truth is incomplete between them.
     pub(crate) fn update_healed(&mut self, at: Time, truth: &GroundTruth) {
         let deaths = truth.false_deaths.held_pairs();
-        let wrong = truth.false_suspicions.held_pairs() + deaths;
+        let wrong_views = truth.false_suspicions.held_pairs() + deaths;
         let up = truth.generations.count_up();
         let pairs = (up * up.saturating_sub(1)) as f64;
         for (since, share) in self.mostly_right.iter_mut().zip(WRONG_VIEW_SHARES) {
-            *since = (wrong as f64 <= share * pairs).then(|| since.unwrap_or(at));
+            *since = if wrong_views as f64 <= share * pairs { Some(since.unwrap_or(at)) } else { None };
         }
-        let had_alarms = std::mem::replace(&mut self.has_alarms, wrong > 0);
-        if wrong > 0 && !had_alarms {
+        let had_alarms = std::mem::replace(&mut self.has_alarms, wrong_views > 0);
+        if wrong_views > 0 && !had_alarms {
             self.reopen_recent_faults(at, truth);
         }
         let had_false_deaths = std::mem::replace(&mut self.has_false_deaths, deaths > 0);
         if had_false_deaths || deaths > 0 {
             for &number in &self.healing {
-                self.all[number].last_false_death = Some(at);
+                self.recoveries[number].last_false_death = Some(at);
             }
         }
-        if wrong > 0 {
+        if wrong_views > 0 {
             return;
         }
         self.healing.retain(|&number| {
-            let recovery = &mut self.all[number];
+            let recovery = &mut self.recoveries[number];
             while let Some(&node) = recovery.awaited_nodes.last()
                 && is_integrated(truth.faults.all()[number].planned.kind, node, truth)
             {
@@ -174,7 +174,7 @@ impl RecoveryCollector {
 
     /// An observer declares a live member dead.
     fn record_false_death(&mut self, at: Time, Pair { observer, member }: Pair, truth: &GroundTruth) {
-        for (fault, recovery) in truth.faults.all().iter().zip(&mut self.all) {
+        for (fault, recovery) in truth.faults.all().iter().zip(&mut self.recoveries) {
             let planned = &fault.planned;
             let divides_all = planned.kind == FaultKind::Partition && planned.apart.is_none();
             if !fault.is_active() || !divides_all || !planned.separates(observer, member) {
@@ -197,7 +197,7 @@ impl RecoveryCollector {
     /// False alarms begin. Faults that ended shortly before have not healed yet.
     fn reopen_recent_faults(&mut self, at: Time, truth: &GroundTruth) {
         for number in truth.faults.recently_ended(at) {
-            if self.all[number].healed_at.take().is_some() {
+            if self.recoveries[number].healed_at.take().is_some() {
                 self.healing.push(number);
             }
         }
@@ -208,28 +208,32 @@ impl RecoveryCollector {
         let began = fault.began_at?;
         let planned = &fault.planned;
         // The nodes get a new key one after the other. The cluster recovers after the last one.
-        let goes_on =
+        let rekey_continues =
             planned.kind == FaultKind::Rekey
                 && truth.faults.all().iter().any(|next| {
                     next.planned.kind == FaultKind::Rekey && Some(next.planned.at) == planned.end()
                 });
-        let ended = fault.ended_at.filter(|_| !goes_on);
+        let ended = if rekey_continues { None } else { fault.ended_at };
         let noticed_us = recovery.noticed_at.map(|at| at.map(|at| micros(at - began)));
         let mostly_healed =
             if recovery.healed_at.is_some() { recovery.mostly_healed } else { self.mostly_right };
         let mostly_healed_us = mostly_healed.map(|since| {
-            let ended = ended.filter(|_| fault.disturbs())?;
+            if !fault.disturbs() {
+                return None;
+            }
+            let ended = ended?;
             Some(micros(since?.max(ended) - ended))
         });
         // The time since which the cluster can recover.
         let over = if planned.kind == FaultKind::JoinStorm { fault.began_at } else { ended };
         let healed_us = over.zip(recovery.healed_at).map(|(over, healed)| micros(healed - over));
-        let no_false_death_us = match fault.disturbs() {
-            true => ended
-                .filter(|_| !self.has_false_deaths)
-                .map(|ended| recovery.last_false_death.map_or(0, |last| micros(last - ended))),
+        let no_false_death_us = if !fault.disturbs() {
             // A restarted node counts as dead until the others know its new generation.
-            false => healed_us,
+            healed_us
+        } else if self.has_false_deaths {
+            None
+        } else {
+            ended.map(|ended| recovery.last_false_death.map_or(0, |last| micros(last - ended)))
         };
         Some(FaultReport {
             kind: planned.kind,

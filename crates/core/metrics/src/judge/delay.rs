@@ -20,14 +20,16 @@ pub(super) fn machine_delay_us(variant: &VariantResult, stalls: &[StallEffect]) 
     stalls.iter().map(|stall| stall.p99_us.saturating_sub(stall.without_us)).fold(by_lag_us, u64::max)
 }
 
-/// Whether this delay spoils a time that users compare. The lag covers only the measured phase, so it says nothing about the boot.
+/// Whether this delay spoils a time that users compare.
+/// The lag covers only the measured phase, so it says nothing about the boot.
 pub(super) fn spoils_a_time(variant: &VariantResult, delay_us: u64) -> bool {
     let mut compared =
         metrics().iter().filter(|metric| metric.level >= Level::Subject && metric.family != Family::Boot);
     compared.any(|metric| metric.value(variant).is_some_and(|value| metric.is_delayed(value, delay_us)))
 }
 
-/// Names the error of the clocks, if a time that users compare is shorter. An error that a busy machine may have too is only a warning.
+/// Reports the uncertainty of the clocks if it exceeds a time that users compare.
+/// Up to [`EXPLAINED_US`] it is only a warning, because a busy machine can cause the same error.
 pub(super) fn judge_clocks(verdict: &mut Verdict, variant: &VariantResult, uncertainty_us: u64) {
     if metrics().iter().any(|metric| metric.level >= Level::Subject && variant.is_within_clock_error(metric))
     {

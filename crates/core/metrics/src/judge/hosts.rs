@@ -11,7 +11,7 @@ use super::{
 use crate::{AgentResult, Direction, FleetResult, LostPackets, Problem, Severity, VariantResult, Verdict};
 
 /// The probability that chance makes a network at its limit of loss look worse, for all hosts together.
-const FALSE_ALARMS: f64 = 0.001;
+const FALSE_ALARM_PROBABILITY: f64 = 0.001;
 
 /// A host is named if it loses this many times the share of the others.
 const OUTLIER_FACTOR: f64 = 1.5;
@@ -32,7 +32,7 @@ pub(super) fn worst_problems(fleet: &FleetResult, rule: MachineRule) -> Vec<Prob
     let mut affected = Vec::new();
     for agent in &fleet.agents {
         let problems =
-            rule(Machine { nodes: agent.nodes, lag_p99_us: agent.scheduler_lag_us.p99, load: &agent.load });
+            rule(Machine { nodes: agent.nodes, lag_p99_us: agent.scheduler_lag_us.p99, usage: &agent.load });
         if let Some(status) = problems.iter().map(|problem| problem.severity().status()).max() {
             affected.push((status, agent, problems));
         }
@@ -79,7 +79,8 @@ fn late_us(agent: &AgentResult) -> u64 {
     agent.actions_late_us.p99.max(agent.faults_late_us_max)
 }
 
-/// Tests the loss of the whole network and of each host against the allowed share. Names a host only if it loses more than the others.
+/// Tests the loss of the whole network and of each host against the allowed share.
+/// Names a host only if it loses more than the others.
 pub(super) fn judge_loss(verdict: &mut Verdict, fleet: &FleetResult, allowed_share: f64) {
     let Some(total) = FleetResult::total_loss(&fleet.agents).filter(|total| total.lost > 0) else { return };
     let mut paths = Vec::new();
@@ -90,7 +91,7 @@ pub(super) fn judge_loss(verdict: &mut Verdict, fleet: &FleetResult, allowed_sha
         }
     }
     // Each test gets an equal part of the false alarms (Bonferroni).
-    let level = FALSE_ALARMS / (paths.len() + 1) as f64;
+    let level = FALSE_ALARM_PROBABILITY / (paths.len() + 1) as f64;
     let exceeds = |packets: LostPackets, share: f64| {
         packets.lost > 0
             && Binomial::new(share, packets.sent).is_ok_and(|losses| losses.sf(packets.lost - 1) < level)

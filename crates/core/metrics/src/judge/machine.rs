@@ -43,7 +43,7 @@ pub(super) struct Machine<'a> {
     /// The number of its nodes.
     pub(super) nodes: u64,
     pub(super) lag_p99_us: u64,
-    pub(super) load: &'a MachineUsage,
+    pub(super) usage: &'a MachineUsage,
 }
 
 /// A rule that finds the problems of one machine.
@@ -55,9 +55,9 @@ pub(super) fn judge(
     real_time: &RealTime,
     conditions: &Conditions,
 ) {
-    let load = &variant.load;
-    let machine = Machine { nodes: variant.nodes, lag_p99_us: variant.scheduler_lag_us.p99, load };
-    let fleet = variant.fleet.as_ref().filter(|_| real_time.has_hosts);
+    let usage = &variant.load;
+    let machine = Machine { nodes: variant.nodes, lag_p99_us: variant.scheduler_lag_us.p99, usage };
+    let fleet = if real_time.has_hosts { variant.fleet.as_ref() } else { None };
     let apply = |verdict: &mut Verdict, rule: MachineRule| {
         for problem in fleet.map_or_else(|| rule(machine), |fleet| hosts::worst_problems(fleet, rule)) {
             verdict.add(problem);
@@ -81,14 +81,14 @@ pub(super) fn judge(
     if let Some(stall) = real_time.boot_stall {
         verdict.add(Problem::BootStall(stall));
     }
-    // A run that was interrupted before the measured phase has no load report.
-    if variant.measured_seconds > 0.0 || load.machine_busy_share.is_some() {
+    // A run that was interrupted before the measured phase has no usage report.
+    if variant.measured_seconds > 0.0 || usage.machine_busy_share.is_some() {
         apply(verdict, if real_time.has_programs { cpu_of_programs } else { cpu });
     }
     apply(verdict, throttling);
     apply(verdict, memory);
-    let fits = fitting_by_cpu(variant.nodes, load).filter(|_| fleet.is_none());
-    packets(verdict, variant, conditions, fits);
+    let fitting_nodes = if fleet.is_none() { fitting_by_cpu(variant.nodes, usage) } else { None };
+    packets(verdict, variant, conditions, fitting_nodes);
     // This lag alone only causes a warning. But a run that is saturated for another reason must not vouch for its bytes.
     if machine.lag_p99_us > LAG_OF_BYTES_US {
         verdict.only_times = false;
@@ -123,23 +123,23 @@ fn cpu_of_programs(machine: Machine<'_>) -> Vec<Problem> {
 }
 
 fn busy_cores(machine: Machine<'_>, if_full: Severity) -> Vec<Problem> {
-    let load = machine.load;
-    let Some(busy) = load.machine_busy_share else { return vec![Problem::UnknownLoad] };
+    let usage = machine.usage;
+    let Some(busy) = usage.machine_busy_share else { return vec![Problem::UnknownLoad] };
     let mut problems = Vec::new();
     if busy > BUSY_WARNING_SHARE {
         let severity = if busy > BUSY_SATURATED_SHARE { if_full } else { Severity::Warning };
         problems.push(Problem::BusyCores { severity, share: busy, relief: relief(machine) });
     }
     // The advice above can already name the other programs.
-    let is_named = busy > BUSY_WARNING_SHARE && mostly_foreign(load).is_some();
-    if let Some(share) = load.foreign_share.filter(|&share| share > FOREIGN_WARNING_SHARE && !is_named) {
+    let is_named = busy > BUSY_WARNING_SHARE && mostly_foreign(usage).is_some();
+    if let Some(share) = usage.foreign_share.filter(|&share| share > FOREIGN_WARNING_SHARE && !is_named) {
         problems.push(Problem::OtherPrograms { share });
     }
     problems
 }
 
 fn throttling(machine: Machine<'_>) -> Vec<Problem> {
-    let Some(quota) = machine.load.cpu_quota.filter(|quota| quota.throttled_share > THROTTLED_WARNING_SHARE)
+    let Some(quota) = machine.usage.cpu_quota.filter(|quota| quota.throttled_share > THROTTLED_WARNING_SHARE)
     else {
         return Vec::new();
     };
@@ -148,18 +148,18 @@ fn throttling(machine: Machine<'_>) -> Vec<Problem> {
     vec![Problem::Throttled { severity, quota }]
 }
 
-fn memory(Machine { nodes, load, .. }: Machine<'_>) -> Vec<Problem> {
+fn memory(Machine { nodes, usage, .. }: Machine<'_>) -> Vec<Problem> {
     let mut problems = Vec::new();
-    let fitting_nodes = fitting_by_memory(nodes, load);
-    if let Some(pages) = load.swapped_in_pages.filter(|&pages| pages > 0) {
+    let fitting_nodes = fitting_by_memory(nodes, usage);
+    if let Some(pages) = usage.swapped_in_pages.filter(|&pages| pages > 0) {
         problems.push(Problem::Swap { pages, fitting_nodes });
     }
-    if let Some(share) = load.memory_stalled_share.filter(|&share| share > STALLED_WARNING_SHARE) {
+    if let Some(share) = usage.memory_stalled_share.filter(|&share| share > STALLED_WARNING_SHARE) {
         let severity = if share > STALLED_SATURATED_SHARE { Severity::Delayed } else { Severity::Warning };
         problems.push(Problem::MemoryWaits { severity, share, fitting_nodes });
     }
-    let used_bytes = load.peak_rss_bytes;
-    if let Some(free_bytes) = load.memory_available_bytes
+    let used_bytes = usage.peak_rss_bytes;
+    if let Some(free_bytes) = usage.memory_available_bytes
         && (free_bytes as f64) < used_bytes as f64 * MEMORY_LEFT_WARNING_SHARE
     {
         problems.push(Problem::LittleMemory { free_bytes, used_bytes });
@@ -193,17 +193,17 @@ pub(super) fn packets(
     }
 }
 
-fn relief(Machine { nodes, load, .. }: Machine<'_>) -> Relief {
-    match mostly_foreign(load) {
+fn relief(Machine { nodes, usage, .. }: Machine<'_>) -> Relief {
+    match mostly_foreign(usage) {
         Some(share) => Relief::StopOtherPrograms { share },
-        None => Relief::FewerNodes { fitting_nodes: fitting_by_cpu(nodes, load) },
+        None => Relief::FewerNodes { fitting_nodes: fitting_by_cpu(nodes, usage) },
     }
 }
 
-/// The share of the CPU that other programs used, if they caused most of the load.
-fn mostly_foreign(load: &MachineUsage) -> Option<f64> {
-    let busy = load.machine_busy_share?;
-    load.foreign_share.filter(|&foreign| foreign > busy / 2.0)
+/// The share of the CPU that other programs used, if they caused most of the usage.
+fn mostly_foreign(usage: &MachineUsage) -> Option<f64> {
+    let busy = usage.machine_busy_share?;
+    usage.foreign_share.filter(|&foreign| foreign > busy / 2.0)
 }
 
 /// Estimates how many nodes would keep the CPU use below the warning level, if CPU use grows with the number
@@ -211,19 +211,19 @@ fn mostly_foreign(load: &MachineUsage) -> Option<f64> {
 ///
 /// `None` if other programs used more CPU than this run, or if the run used less than is available. The
 /// estimate is too high for an overloaded run, because the CPU time that it lacked is not known.
-fn fitting_by_cpu(nodes: u64, load: &MachineUsage) -> Option<u64> {
-    let foreign = load.foreign_share?;
-    let process_share = load.machine_busy_share? - foreign;
+fn fitting_by_cpu(nodes: u64, usage: &MachineUsage) -> Option<u64> {
+    let foreign = usage.foreign_share?;
+    let process_share = usage.machine_busy_share? - foreign;
     let allowed = BUSY_WARNING_SHARE - foreign;
     (foreign <= process_share && allowed < process_share)
         .then(|| rounded_down(nodes as f64 * allowed / process_share))
 }
 
 /// Estimates how many nodes fit into memory, if memory use grows with the number of nodes.
-fn fitting_by_memory(nodes: u64, load: &MachineUsage) -> Option<u64> {
-    let taken = load.peak_rss_bytes as f64;
-    let left = load.memory_available_bytes? as f64;
-    let share = MEMORY_FITTING_SHARE * (taken + left) / taken;
+fn fitting_by_memory(nodes: u64, usage: &MachineUsage) -> Option<u64> {
+    let used_bytes = usage.peak_rss_bytes as f64;
+    let free_bytes = usage.memory_available_bytes? as f64;
+    let share = MEMORY_FITTING_SHARE * (used_bytes + free_bytes) / used_bytes;
     (share < 1.0).then(|| rounded_down(nodes as f64 * share))
 }
 

@@ -60,7 +60,8 @@ fn outcome(verdict: &Verdict) -> String {
 /// The texts of the reasons and warnings of several verdicts, one in each line.
 fn texts(verdicts: &[Verdict]) -> String {
     let remarks = verdicts.iter().flat_map(|verdict| verdict.reasons.iter().chain(&verdict.warnings));
-    remarks.map(|remark| remark.text.clone() + "\n").collect()
+    // Each further sentence of a remark gets an indented line.
+    remarks.map(|remark| remark.text.replace(". ", ".\n  ") + "\n").collect()
 }
 
 const VALID: &str = "valid";
@@ -109,7 +110,7 @@ fn a_time_is_marked_if_the_machine_explains_a_quarter_of_it_and_20_ms() {
 }
 
 #[test]
-fn the_stepped_clock_ignores_the_load_but_not_the_kernel() {
+fn the_stepped_clock_ignores_the_usage_but_not_the_kernel() {
     let stepped = |kernel_drops, kernel_bytes| {
         outcome(&with(|variant, conditions| {
             variant.clock = Some(Clock::Stepped);
@@ -162,7 +163,7 @@ fn a_busy_machine_warns_above_65_percent_and_saturates_only_programs() {
 }
 
 #[test]
-fn the_advice_names_the_cause_of_the_load() {
+fn the_advice_names_the_cause_of_the_usage() {
     let busy = |foreign_share| {
         with(|variant, _| {
             variant.load.machine_busy_share = Some(0.95);
@@ -172,13 +173,20 @@ fn the_advice_names_the_cause_of_the_load() {
     };
     // In the second case, the 100 nodes use 0.90 of the CPU, and may use 0.60. So two thirds of them fit.
     expect![[r#"
-        Nodes woke up 200 ms late (p99), so the measured times and bytes depend on this machine. Stop other programs, which used 75.0 % of the CPU, or use --clock stepped in one process.
-        The machine's cores were busy 95.0 % of the time, so a burst may overload it. Stop other programs, which used 75.0 % of the CPU.
-        Nodes woke up 200 ms late (p99), so the measured times and bytes depend on this machine. Run fewer nodes (about 66 fit on this machine), or use --clock stepped in one process.
-        The machine's cores were busy 95.0 % of the time, so a burst may overload it. Run fewer nodes (about 66 fit on this machine).
-        Nodes woke up 200 ms late (p99), so the measured times and bytes depend on this machine. Run fewer nodes, or use --clock stepped in one process.
-        The machine's cores were busy 95.0 % of the time, so a burst may overload it. Run fewer nodes.
-    "#]].assert_eq(&texts(&[Some(0.75), Some(0.05), None].map(busy)));
+        Nodes woke up 200 ms late (p99), so the measured times and bytes depend on this machine.
+          Stop other programs, which used 75.0 % of the CPU, or use --clock stepped in one process.
+        The machine's cores were busy 95.0 % of the time, so a burst may overload it.
+          Stop other programs, which used 75.0 % of the CPU.
+        Nodes woke up 200 ms late (p99), so the measured times and bytes depend on this machine.
+          Run fewer nodes (about 66 fit on this machine), or use --clock stepped in one process.
+        The machine's cores were busy 95.0 % of the time, so a burst may overload it.
+          Run fewer nodes (about 66 fit on this machine).
+        Nodes woke up 200 ms late (p99), so the measured times and bytes depend on this machine.
+          Run fewer nodes, or use --clock stepped in one process.
+        The machine's cores were busy 95.0 % of the time, so a burst may overload it.
+          Run fewer nodes.
+    "#]]
+    .assert_eq(&texts(&[Some(0.75), Some(0.05), None].map(busy)));
 }
 
 #[test]
@@ -211,9 +219,12 @@ fn a_run_without_memory_estimates_how_many_nodes_fit() {
         variant.load.memory_available_bytes = Some(0);
     });
     expect![[r#"
-        The machine read 1 pages back from swap, which stops nodes for a while. Run fewer nodes (about 80 fit on this machine), or free memory.
-        Only 0 B of memory was free while this run used 268 MB. Run fewer nodes, or free memory.
-    "#]].assert_eq(&texts(&[swapping]));
+        The machine read 1 pages back from swap, which stops nodes for a while.
+          Run fewer nodes (about 80 fit on this machine), or free memory.
+        Only 0 B of memory was free while this run used 268 MB.
+          Run fewer nodes, or free memory.
+    "#]]
+    .assert_eq(&texts(&[swapping]));
     assert_eq!([0.9, 9.9, 99.9, 1_239.0].map(rounded_down), [0, 9, 99, 1_200]);
 }
 
@@ -321,9 +332,12 @@ fn the_advice_to_send_less_state_needs_nodes_that_can_receive() {
         })
     };
     expect![[r#"
-        8 connections were closed because too much data waited for the peer. Send less state, or send it less often.
-        8 connections were closed because too much data waited for the peer. Faults paused, blocked or cut off nodes, and such nodes receive nothing.
-    "#]].assert_eq(&texts(&[false, true].map(overflow)));
+        8 connections were closed because too much data waited for the peer.
+          Send less state, or send it less often.
+        8 connections were closed because too much data waited for the peer.
+          Faults paused, blocked or cut off nodes, and such nodes receive nothing.
+    "#]]
+    .assert_eq(&texts(&[false, true].map(overflow)));
 }
 
 #[test]
@@ -361,9 +375,11 @@ fn the_advice_to_write_more_often_needs_a_missing_schedule() {
         })
     };
     expect![[r#"
-        60 writes were scheduled in the measured phase, but no node made one. Nodes refused them: the value is too long for this protocol, so lower workload.write_bytes.
         60 writes were scheduled in the measured phase, but no node made one.
-    "#]].assert_eq(&texts(&[Some(Refusal::ValueLength), None].map(none_made)));
+          Nodes refused them: the value is too long for this protocol, so lower workload.write_bytes.
+        60 writes were scheduled in the measured phase, but no node made one.
+    "#]]
+    .assert_eq(&texts(&[Some(Refusal::ValueLength), None].map(none_made)));
 }
 
 #[test]
@@ -379,11 +395,20 @@ fn the_advice_to_wait_longer_needs_events_that_can_still_arrive() {
     let verdicts =
         [missing(3, 0, 0, false), missing(3, 0, 0, true), missing(3, 1, 0, true), missing(0, 0, 2, false)];
     expect![[r#"
-        When the run ended, 3 writes had not reached all nodes. Missing events count with their waiting time, which is a lower bound (marked >). Make phases.cool_down longer, or check whether faults or packet loss prevent this.
-        When the run ended, 3 writes had not reached all nodes. Missing events count with their waiting time, which is a lower bound (marked >). Nodes may never get writes that they missed.
-        When the run ended, 3 writes had not reached all nodes, one failure was not known to all nodes. Missing events count with their waiting time, which is a lower bound (marked >). Nodes may never get writes that they missed. For the rest, make phases.cool_down longer, or check whether faults or packet loss prevent this.
-        When the run ended, 2 scheduled writes had not been made. The nodes that should make writes were down or stood still.
-    "#]].assert_eq(&texts(&verdicts));
+        When the run ended, 3 writes had not reached all nodes.
+          Missing events count with their waiting time, which is a lower bound (marked >).
+          Make phases.cool_down longer, or check whether faults or packet loss prevent this.
+        When the run ended, 3 writes had not reached all nodes.
+          Missing events count with their waiting time, which is a lower bound (marked >).
+          Nodes may never get writes that they missed.
+        When the run ended, 3 writes had not reached all nodes, one failure was not known to all nodes.
+          Missing events count with their waiting time, which is a lower bound (marked >).
+          Nodes may never get writes that they missed.
+          For the rest, make phases.cool_down longer, or check whether faults or packet loss prevent this.
+        When the run ended, 2 scheduled writes had not been made.
+          The nodes that should make writes were down or stood still.
+    "#]]
+    .assert_eq(&texts(&verdicts));
 }
 
 #[test]
@@ -416,9 +441,13 @@ fn the_warning_explains_two_leaders() {
         Split::default(),
     ];
     expect![[r#"
-        There was more than one leader for a total of 9.00 s. A fault made clocks run at different speeds, so a leader kept its lease longer than its voters did.
-        There was more than one leader for a total of 9.00 s. Nodes joined while others were cut off, so each side may have had a majority of the members that it knew.
-        There was more than one leader for a total of 9.00 s. No fault of this scenario explains this. Please report it with the scenario and its seed.
+        There was more than one leader for a total of 9.00 s.
+          A fault made clocks run at different speeds, so a leader kept its lease longer than its voters did.
+        There was more than one leader for a total of 9.00 s.
+          Nodes joined while others were cut off, so each side may have had a majority of the members that it knew.
+        There was more than one leader for a total of 9.00 s.
+          No fault of this scenario explains this.
+          Please report it with the scenario and its seed.
     "#]].assert_eq(&texts(&causes.map(two_leaders)));
 }
 
@@ -486,9 +515,12 @@ fn one_slow_host_saturates_the_run_and_is_named() {
         ["saturated lag", "valid busy-cores", "saturated throttled"]
     );
     expect![[r#"
-        On b: Nodes woke up 100 ms late (p99), so the measured times and bytes depend on this machine. Run fewer nodes, or use --clock stepped in one process.
-        On b: The machine's cores were busy 95.0 % of the time, so a burst may overload it. Run fewer nodes (about 20 fit on this machine).
-        On b: The container used up its CPU limit of 0 cores in 50.0 % of all periods, and the kernel throttled it for 0 s. Raise the limit, or run fewer nodes.
+        On b: Nodes woke up 100 ms late (p99), so the measured times and bytes depend on this machine.
+          Run fewer nodes, or use --clock stepped in one process.
+        On b: The machine's cores were busy 95.0 % of the time, so a burst may overload it.
+          Run fewer nodes (about 20 fit on this machine).
+        On b: The container used up its CPU limit of 0 cores in 50.0 % of all periods, and the kernel throttled it for 0 s.
+          Raise the limit, or run fewer nodes.
     "#]].assert_eq(&texts(&verdicts));
 }
 
@@ -507,8 +539,11 @@ fn the_worst_host_is_named_with_those_that_are_as_bad() {
             Some(RealTime { has_hosts: true, real_loss_max: 0.001, ..RealTime::default() });
     });
     expect![[r#"
-        On b: Nodes woke up 300 ms late (p99), so the measured times and bytes depend on this machine. Run fewer nodes, or use --clock stepped in one process. This also affects a and d.
-    "#]].assert_eq(&texts(&[verdict]));
+        On b: Nodes woke up 300 ms late (p99), so the measured times and bytes depend on this machine.
+          Run fewer nodes, or use --clock stepped in one process.
+          This also affects a and d.
+    "#]]
+    .assert_eq(&texts(&[verdict]));
 }
 
 #[test]
@@ -537,10 +572,16 @@ fn loss_of_the_real_network_is_named_by_host_and_makes_a_run_invalid() {
         verdicts.push(verdict);
     }
     expect![[r#"
-        The network lost 0.800 % of the UDP packets between the hosts (4 of 500 test packets). The metrics include this loss. Lower network.real_loss_max to refuse it.
-        The network lost 0.100 % of the UDP packets between the hosts (9 of 9,000 test packets). The metrics include this loss. Lower network.real_loss_max to refuse it.
-        The network lost 20.0 % of the UDP packets to b (100 of 500 test packets). Check the firewalls and the links, or raise network.real_loss_max to accept this loss.
-    "#]].assert_eq(&texts(&verdicts));
+        The network lost 0.800 % of the UDP packets between the hosts (4 of 500 test packets).
+          The metrics include this loss.
+          Lower network.real_loss_max to refuse it.
+        The network lost 0.100 % of the UDP packets between the hosts (9 of 9,000 test packets).
+          The metrics include this loss.
+          Lower network.real_loss_max to refuse it.
+        The network lost 20.0 % of the UDP packets to b (100 of 500 test packets).
+          Check the firewalls and the links, or raise network.real_loss_max to accept this loss.
+    "#]]
+    .assert_eq(&texts(&verdicts));
 }
 
 /// The hosts lose a Poisson number of 4,000 packets each. With a mean of 2, one of 50 hosts loses about 6.

@@ -16,7 +16,7 @@ pub(super) fn judge(verdict: &mut Verdict, variant: &VariantResult, conditions: 
         nodes_without_data: missing(&churn.data_us),
         slots: consensus.as_ref().map_or(0, |consensus| missing(&consensus.agreement_us)),
         slots_without_majority: consensus.as_ref().map_or(0, without_majority),
-        nodes_without_leader: election.filter(|_| has_led).map_or(0, |election| election.not_following),
+        nodes_without_leader: if has_led { election.map_or(0, |election| election.not_following) } else { 0 },
         wrongly_gone_pairs: variant.membership.wrongly_gone_pairs,
         may_lose_writes: conditions.may_lose_writes,
         has_too_few_primaries: variant

@@ -66,12 +66,12 @@ pub enum Awaited {
 /// The remedy for an overloaded machine.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Relief {
-    /// Other programs caused most of the load.
+    /// Other programs caused most of the CPU usage.
     StopOtherPrograms {
         /// Their share of the CPU, from 0 to 1.
         share: f64,
     },
-    /// The nodes caused the load.
+    /// The nodes caused most of the CPU usage.
     FewerNodes {
         /// An estimate of the number of nodes that fit.
         fitting_nodes: Option<u64>,

@@ -24,7 +24,12 @@ fn examples() -> Vec<Problem> {
         RefusedWrites { refused: 353, due: 380, refusal: Refusal::Unsupported },
         Unsupported { features: vec!["writes"] },
         SettingsWithoutEffect { settings: vec!["node.full_interval".into()] },
-        LongerInterval(Reduction { asked_interval_us: 1_000_000, used_interval_us: 25_000_000, asked_bytes_per_second: 1.2e9, fitting_bytes_per_second: 50e6 }),
+        LongerInterval(Reduction {
+            asked_interval_us: 1_000_000,
+            used_interval_us: 25_000_000,
+            asked_bytes_per_second: 1.2e9,
+            fitting_bytes_per_second: 50e6,
+        }),
         ShortWarmUp { warm_up: Duration::from_secs(30), needed: Duration::from_secs(90) },
         UnsteadyTraffic { change: 0.3 },
         Drift(crate::Drift::State { from_bytes: 1_000.0, to_bytes: 450.0 }),
@@ -88,16 +93,19 @@ fn examples() -> Vec<Problem> {
 const PAGE_HEAD: &str = "\
 # Codes of a verdict
 
-A verdict in `result.json` has two lists. `reasons` say why the result is not valid, and `warnings` leave it valid. Each entry is an object:
+A verdict in `result.json` has two lists. `reasons` say why the result is not valid, and `warnings` leave it valid. \
+Each entry is an object:
 
 ```json
 { \"code\": \"busy-cores\", \"text\": \"The machine's cores were busy 70.0 % of the time, so a burst may overload it. …\" }
 ```
 
-Scripts should compare the `code`, because a `text` can change in each version. In the verdict of a whole run, a text begins with the name of its
+Scripts should compare the `code`, because a `text` can change in each version. \
+In the verdict of a whole run, a text begins with the name of its
 variant. In a fleet, a text about a machine also names the worst host. [method.md](../design/method.md#verdicts) has the limits.
 
-Some codes have several rows, because their effect depends on the size of the problem. With `saturated (times)`, the bytes stay valid.
+Some codes have several rows, because their effect depends on the size of the problem. \
+With `saturated (times)`, the bytes stay valid.
 
 <!-- The tests of crates/core/metrics/src/problem make this page. -->
 

@@ -33,12 +33,12 @@ impl fmt::Display for Problem {
                 "The measured phase has no data: it took no time, or no node sent a packet. Make phases.measure longer than \
                  node.protocol_period."),
             Self::IncompleteBoot { booted, nodes } => write!(out,
-                "Only {} of {} nodes knew all members and had their connections when the measured phase began, so the metrics include \
-                 the boot. Make phases.warm_up longer.",
+                "Only {} of {} nodes knew all members and had their connections when the measured phase began, \
+                 so the metrics include the boot. Make phases.warm_up longer.",
                 count(*booted), count(*nodes)),
             Self::LostNodes { lost, nodes } => write!(out,
-                "{} of {} nodes ended without a fault of the scenario, so the metrics describe a smaller cluster. Look for the nodes' \
-                 errors above, and repeat the run.",
+                "{} of {} nodes ended without a fault of the scenario, so the metrics describe a smaller cluster. \
+                 Look for the nodes' errors above, and repeat the run.",
                 count(*lost), count(*nodes)),
             Self::ProgramEnded { node, exit, log } => write!(out,
                 "{node} ended by itself ({exit}). The last lines of its log:\n{log}"),
@@ -64,8 +64,9 @@ impl fmt::Display for Problem {
                 "{} have no effect in this run. Remove them.",
                 settings.join(" and ")),
             Self::LongerInterval(reduction) => write!(out,
-                "Nodes exchanged state every {} instead of every {}. With the requested interval, the largest variant needs about {} in the \
-                 whole cluster. This machine can handle about {}. Use --clock stepped, fewer nodes, or --force to try the requested interval.",
+                "Nodes exchanged state every {} instead of every {}. With the requested interval, the largest variant \
+                 needs about {} in the whole cluster. This machine can handle about {}. \
+                 Use --clock stepped, fewer nodes, or --force to try the requested interval.",
                 duration_us(reduction.used_interval_us), duration_us(reduction.asked_interval_us),
                 bytes_per_second(reduction.asked_bytes_per_second), bytes_per_second(reduction.fitting_bytes_per_second)),
             Self::ShortWarmUp { warm_up, needed } => write!(out,
@@ -73,12 +74,13 @@ impl fmt::Display for Problem {
                  phases.warm_up to that time, or use --on sim.",
                 format_duration(*warm_up), format_duration(*needed)),
             Self::UnsteadyTraffic { change } => write!(out,
-                "Traffic still changed by {} between two windows when the warm-up began, so rates depend on the time of measurement. \
-                 Make phases.warm_up longer.",
+                "Traffic still changed by {} between two windows when the warm-up began, \
+                 so rates depend on the time of measurement. Make phases.warm_up longer.",
                 percent(*change)),
             Self::Drift(Drift::State { from_bytes, to_bytes }) => write!(out,
-                "The state of a node {} from {} to {} in the measured phase, so the metrics depend on its duration. Give old and new \
-                 values one size with --value-size. With deletes or hot keys, make phases.warm_up longer.",
+                "The state of a node {} from {} to {} in the measured phase, so the metrics depend on its duration. \
+                 Give old and new values one size with --value-size. \
+                 With deletes or hot keys, make phases.warm_up longer.",
                 if to_bytes < from_bytes { "shrinks" } else { "grows" }, bytes(*from_bytes), bytes(*to_bytes)),
             Self::Drift(Drift::Bandwidth { change }) => write!(out,
                 "The bandwidth {} by {} from the first half of the measured phase to the second, so it depends on the duration. \
@@ -101,33 +103,42 @@ impl fmt::Display for Problem {
                 "The same seed can give slightly different metrics with this library. To see the difference, run it again, and \
                  compare both directories with rumormill diff."),
             Self::ShortProbeTimeout { round_trip_us, timeout_us, needs_handshake } => write!(out,
-                "The answer to a probe{} takes at least {}, but node.probe_timeout is {}. This causes false suspicions or indirect \
-                 probes. Raise node.probe_timeout, or use node.preset=wan.",
-                if *needs_handshake { " that first needs a handshake" } else { "" }, duration_us(*round_trip_us), duration_us(*timeout_us)),
+                "The answer to a probe{} takes at least {}, but node.probe_timeout is {}. \
+                 This causes false suspicions or indirect probes. Raise node.probe_timeout, or use node.preset=wan.",
+                if *needs_handshake { " that first needs a handshake" } else { "" },
+                duration_us(*round_trip_us), duration_us(*timeout_us)),
             Self::YoungDetector { age_us, needed_us, is_assumed } => write!(out,
-                "The first fault came {} after the warm-up began. A failure detector that learns from heartbeats then judges differently \
-                 than in a cluster that has run for a while. Set phases.warm_up to {}.{}",
+                "The first fault came {} after the warm-up began. A failure detector that learns from heartbeats \
+                 then judges differently than in a cluster that has run for a while. Set phases.warm_up to {}.{}",
                 duration_us(*age_us), duration_us(*needed_us),
-                if *is_assumed { " If the detector has fixed timeouts, set fixed_detector = true in the recipe instead." } else { "" }),
+                if *is_assumed {
+                    " If the detector has fixed timeouts, set fixed_detector = true in the recipe instead."
+                } else {
+                    ""
+                }),
             Self::ReplacedSeeds { seeds } => write!(out,
-                "A fault stopped all seed nodes together, so restarted nodes joined through others that stayed up. To see whether the \
-                 cluster also recovers without these, set cluster.seeds to {:?}.",
+                "A fault stopped all seed nodes together, so restarted nodes joined through others that stayed up. \
+                 To see whether the cluster also recovers without these, set cluster.seeds to {:?}.",
                 Vec::from_iter(0..*seeds)),
             Self::MissingEvents(events) => write!(out,
                 "When the run ended, {}. {}{}",
                 missing_events(events).join(", "),
-                if events.has_lower_bounds() { "Missing events count with their waiting time, which is a lower bound (marked >). " } else { "" },
+                if events.has_lower_bounds() {
+                    "Missing events count with their waiting time, which is a lower bound (marked >). "
+                } else {
+                    ""
+                },
                 advice_for_missing_events(events).join(" ")),
 
             Self::NoLeader(Leaderless::Unexplained) => write!(out,
                 "There was no leader in the whole measured phase."),
             Self::NoLeader(Leaderless::ShortLease { lease_us, needed_us }) => write!(out,
-                "There was no leader in the whole measured phase. node.election_lease is {}, but an election takes about {} with this \
-                 network latency. Make the lease longer.",
+                "There was no leader in the whole measured phase. node.election_lease is {}, \
+                 but an election takes about {} with this network latency. Make the lease longer.",
                 duration_us(*lease_us), duration_us(*needed_us)),
             Self::NoLeader(Leaderless::NoMajority { up, members }) => write!(out,
-                "There was no leader in the whole measured phase. A leader needs the votes of a majority of all members, but only {} of {} \
-                 were up.",
+                "There was no leader in the whole measured phase. \
+                 A leader needs the votes of a majority of all members, but only {} of {} were up.",
                 count(*up), count(*members)),
             Self::TwoLeaders { time_us, cause } => write!(out,
                 "There was more than one leader for a total of {}. {}",
@@ -143,61 +154,69 @@ impl fmt::Display for Problem {
                 "{} packets were dropped because they exceeded network.down or group.down. Raise it, or reduce the traffic.",
                 count(*packets)),
             Self::CpuDrops { packets } => write!(out,
-                "{} packets were dropped because nodes could not handle them in time. Lower cluster.cpu_per_packet, or reduce the traffic.",
+                "{} packets were dropped because nodes could not handle them in time. \
+                 Lower cluster.cpu_per_packet, or reduce the traffic.",
                 count(*packets)),
             Self::NoCpuTime { packets_per_second, core_share } => write!(out,
-                "The busiest node sent and received {} packets per second, and simulated nodes need no CPU time. At {} per packet, a \
-                 real node would need {} of a core, and may not keep up. Set cluster.cpu_per_packet={}us to simulate this.",
+                "The busiest node sent and received {} packets per second, and simulated nodes need no CPU time. \
+                 At {} per packet, a real node would need {} of a core, and may not keep up. \
+                 Set cluster.cpu_per_packet={}us to simulate this.",
                 count(*packets_per_second as u64), duration_us(micros(TYPICAL_CPU_PER_PACKET)), percent(*core_share),
                 micros(TYPICAL_CPU_PER_PACKET)),
             Self::NoCongestionControl { limit_bytes_per_second, sent_bytes_per_second } => write!(out,
-                "This simulation has no congestion control, so its times can be much too short. With this loss and latency, a QUIC \
-                 connection carries about {}, and a node sent {}. Use --fidelity quic.",
+                "This simulation has no congestion control, so its times can be much too short. \
+                 With this loss and latency, a QUIC connection carries about {}, and a node sent {}. Use --fidelity quic.",
                 bytes_per_second(*limit_bytes_per_second), bytes_per_second(*sent_bytes_per_second)),
             Self::LongDatagrams { datagrams } => write!(out,
                 "{} datagrams were longer than 65,507 B, the limit of UDP. They were dropped, as on a real network. Send less \
                  at once, or use TCP.",
                 count(*datagrams)),
             Self::WritesBehindMembers { members } => write!(out,
-                "Writes waited because messages about members filled the packets, and nodes send those first. {} of them waited in a \
-                 node on average, and {} at most. Fewer false suspicions help.",
+                "Writes waited because messages about members filled the packets, and nodes send those first. \
+                 {} of them waited in a node on average, and {} at most. Fewer false suspicions help.",
                 count(members.mean as u64), count(members.max)),
             Self::LongQueues { warnings, depth_max, dropped: 0 } => write!(out,
                 "Real nodes would log {} warnings about long queues. Up to {} messages waited in one node. None was dropped.",
                 count(*warnings), count(*depth_max)),
             Self::LongQueues { warnings, depth_max, dropped } => write!(out,
-                "Real nodes would log {} warnings about long queues. Up to {} messages waited in one node. {} messages were dropped.",
+                "Real nodes would log {} warnings about long queues. Up to {} messages waited in one node. \
+                 {} messages were dropped.",
                 count(*warnings), count(*depth_max), count(*dropped)),
             Self::Overflows { connections, is_by_fault: true } => write!(out,
-                "{} connections were closed because too much data waited for the peer. Faults paused, blocked or cut off nodes, and such \
-                 nodes receive nothing.",
+                "{} connections were closed because too much data waited for the peer. \
+                 Faults paused, blocked or cut off nodes, and such nodes receive nothing.",
                 count(*connections)),
             Self::Overflows { connections, is_by_fault: false } => write!(out,
                 "{} connections were closed because too much data waited for the peer. Send less state, or send it less often.",
                 count(*connections)),
             Self::FirstContacts { share } => write!(out,
-                "{} of the bytes set up connections (QUIC handshakes). Their share falls while nodes connect for the first time. Make \
-                 phases.warm_up longer to measure a cluster that has run for a while.",
+                "{} of the bytes set up connections (QUIC handshakes). Their share falls while nodes connect \
+                 for the first time. Make phases.warm_up longer to measure a cluster that has run for a while.",
                 percent(*share)),
             Self::DialsToDeadNodes { share, dials, failed } => write!(out,
-                "{} of the bytes set up connections (QUIC handshakes). {} of {} attempts to connect failed, because nodes tried to reach \
-                 crashed nodes. A system that uses UDP does not have this cost.",
+                "{} of the bytes set up connections (QUIC handshakes). {} of {} attempts to connect failed, \
+                 because nodes tried to reach crashed nodes. \
+                 A system that uses UDP does not have this cost.",
                 percent(*share), count(*failed), count(*dials)),
             Self::RepeatedHandshakes { share } => write!(out,
-                "{} of the bytes set up connections (QUIC handshakes). Their share does not fall, because these nodes open connections \
-                 again and again. A system that uses UDP does not have this cost.",
+                "{} of the bytes set up connections (QUIC handshakes). Their share does not fall, \
+                 because these nodes open connections again and again. \
+                 A system that uses UDP does not have this cost.",
                 percent(*share)),
 
             Self::Lag { severity: Severity::Warning, p99_us, changes_bytes, relief } => write!(out,
                 "Nodes woke up {} late (p99), and all measured times include this delay.{} {}.",
-                duration_us(*p99_us), if *changes_bytes { " Late nodes share packets, which can lower the bytes by 3 % or more." } else { "" },
+                duration_us(*p99_us),
+                if *changes_bytes { " Late nodes share packets, which can lower the bytes by 3 % or more." } else { "" },
                 advice(*relief)),
             Self::Lag { p99_us, relief, .. } => write!(out,
-                "Nodes woke up {} late (p99), so the measured times and bytes depend on this machine. {}, or use --clock stepped in one process.",
+                "Nodes woke up {} late (p99), so the measured times and bytes depend on this machine. \
+                 {}, or use --clock stepped in one process.",
                 duration_us(*p99_us), advice(*relief)),
             Self::DelayedTimes { delay_us, lag_p99_us, relief } => write!(out,
-                "Nodes woke up {} late (p99), and a message waits at each hop. So the machine explains up to {} of a time, which is \
-                 more than a quarter of each marked one. {}, or use --clock stepped in one process.",
+                "Nodes woke up {} late (p99), and a message waits at each hop. So the machine explains \
+                 up to {} of a time, which is more than a quarter of each marked one. \
+                 {}, or use --clock stepped in one process.",
                 duration_us(*lag_p99_us), duration_us(*delay_us), advice(*relief)),
             Self::Stall { stall, host } => write!(out,
                 "A process {} {}. The measured times include this stall, and it may have caused false suspicions. Repeat \
@@ -207,13 +226,13 @@ impl fmt::Display for Problem {
                 "A process of this run {}. The boot times include this stall.",
                 stood_still(stall)),
             Self::ShortStalls(StallEffect { awaited, p99_us, without_us }) => write!(out,
-                "Threads of this run stood still for moments. Without these stalls, the time until all nodes {} would be {} instead of {} \
-                 (p99). Stop other programs, and repeat the run.",
+                "Threads of this run stood still for moments. Without these stalls, \
+                 the time until all nodes {} would be {} instead of {} (p99). Stop other programs, and repeat the run.",
                 match awaited { Awaited::Write => "have a write", Awaited::Failure => "know a failure" },
                 duration_us(*without_us), duration_us(*p99_us)),
             Self::UnknownLoad => write!(out,
-                "The load of this machine cannot be read, so rumormill notices an overload only if nodes wake up late. Run on Linux \
-                 to check the load as well."),
+                "The load of this machine cannot be read, so rumormill notices an overload only if nodes wake up late. \
+                 Run on Linux to check the load as well."),
             Self::BusyCores { severity: Severity::Warning, share, relief } => write!(out,
                 "The machine's cores were busy {} of the time, so a burst may overload it. {}.",
                 percent(*share), advice(*relief)),
@@ -224,8 +243,8 @@ impl fmt::Display for Problem {
                 "Other programs used {} of the machine's CPU. Stop them, and repeat the run.",
                 percent(*share)),
             Self::Throttled { quota, .. } => write!(out,
-                "The container used up its CPU limit of {} cores in {} of all periods, and the kernel throttled it for {}. Raise the \
-                 limit, or run fewer nodes.",
+                "The container used up its CPU limit of {} cores in {} of all periods, \
+                 and the kernel throttled it for {}. Raise the limit, or run fewer nodes.",
                 quota.cores, percent(quota.throttled_share), seconds(quota.throttled_seconds)),
             Self::Swap { pages, fitting_nodes } => write!(out,
                 "The machine read {} pages back from swap, which stops nodes for a while. Run {}, or free memory.",
@@ -243,25 +262,25 @@ impl fmt::Display for Problem {
                 "The kernel dropped {} of {} packets because socket buffers were full. Raise net.core.rmem_max to avoid this.",
                 count(*dropped), count(*sent)),
             Self::KernelDrops { dropped, sent, fitting_nodes, .. } => write!(out,
-                "The kernel dropped {} of {} packets because of full socket buffers or a firewall. The scenario did not ask for this loss. Raise \
-                 net.core.rmem_max, or run {}.",
+                "The kernel dropped {} of {} packets because of full socket buffers or a firewall. \
+                 The scenario did not ask for this loss. Raise net.core.rmem_max, or run {}.",
                 count(*dropped), count(*sent), fewer_nodes(*fitting_nodes)),
             Self::RefusedPackets { packets } => write!(out,
                 "The operating system refused to send {} packets, so they are lost. The reason is a full send buffer \
                  (net.core.wmem_max) or a firewall.",
                 count(*packets)),
             Self::ForeignPackets { packets } => write!(out,
-                "Nodes dropped {} packets from addresses outside the cluster. They count in no metric, but many of them can delay the \
-                 nodes. Use other ports, and no NAT between the hosts.",
+                "Nodes dropped {} packets from addresses outside the cluster. They count in no metric, \
+                 but many of them can delay the nodes. Use other ports, and no NAT between the hosts.",
                 count(*packets)),
             Self::KernelDisagrees { node_bytes, kernel_bytes } => write!(out,
-                "The nodes passed {} to the kernel, but the kernel counted {}. Do not trust the bytes of this run until the difference \
-                 is explained.",
+                "The nodes passed {} to the kernel, but the kernel counted {}. \
+                 Do not trust the bytes of this run until the difference is explained.",
                 bytes(*node_bytes as f64), bytes(*kernel_bytes as f64)),
 
             Self::LateActions { host, late_us, .. } => write!(out,
-                "Writes or faults reached the nodes of {host} {} late, and the measured times include this delay. Check its connection with the \
-                 coordinator and the load of both, or write less.",
+                "Writes or faults reached the nodes of {host} {} late, and the measured times include this delay. \
+                 Check its connection with the coordinator and the load of both, or write less.",
                 duration_us(*late_us)),
             Self::NetworkLoss { severity, host, packets } => write!(out,
                 "The network lost {} of the UDP packets {} ({} of {} test packets). {}",
@@ -278,16 +297,16 @@ impl fmt::Display for Problem {
                     "Check the firewalls and the links, or raise network.real_loss_max to accept this loss."
                 }),
             Self::LostHost { host, at_us, why } => write!(out,
-                "The agent on {host} was lost {} after the start of the run: {why}. The metrics cover only the time until then. Check \
-                 this host, and repeat the run.",
+                "The agent on {host} was lost {} after the start of the run: {why}. \
+                 The metrics cover only the time until then. Check this host, and repeat the run.",
                 duration_us(*at_us)),
             Self::UncertainClocks { uncertainty_us, .. } => write!(out,
-                "The clocks of the hosts can differ by {}, so shorter times are marked with !. Put a central host first in --hosts, and \
-                 check that no clock drifts.",
+                "The clocks of the hosts can differ by {}, so shorter times are marked with !. \
+                 Put a central host first in --hosts, and check that no clock drifts.",
                 duration_us(*uncertainty_us)),
             Self::SlowCoordinator { busy_share } => write!(out,
-                "The coordinator needed {busy_share:.1} s to record each second, so a long run gets its writes late. Use a faster \
-                 machine for it, or write less."),
+                "The coordinator needed {busy_share:.1} s to record each second, so a long run gets its writes late. \
+                 Use a faster machine for it, or write less."),
             Self::OnHost { host, others, problem } => match others.len() {
                 0 => write!(out, "On {host}: {problem}"),
                 1..=HOSTS_NAMED_MAX => write!(out, "On {host}: {problem} This also affects {}.", list(others)),
@@ -339,7 +358,11 @@ fn missing_events(events: &MissingEvents) -> Vec<String> {
         (events.nodes_without_data, "restarted or new node lacked older data", "restarted or new nodes lacked older data"),
         (events.slots, "slot was not settled at all nodes", "slots were not settled at all nodes"),
         (events.nodes_without_leader, "live node followed no leader", "live nodes followed no leader"),
-        (events.wrongly_gone_pairs, "live node was considered dead by another", "pairs of live nodes had one that considered the other dead"),
+        (
+            events.wrongly_gone_pairs,
+            "live node was considered dead by another",
+            "pairs of live nodes had one that considered the other dead",
+        ),
     ];
     let mut phrases = Vec::new();
     for (number, singular, plural) in kinds {

@@ -27,8 +27,8 @@ const NEW_PEERS_HANDSHAKE_SHARE: f64 = 0.1;
 /// first half. They do so while nodes connect for the first time.
 const FIRST_CONTACTS_FALL: f64 = 0.8;
 
-/// If at least this share of the attempts to connect fails after crashes, attempts to reach dead nodes cause most handshake bytes. A
-/// failed attempt sends its first packet several times.
+/// If at least this share of the attempts to connect fails after crashes, attempts to reach dead nodes cause
+/// most handshake bytes. A failed attempt sends its first packet several times.
 const FAILED_DIALS_SHARE: f64 = 0.3;
 
 impl Recorder<'_> {
@@ -101,8 +101,8 @@ impl Recorder<'_> {
         ended.filter(|&(id, _)| self.is_up(id)).count() as u64
     }
 
-    /// Whether the first fault came while the failure detector may still have been learning. The age of the cluster counts from the
-    /// warm-up, because nodes join during the boot. After a warm boot, the detector has nothing to learn.
+    /// Whether the first fault came while the failure detector may still have been learning. The age of the cluster
+    /// counts from the warm-up, because nodes join during the boot. After a warm boot, the detector has nothing to learn.
     fn learning(&self, ending: &Ending) -> Option<Learning> {
         let Scenario { cluster, faults, node, phases, .. } = self.scenario;
         if cluster.boot == Boot::Warm {
@@ -176,8 +176,8 @@ fn handshake_cause(traffic: &Traffic<'_>, transport: &TransportCounts, failures:
     let dials = transport.dials;
     let failed = transport.handshakes_failed;
     let half = traffic.midpoint.as_ref().unwrap_or(&traffic.before.snapshot);
-    let first = handshakes(&half.counters_by_node_since(&traffic.before.snapshot));
-    let second = handshakes(&traffic.after.snapshot.counters_by_node_since(half));
+    let first = handshake_share(&half.counters_by_node_since(&traffic.before.snapshot));
+    let second = handshake_share(&traffic.after.snapshot.counters_by_node_since(half));
     Some(if failures > 0 && failed as f64 >= dials as f64 * FAILED_DIALS_SHARE {
         Handshaking::ToTheDead { dials, failed }
     } else if second < first * FIRST_CONTACTS_FALL
@@ -189,8 +189,8 @@ fn handshake_cause(traffic: &Traffic<'_>, transport: &TransportCounts, failures:
     })
 }
 
-/// Whether most of the `opened` connections were still open at the end, and nodes have room for one to each member. Handshakes then
-/// end when all pairs are connected.
+/// Whether most of the `opened` connections were still open at the end, and nodes have room for one to each member.
+/// Handshakes then end when all pairs are connected.
 fn keeps_new_connections(traffic: &Traffic<'_>, opened: u64) -> bool {
     let nodes = traffic.scenario.nodes_ever();
     // Halve the sum, because both ends count each connection.
@@ -212,7 +212,8 @@ fn probe_timeout_too_short(traffic: &Traffic<'_>, false_suspicions: u64) -> Opti
     // Heartbeats get no answers, so their protocols have no probe timeout.
     if probes == 0
         || needs_handshake
-            && (2 * round_trip < timeout || handshakes(&traffic.counters_by_node) < NEW_PEERS_HANDSHAKE_SHARE)
+            && (2 * round_trip < timeout
+                || handshake_share(&traffic.counters_by_node) < NEW_PEERS_HANDSHAKE_SHARE)
     {
         return None;
     }
@@ -225,7 +226,7 @@ fn probe_timeout_too_short(traffic: &Traffic<'_>, false_suspicions: u64) -> Opti
 }
 
 /// The share of handshakes in all QUIC bytes.
-fn handshakes(counters_by_node: &[TrafficCounters]) -> f64 {
+fn handshake_share(counters_by_node: &[TrafficCounters]) -> f64 {
     let handshakes: u64 =
         counters_by_node.iter().map(|traffic_counters| traffic_counters.handshake_bytes).sum();
     let all: u64 = counters_by_node.iter().map(|traffic_counters| traffic_counters.quic_bytes).sum();

@@ -1,6 +1,7 @@
 //! Records the crash rounds after a run, and adds their detection to its result.
 //!
-//! The rounds have their own recorder, so their crashes and restarts change no other metric. Its times count from the same measured phase.
+//! The rounds have their own recorder, so their crashes and restarts change no other metric.
+//! Its times count from the same measured phase.
 
 use rumormill_protocol::{NodeId, Time};
 

@@ -10,8 +10,8 @@ use crate::{
 };
 
 impl Recorder<'_> {
-    /// Records an event. Events of one node must be in order, and events of different nodes roughly in order. Events of a node that is down
-    /// do not count.
+    /// Records an event. Events of one node must be in order, and events of different nodes roughly in order.
+    /// Events of a node that is down do not count.
     pub fn event(&mut self, TimedEvent { at, node, event, delivery }: TimedEvent) {
         if matches!(event, Event::Applied(_) | Event::Received(_)) {
             self.applied_writes += 1;
@@ -64,7 +64,7 @@ impl Recorder<'_> {
             self.observe(at, Observation::Wrote { node, dot, request: request.as_ref() });
             self.fold_if_due(at);
         }
-        self.has_writes_until(node, dot);
+        self.record_writes_until(node, dot);
     }
 
     /// A write arrived at a node. `has_earlier` tells whether the node has all earlier writes of the same writer.
@@ -77,7 +77,7 @@ impl Recorder<'_> {
         self.recent.record_arrival(arrival.at, dot, progress, &self.truth);
         self.observe(arrival.at, Observation::Applied { node, dot });
         if !has_earlier {
-            return self.truth.writes.spread_separately();
+            return self.truth.writes.mark_unordered();
         }
         self.truth.keys.record_held(node, dot);
         if 2 * progress.count >= self.truth.generations.count_up()
@@ -85,11 +85,11 @@ impl Recorder<'_> {
         {
             self.truth.catch_up.mark_spread(dot);
         }
-        self.has_writes_until(node, dot);
+        self.record_writes_until(node, dot);
     }
 
     /// A node has this write and all earlier writes of the same writer.
-    fn has_writes_until(&mut self, node: NodeId, dot: Dot) {
+    fn record_writes_until(&mut self, node: NodeId, dot: Dot) {
         let has_initial = dot.counter >= self.truth.writes.last_initial(dot.writer);
         self.truth.catch_up.record_applied(node, dot, has_initial);
     }

@@ -5,9 +5,11 @@ use rumormill_protocol::Time;
 use super::Recorder;
 use crate::collector::Observation;
 
-/// A simulation keeps its first writes, up to these numbers of writes and of pairs of a write and a node. A short run then judges each write
-/// with all later restarts.
+/// A simulation does not fold until it has more open writes than this. So a short run evaluates all writes at its end,
+/// when it is known which nodes restarted after each write.
 const KEPT_WRITES: usize = 2_000;
+
+/// The same limit in pairs of a write and a node. The lower limit applies.
 const KEPT_PAIRS: usize = 4_000_000;
 
 /// The number of new pairs between two folds. A fold takes a few milliseconds, in which real nodes get no writes.
@@ -16,27 +18,27 @@ const PAIRS_PER_FOLD: usize = 65_536;
 /// Decides when to fold.
 #[derive(Debug)]
 pub(super) struct FoldSchedule {
-    /// The number of open writes that starts the next fold.
-    next: usize,
+    /// The next fold starts when more writes than this are open.
+    open_writes_max: usize,
     /// The smallest number of new writes between two folds.
-    step: usize,
+    new_writes_min: usize,
 }
 
 impl FoldSchedule {
     pub(super) fn new(is_real_time: bool, nodes: usize) -> Self {
-        let step = (PAIRS_PER_FOLD / nodes.max(1)).clamp(1, KEPT_WRITES);
-        let kept = (KEPT_PAIRS / nodes.max(1)).clamp(1, KEPT_WRITES);
-        Self { next: if is_real_time { step } else { kept }, step }
+        let new_writes_min = (PAIRS_PER_FOLD / nodes.max(1)).clamp(1, KEPT_WRITES);
+        let kept_writes = (KEPT_PAIRS / nodes.max(1)).clamp(1, KEPT_WRITES);
+        Self { open_writes_max: if is_real_time { new_writes_min } else { kept_writes }, new_writes_min }
     }
 }
 
 impl Recorder<'_> {
     pub(super) fn fold_if_due(&mut self, now: Time) {
-        if self.truth.writes.count_open() > self.folds.next {
+        if self.truth.writes.count_open() > self.folds.open_writes_max {
             self.fold(now);
             // A fold visits all open writes. With a large backlog, folds become rare, so their cost per write stays constant.
             let open = self.truth.writes.count_open();
-            self.folds.next = open + self.folds.step.max(open / 4);
+            self.folds.open_writes_max = open + self.folds.new_writes_min.max(open / 4);
         }
     }
 

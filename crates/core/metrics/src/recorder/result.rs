@@ -31,8 +31,8 @@ pub struct Ending {
     pub snapshot: TimedSnapshot,
     /// The properties of the cluster at the end.
     pub capabilities: Capabilities,
-    /// The load of the machine in the measured phase.
-    pub load: MachineUsage,
+    /// The usage of the machine in the measured phase.
+    pub usage: MachineUsage,
     /// The agents that ran the nodes. The recorder fills in their bytes and the negative latencies.
     pub fleet: Option<FleetResult>,
     /// The phases that began, in order, with their start times.
@@ -81,7 +81,7 @@ impl<'a> Recorder<'a> {
             capabilities: &ending.capabilities,
             truth: &self.truth,
             traffic,
-            load: &ending.load,
+            usage: &ending.usage,
         };
         let blocks = self.collectors.finish(&end, details);
         let has_partial_views = ending.capabilities.has_partial_views(scenario);
@@ -109,9 +109,11 @@ impl<'a> Recorder<'a> {
             measured_seconds: traffic.seconds(),
             boot: ending.boot.clone(),
             anomalies,
-            load: ending.load,
+            load: ending.usage,
             clock: ending.capabilities.clock,
-            cpu_us_per_node_per_second: ending.load.cpu_us_per_node_second(traffic.live_seconds.iter().sum()),
+            cpu_us_per_node_per_second: ending
+                .usage
+                .cpu_us_per_node_second(traffic.live_seconds.iter().sum()),
             standard_errors: std::mem::take(&mut details.standard_errors),
             intervals: headline::intervals(
                 &blocks,

@@ -84,7 +84,7 @@ fn feed(recorder: &mut Recorder, events: &[(u64, u32, Event)]) {
 }
 
 /// A restarted or new node gets the initial writes of the nodes of the boot.
-fn fetch(recorder: &mut Recorder, at: u64, node: u32, residents: u32) {
+fn apply_initial_writes(recorder: &mut Recorder, at: u64, node: u32, residents: u32) {
     (0..residents).for_each(|writer| feed(recorder, &[(at, node, Event::Applied(dot(writer, 0)))]));
 }
 
@@ -97,10 +97,10 @@ fn dot(writer: u32, number: u64) -> Dot {
 }
 
 fn inspect(recorder: &mut Recorder, node: u32, statuses: [Status; 3], version: u64) {
-    inspect_lives(recorder, node, statuses, [0; 3], version);
+    inspect_generations(recorder, node, statuses, [0; 3], version);
 }
 
-fn inspect_lives(
+fn inspect_generations(
     recorder: &mut Recorder,
     node: u32,
     statuses: [Status; 3],
@@ -129,11 +129,11 @@ fn result(recorder: &Recorder) -> VariantResult {
     recorder.variant(&ending, &traffic, &mut Details::default())
 }
 
-fn converged(recorder: &Recorder) -> Convergence {
+fn convergence_of(recorder: &Recorder) -> Convergence {
     result(recorder).convergence
 }
 
-fn detected(recorder: &Recorder) -> Detection {
+fn detection_of(recorder: &Recorder) -> Detection {
     result(recorder).detection
 }
 
@@ -141,6 +141,6 @@ fn near(us: u64, expected_us: u64) -> bool {
     us.abs_diff(expected_us) * 1_000 <= expected_us
 }
 
-fn knows(at: u64, observer: u32, member: u32) -> (u64, u32, Event) {
+fn sees_alive(at: u64, observer: u32, member: u32) -> (u64, u32, Event) {
     (at, observer, Event::Alive(NodeId(member)))
 }

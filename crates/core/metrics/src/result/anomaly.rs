@@ -17,7 +17,8 @@ pub struct Anomaly {
     pub first: u32,
     /// How many nodes believe it, or lack the write.
     pub nodes: u64,
-    /// The number of the write in this run, counted from 1. Missing if it is not about a write, or if a long run has forgotten it.
+    /// The number of the write in this run, counted from 1.
+    /// Missing if it is not about a write, or if a long run has forgotten it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write: Option<u64>,
     /// For a shard without a primary: how long it had none, in microseconds. The time ends with the run.
@@ -46,7 +47,8 @@ pub enum AnomalyKind {
     LostWrite,
     /// A live node does not consider a crashed node dead at the end.
     CrashUnnoticed,
-    /// A shard had no primary for at least 1 s. `node` is its last primary, and `first` is the next one, or `node` if there was none.
+    /// A shard had no primary for at least 1 s.
+    /// `node` is its last primary, and `first` is the next one, or `node` if there was none.
     ShardUnserved,
     /// A live node was declared dead, because a fault held up this node or the other one.
     DeathByFault,

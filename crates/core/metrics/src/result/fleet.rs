@@ -99,7 +99,8 @@ pub struct AgentResult {
     /// The largest delay of the start or the end of a fault.
     #[serde(default)]
     pub faults_late_us_max: u64,
-    /// The loss of the real network, which the scenario did not ask for. Missing for a single agent, a lost one, and `--processes`.
+    /// The loss of the real network, which the scenario did not ask for.
+    /// Missing for a single agent, a lost one, and `--processes`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loss: Option<NetworkLoss>,
     /// Load of the agent and its machine in the measured phase. The fields are part of this object.
@@ -107,8 +108,8 @@ pub struct AgentResult {
     pub load: MachineUsage,
 }
 
-/// The loss between an agent and all others, from the boot to the end of the run. Agents measure it with test packets, which no fault of the
-/// scenario hits.
+/// The loss between an agent and all others, from the boot to the end of the run.
+/// Agents measure it with test packets, which no fault of the scenario hits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct NetworkLoss {

@@ -2,7 +2,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Histogram, histogram::MAX_US};
 
-/// The percentiles of a histogram. Times are in whole microseconds, and their keys end in `_us`. All values are 0 if there are no samples.
+/// The percentiles of a histogram. Times are in whole microseconds, and their keys end in `_us`.
+/// All values are 0 if there are no samples.
 ///
 /// A percentile is the smallest sample that at least that share of all samples do not exceed. It has 3
 /// significant digits and is rounded up.
@@ -25,8 +26,8 @@ pub struct Summary {
     pub p999: u64,
     /// Maximum.
     pub max: u64,
-    /// The percentiles including events that had not happened when the run ended. Missing if all happened, and none took longer than the
-    /// range of a histogram, which is one year.
+    /// The percentiles including events that had not happened when the run ended.
+    /// Missing if all happened, and none took longer than the range of a histogram, which is one year.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_least: Option<AtLeast>,
 }

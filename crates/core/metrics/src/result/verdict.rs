@@ -21,8 +21,8 @@ pub struct Verdict {
     /// Whether the status is `saturated`, but the reasons affect only times. The bytes are then valid. Missing otherwise.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub only_times: bool,
-    /// The time that the machine can have added to the way of a message through the cluster, if this is the only reason. It spoils
-    /// only times between 20 ms and four times this delay.
+    /// The time that the machine can have added to the way of a message through the cluster, if this is the only
+    /// reason. It spoils only times between 20 ms and four times this delay.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub machine_delay_us: Option<u64>,
 }

@@ -20,7 +20,8 @@ const CHANGES_MAX: usize = 500;
 /// A shorter time without a primary is no anomaly.
 const OUTAGE_MIN: Duration = Duration::from_secs(1);
 
-/// Tracks which shards have a primary that clients reach, and whether any primary answers queries. Clients are on the side of most primaries.
+/// Tracks which shards have a primary that clients reach, and whether any primary answers queries.
+/// Clients are on the side of most primaries.
 #[derive(Debug)]
 pub(crate) struct ShardsCollector {
     /// The start of the measured phase. Earlier times do not count.
@@ -125,7 +126,7 @@ impl ShardsCollector {
         let state = self.shards.entry(shard).or_default();
         state.members.insert(node);
         state.primaries.insert(node);
-        self.compare(at, shard);
+        self.update_shard(at, shard);
     }
 
     /// A node belongs to a shard, but does not serve it.
@@ -133,7 +134,7 @@ impl ShardsCollector {
         let state = self.shards.entry(shard).or_default();
         state.members.insert(node);
         state.primaries.remove(&node);
-        self.compare(at, shard);
+        self.update_shard(at, shard);
     }
 
     /// A node refuses all queries from now on, or answers them again.
@@ -144,8 +145,8 @@ impl ShardsCollector {
         } else {
             self.refusing.remove(&node);
         }
-        for shard in self.shards_served_by(node) {
-            self.compare(at, shard);
+        for shard in self.shards_of_member(node) {
+            self.update_shard(at, shard);
         }
     }
 
@@ -155,7 +156,7 @@ impl ShardsCollector {
         let mut changed = BTreeSet::new();
         // A node that is down belongs to no shard. It returns to the cluster if the partition has ended by then.
         for node in self.cut_off.nodes() {
-            if self.shards_served_by(node).is_empty()
+            if self.shards_of_member(node).is_empty()
                 && !primaries.iter().any(|primary| separates(node, *primary))
             {
                 self.cut_off.set(at, node, false, false);
@@ -172,7 +173,7 @@ impl ShardsCollector {
             }
         }
         for shard in changed {
-            self.compare(at, shard);
+            self.update_shard(at, shard);
         }
     }
 
@@ -181,11 +182,11 @@ impl ShardsCollector {
         self.paused.remove(&node);
         self.refusing.remove(&node);
         self.cut_off.record_stop(at, node);
-        for shard in self.shards_served_by(node) {
+        for shard in self.shards_of_member(node) {
             let state = self.shards.entry(shard).or_default();
             state.members.remove(&node);
             state.primaries.remove(&node);
-            self.compare(at, shard);
+            self.update_shard(at, shard);
         }
     }
 
@@ -196,8 +197,8 @@ impl ShardsCollector {
         } else {
             self.paused.remove(&node)
         };
-        for shard in self.shards_served_by(node) {
-            self.compare(at, shard);
+        for shard in self.shards_of_member(node) {
+            self.update_shard(at, shard);
         }
     }
 
@@ -254,13 +255,13 @@ impl ShardsCollector {
         })
     }
 
-    fn shards_served_by(&self, node: NodeId) -> Vec<u32> {
+    fn shards_of_member(&self, node: NodeId) -> Vec<u32> {
         let member_of = self.shards.iter().filter(|(_, shard)| shard.members.contains(&node));
         member_of.map(|(number, _)| *number).collect()
     }
 
     /// Checks whether a shard has gained or lost its last primary.
-    fn compare(&mut self, at: Time, number: u32) {
+    fn update_shard(&mut self, at: Time, number: u32) {
         let Some(shard) = self.shards.get_mut(&number) else { return };
         let is_reached = |node: &NodeId| !self.paused.contains(node) && !self.cut_off.contains(*node);
         let mut reached = shard.primaries.iter().copied().filter(is_reached);

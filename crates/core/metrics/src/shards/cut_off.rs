@@ -4,8 +4,8 @@ use rumormill_protocol::{NodeId, Time};
 
 use crate::CensoredHistogram;
 
-/// The nodes that a partition separates from most primaries. A cut-off primary accepts writes until it notices the partition. If another node
-/// replaces it, these writes are lost.
+/// The nodes that a partition separates from most primaries. A cut-off primary accepts writes until it notices
+/// the partition. If another node replaces it, these writes are lost.
 #[derive(Debug, Default)]
 pub(super) struct CutOff {
     nodes: BTreeMap<NodeId, CutOffNode>,

@@ -25,11 +25,11 @@ pub fn standard_error(batches: &[Batch]) -> Option<f64> {
 /// The amounts corrected for the number of writes. Each write counts with the same mean amount (ratio
 /// estimator; Cochran, Sampling Techniques, section 6.4).
 pub fn without_writes(batches: &[Batch]) -> Vec<f64> {
-    let sum = |variant: fn(&Batch) -> f64| batches.iter().map(variant).sum::<f64>();
+    let sum = |field: fn(&Batch) -> f64| batches.iter().map(field).sum::<f64>();
     let writes = sum(|b| b.writes);
     let for_writes = sum(|b| b.for_writes);
-    let each = if writes > 0.0 { for_writes / writes } else { 0.0 };
-    batches.iter().map(|batch| batch.amount - each * batch.writes).collect()
+    let amount_per_write = if writes > 0.0 { for_writes / writes } else { 0.0 };
+    batches.iter().map(|batch| batch.amount - amount_per_write * batch.writes).collect()
 }
 
 /// The standard error of the sum of independent parts. `None` for fewer than two parts.

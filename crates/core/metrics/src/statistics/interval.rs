@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use super::student_quantile;
+use super::{TAIL_95, student_quantile};
 
 /// An estimate of the mean over all seeds, with its 95 % confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -57,7 +57,7 @@ impl Interval {
         let half = if squares == 0.0 {
             0.0
         } else {
-            student_quantile(0.05, runs - 1.0) * (squares / (runs - 1.0) / runs).sqrt()
+            student_quantile(TAIL_95, runs - 1.0) * (squares / (runs - 1.0) / runs).sqrt()
         };
         Some(Self::around(mean, half))
     }

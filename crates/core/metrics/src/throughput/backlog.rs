@@ -1,7 +1,8 @@
 //! Decides whether the backlog of writes grows.
 //!
-//! In an overloaded queue, the latency of a write rises linearly with its scheduled time. So the test divides the writes into thirds, and
-//! compares their latencies. It leaves out writes that had not arrived at the end, because their lower bounds fall with time.
+//! In an overloaded queue, the latency of a write rises linearly with its scheduled time. So the test divides
+//! the writes into thirds, and compares their latencies. It leaves out writes that had not arrived at the end,
+//! because their lower bounds fall with time.
 
 use std::time::Duration;
 
@@ -10,8 +11,9 @@ use rumormill_protocol::Time;
 /// The smallest number of writes in a third. Chance can order fewer latencies.
 const THIRD_WRITES_MIN: usize = 15;
 
-/// The smallest rise of the median from the first third to the last one, in seconds and as a share of the first median.
+/// The smallest rise of the median from the first third to the last one, in seconds.
 const RISE_SECONDS_MIN: f64 = 0.1;
+/// The smallest rise as a share of the first median.
 const RISE_SHARE_MIN: f64 = 0.1;
 
 /// The smallest growth, in seconds per second.

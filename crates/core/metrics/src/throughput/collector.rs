@@ -94,7 +94,7 @@ impl Collector for ThroughputCollector {
         let never_taken =
             writes.pending().filter(|request| is_late(request, end.at, end.truth)).count() as u64;
         let has_recovered = arrived == totals.awaited_pairs && writes.pending().next().is_none();
-        let cpu_seconds = end.load.cpu_seconds;
+        let cpu_seconds = end.usage.cpu_seconds;
         Some(Throughput {
             offered_per_second: ratio(offered as f64, seconds),
             delivered_per_second: ratio(totals.deliveries_in_phase as f64, receivers * seconds),

@@ -1,16 +1,22 @@
-//! Counts the writes that are on their way, over the measured phase. Unlike the trend of the latency, this sees writes that never arrive.
+//! Counts the writes that are on their way, over the measured phase.
+//! Unlike the trend of the latency, this sees writes that never arrive.
 
 use std::ops::Range;
 
 use rumormill_protocol::Time;
 
-/// The number of times at which the writes are counted, and their number in a quarter of the phase.
+/// The number of times at which the writes are counted.
 const POINTS: usize = 48;
+/// The number of these times in a quarter of the phase.
 const QUARTER: usize = POINTS / 4;
 
-/// A cluster falls behind if it keeps at least this share of the offered writes, and this number.
+/// A cluster falls behind if it keeps at least this share of the offered writes.
 const BEHIND_SHARE: f64 = 0.05;
+/// The smallest backlog, in writes, with which a cluster falls behind.
 const BEHIND_WRITES_MIN: f64 = 10.0;
+
+/// The distance from the first quarter to the last one, as a share of the phase.
+const RISE_SPAN_SHARE: f64 = 0.75;
 
 /// The smallest share of the rise between two neighbouring quarters.
 const STEP_SHARE_MIN: f64 = 0.1;
@@ -55,7 +61,7 @@ impl Outstanding {
     pub(super) fn falls_behind(&self, offered_pairs: f64, receivers: f64) -> bool {
         let floors: Vec<_> = self.counts().chunks(QUARTER).map(lowest).collect();
         let rise = floors[3] - floors[0];
-        rise > (BEHIND_SHARE * 0.75 * offered_pairs).max(BEHIND_WRITES_MIN * receivers)
+        rise > (BEHIND_SHARE * RISE_SPAN_SHARE * offered_pairs).max(BEHIND_WRITES_MIN * receivers)
             && floors.windows(2).all(|pair| pair[1] - pair[0] >= STEP_SHARE_MIN * rise)
     }
 

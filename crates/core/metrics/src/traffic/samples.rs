@@ -8,7 +8,8 @@ use crate::Histogram;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Turns readings of the nodes' byte counters into samples. The samples add up to the bytes between the first and the last reading.
+/// Turns readings of the nodes' byte counters into samples.
+/// The samples add up to the bytes between the first and the last reading.
 #[derive(Debug)]
 pub(super) struct BandwidthSamples {
     /// The start of the present second.

@@ -9,18 +9,18 @@ pub(crate) struct CatchUp {
     owners: NodeSet,
     /// By writer, the last write that at least half of the nodes have. Without initial writes.
     spread: BTreeMap<NodeId, u64>,
-    lagging_nodes: BTreeMap<NodeId, Behind>,
+    lagging_nodes: BTreeMap<NodeId, MissingData>,
 }
 
 /// The data that a node still lacks.
 #[derive(Debug)]
-struct Behind {
+struct MissingData {
     /// By writer, the last write. Without initial writes.
     writes: BTreeMap<NodeId, u64>,
     /// Writers whose initial writes have arrived.
     arrived_writers: NodeSet,
     /// Number of writers whose initial writes have not arrived.
-    missing: usize,
+    missing_writers: usize,
 }
 
 impl CatchUp {
@@ -42,10 +42,11 @@ impl CatchUp {
 
     /// A node starts without data. Returns whether others have any.
     pub(crate) fn begin(&mut self, node: NodeId) -> bool {
-        let missing = self.owners.count();
-        let behind = Behind { writes: self.spread.clone(), arrived_writers: NodeSet::default(), missing };
-        let needs_data = !behind.is_caught_up();
-        self.lagging_nodes.insert(node, behind);
+        let missing_writers = self.owners.count();
+        let missing_data =
+            MissingData { writes: self.spread.clone(), arrived_writers: NodeSet::default(), missing_writers };
+        let needs_data = !missing_data.is_caught_up();
+        self.lagging_nodes.insert(node, missing_data);
         needs_data
     }
 
@@ -57,48 +58,49 @@ impl CatchUp {
     /// A writer leaves the cluster. Its data may expire, so no node needs it from now on.
     pub(crate) fn record_goodbye(&mut self, writer: NodeId) {
         self.spread.remove(&writer);
-        for behind in self.lagging_nodes.values_mut() {
-            behind.writes.remove(&writer);
-            if self.owners.contains(writer) && !behind.arrived_writers.contains(writer) {
-                behind.missing -= 1;
+        for missing_data in self.lagging_nodes.values_mut() {
+            missing_data.writes.remove(&writer);
+            if self.owners.contains(writer) && !missing_data.arrived_writers.contains(writer) {
+                missing_data.missing_writers -= 1;
             }
         }
         self.owners.remove(writer);
     }
 
-    /// A node has a write and all earlier writes of the same writer. `has_initial` tells whether these include all of its initial ones.
+    /// A node has a write and all earlier writes of the same writer.
+    /// `has_initial` tells whether these include all of its initial ones.
     pub(crate) fn record_applied(&mut self, node: NodeId, dot: Dot, has_initial: bool) {
-        let Some(behind) = self.lagging_nodes.get_mut(&node) else { return };
-        if behind.writes.get(&dot.writer).is_some_and(|&last| last <= dot.counter) {
-            behind.writes.remove(&dot.writer);
+        let Some(missing_data) = self.lagging_nodes.get_mut(&node) else { return };
+        if missing_data.writes.get(&dot.writer).is_some_and(|&last| last <= dot.counter) {
+            missing_data.writes.remove(&dot.writer);
         }
         if has_initial
             && self.owners.contains(dot.writer)
-            && behind.missing > 0
-            && !behind.arrived_writers.contains(dot.writer)
+            && missing_data.missing_writers > 0
+            && !missing_data.arrived_writers.contains(dot.writer)
         {
-            behind.arrived_writers.insert(dot.writer);
-            behind.missing -= 1;
+            missing_data.arrived_writers.insert(dot.writer);
+            missing_data.missing_writers -= 1;
         }
     }
 
     /// A node reported an event and so has contact with others. Returns whether the node has now caught up.
     pub(crate) fn try_finish(&mut self, node: NodeId) -> bool {
-        let is_level = self.lagging_nodes.get(&node).is_some_and(Behind::is_caught_up);
-        if is_level {
+        let is_caught_up = self.lagging_nodes.get(&node).is_some_and(MissingData::is_caught_up);
+        if is_caught_up {
             self.lagging_nodes.remove(&node);
         }
-        is_level
+        is_caught_up
     }
 
     /// Whether no node lacks any data.
     pub(crate) fn is_settled(&self) -> bool {
-        self.lagging_nodes.values().all(Behind::is_caught_up)
+        self.lagging_nodes.values().all(MissingData::is_caught_up)
     }
 }
 
-impl Behind {
+impl MissingData {
     fn is_caught_up(&self) -> bool {
-        self.missing == 0 && self.writes.is_empty()
+        self.missing_writers == 0 && self.writes.is_empty()
     }
 }

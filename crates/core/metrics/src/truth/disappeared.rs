@@ -40,7 +40,8 @@ impl Disappeared {
         self.healthy_losses.values().map(Vec::len).sum::<usize>() as u64
     }
 
-    /// The first write of a healthy node that disappeared at healthy nodes. A forgotten write has the time of its loss, and no number.
+    /// The first write of a healthy node that disappeared at healthy nodes.
+    /// A forgotten write has the time of its loss, and no number.
     pub(crate) fn anomaly(&self, start: Time, writes: &Writes) -> Option<Anomaly> {
         let (write, losses) = self.healthy_losses.iter().min_by_key(|(_, losses)| losses.first())?;
         let (lost_at, first) = losses.first()?;

@@ -17,24 +17,24 @@ pub(crate) struct Generations {
     /// Number of all nodes, later joiners included.
     nodes: usize,
     /// Nodes that are up for only a part of the run.
-    passing: BTreeMap<NodeId, Passing>,
+    transient: BTreeMap<NodeId, TransientNode>,
     /// Number of nodes that are up.
     up: usize,
 }
 
 #[derive(Debug)]
-struct Passing {
+struct TransientNode {
     /// The end of the first generation. `None` for a node that joins later.
     first_ended_at: Option<Time>,
     /// Generations between the first and the latest one.
     middle_generations: Vec<Generation>,
-    next: Option<Generation>,
+    latest: Option<Generation>,
 }
 
-impl Passing {
+impl TransientNode {
     /// All generations except the one that began with the run.
     fn later_generations(&self) -> impl Iterator<Item = &Generation> {
-        self.middle_generations.iter().chain(&self.next)
+        self.middle_generations.iter().chain(&self.latest)
     }
 }
 
@@ -66,9 +66,12 @@ impl Generations {
         Self {
             residents,
             nodes,
-            passing: late
+            transient: late
                 .map(|node| {
-                    (node, Passing { first_ended_at: None, middle_generations: Vec::new(), next: None })
+                    (
+                        node,
+                        TransientNode { first_ended_at: None, middle_generations: Vec::new(), latest: None },
+                    )
                 })
                 .collect(),
             up: residents,
@@ -89,17 +92,17 @@ impl Generations {
         let Some(began) = self.generation_began_at(node) else { return };
         self.up -= 1;
         // Observers need not notice a generation that has already ended.
-        let generations = self.passing.values_mut().filter_map(|passing| passing.next.as_mut());
+        let generations = self.transient.values_mut().filter_map(|transient| transient.latest.as_mut());
         for generation in generations.filter(|generation| generation.until.is_none() && generation.at > began)
         {
             generation.informed_observers.stop_awaiting(at, node);
         }
-        match self.passing.get_mut(&node).and_then(|passing| passing.next.as_mut()) {
+        match self.transient.get_mut(&node).and_then(|transient| transient.latest.as_mut()) {
             Some(generation) => generation.until = Some(at),
             None => {
-                self.passing.insert(
+                self.transient.insert(
                     node,
-                    Passing { first_ended_at: Some(at), middle_generations: Vec::new(), next: None },
+                    TransientNode { first_ended_at: Some(at), middle_generations: Vec::new(), latest: None },
                 );
             }
         }
@@ -109,26 +112,32 @@ impl Generations {
     pub(crate) fn begin(&mut self, node: NodeId, at: Time, needs_data: bool) {
         self.end(node, at);
         // Nodes that begin together need not know each other.
-        let later = self.passing.values().filter_map(|passing| passing.next.as_ref());
+        let later = self.transient.values().filter_map(|transient| transient.latest.as_ref());
         let later = later.filter(|generation| generation.until.is_none() && generation.at < at).count();
         let heard = Pending::new(at, self.count_throughout() + later);
-        if let Some(passing) = self.passing.get_mut(&node) {
+        if let Some(transient) = self.transient.get_mut(&node) {
             self.up += 1;
-            passing.middle_generations.extend(passing.next.take());
-            passing.next =
+            transient.middle_generations.extend(transient.latest.take());
+            transient.latest =
                 Some(Generation { at, until: None, needs_data, caught_up: None, informed_observers: heard });
         }
     }
 
     /// The beginning of the present generation of a node. `None` if the node is down.
     fn generation_began_at(&self, node: NodeId) -> Option<Time> {
-        let Some(passing) = self.passing.get(&node) else { return Some(Time::ZERO) };
-        passing.next.as_ref().filter(|generation| generation.until.is_none()).map(|generation| generation.at)
+        let Some(transient) = self.transient.get(&node) else { return Some(Time::ZERO) };
+        transient
+            .latest
+            .as_ref()
+            .filter(|generation| generation.until.is_none())
+            .map(|generation| generation.at)
     }
 
     /// A restarted or new node has caught up with data that others had before.
     pub(crate) fn record_caught_up(&mut self, node: NodeId, at: Time) {
-        if let Some(generation) = self.passing.get_mut(&node).and_then(|passing| passing.next.as_mut()) {
+        if let Some(generation) =
+            self.transient.get_mut(&node).and_then(|transient| transient.latest.as_mut())
+        {
             generation.caught_up.get_or_insert(at);
         }
     }
@@ -141,7 +150,9 @@ impl Generations {
     /// `observer` reports that it considers `member` alive.
     pub(crate) fn record_alive(&mut self, at: Time, observer: NodeId, member: NodeId) {
         let began = self.generation_began_at(observer);
-        let Some(generation) = self.passing.get_mut(&member).and_then(|passing| passing.next.as_mut()) else {
+        let Some(generation) =
+            self.transient.get_mut(&member).and_then(|transient| transient.latest.as_mut())
+        else {
             return;
         };
         let was_up = began.is_some_and(|began| began < generation.at);
@@ -151,12 +162,12 @@ impl Generations {
     /// Whether `observer` knows about the current generation of `member`. If not, its reports about the member are
     /// late news of an earlier generation.
     pub(crate) fn knows_generation(&self, observer: NodeId, member: NodeId) -> bool {
-        self.next(member).is_none_or(|generation| generation.informed_observers.has_seen(observer))
+        self.latest(member).is_none_or(|generation| generation.informed_observers.has_seen(observer))
     }
 
     /// Permanent nodes that do not know about the latest generation of `member`.
     pub(crate) fn unaware_observers(&self, member: NodeId) -> impl Iterator<Item = NodeId> {
-        self.next(member).into_iter().flat_map(move |generation| {
+        self.latest(member).into_iter().flat_map(move |generation| {
             self.ids().filter(move |&node| {
                 !generation.informed_observers.has_seen(node) && self.is_throughout(node)
             })
@@ -166,8 +177,8 @@ impl Generations {
     /// Nodes that are up after a restart or a late join, and whose current generation is not known to all.
     pub(crate) fn not_known_again(&self) -> Vec<NodeId> {
         let mut nodes = Vec::new();
-        for (&node, passing) in &self.passing {
-            let generation = passing.next.as_ref().filter(|generation| generation.until.is_none());
+        for (&node, transient) in &self.transient {
+            let generation = transient.latest.as_ref().filter(|generation| generation.until.is_none());
             if generation.is_some_and(|generation| generation.informed_observers.completed_at().is_none()) {
                 nodes.push(node);
             }
@@ -182,51 +193,52 @@ impl Generations {
 
     /// The time since which [`is_known_again`](Self::is_known_again) is true.
     pub(crate) fn known_again_at(&self, node: NodeId) -> Option<Time> {
-        self.next(node).and_then(|generation| generation.informed_observers.completed_at())
+        self.latest(node).and_then(|generation| generation.informed_observers.completed_at())
     }
 
     pub(crate) fn is_up(&self, node: NodeId, at: Time) -> bool {
-        let Some(passing) = self.passing.get(&node) else { return true };
-        passing.first_ended_at.is_some_and(|ended| at < ended)
-            || passing
+        let Some(transient) = self.transient.get(&node) else { return true };
+        transient.first_ended_at.is_some_and(|ended| at < ended)
+            || transient
                 .later_generations()
                 .any(|generation| at >= generation.at && generation.until.is_none_or(|until| at < until))
     }
 
     /// Whether the node is up for the whole run so far.
     pub(crate) fn is_throughout(&self, node: NodeId) -> bool {
-        !self.passing.contains_key(&node)
+        !self.transient.contains_key(&node)
     }
 
     /// Number of nodes that are up for the whole run so far.
     pub(crate) fn count_throughout(&self) -> usize {
-        self.nodes - self.passing.len()
+        self.nodes - self.transient.len()
     }
 
     /// Whether the node is up now.
     pub(crate) fn is_up_at_end(&self, node: NodeId) -> bool {
-        self.passing
-            .get(&node)
-            .is_none_or(|passing| passing.next.as_ref().is_some_and(|generation| generation.until.is_none()))
+        self.transient.get(&node).is_none_or(|transient| {
+            transient.latest.as_ref().is_some_and(|generation| generation.until.is_none())
+        })
     }
 
     /// When the node last restarted. `None` if it never did.
     pub(crate) fn restarted(&self, node: NodeId) -> Option<Time> {
-        let passing = self.passing.get(&node)?;
-        passing.first_ended_at.and(passing.next.as_ref()).map(|generation| generation.at)
+        let transient = self.transient.get(&node)?;
+        transient.first_ended_at.and(transient.latest.as_ref()).map(|generation| generation.at)
     }
 
     /// When the node joined for the first time, if this was in the measured phase.
     pub(crate) fn joined_at(&self, node: NodeId) -> Option<Time> {
-        let passing = self.passing.get(&node).filter(|passing| passing.first_ended_at.is_none())?;
-        passing.next.as_ref().map(|generation| generation.at)
+        let transient = self.transient.get(&node).filter(|transient| transient.first_ended_at.is_none())?;
+        transient.latest.as_ref().map(|generation| generation.at)
     }
 
     /// The current generation of a node: 0 at first, plus 1 for each restart.
     pub(crate) fn generation(&self, node: NodeId) -> u32 {
-        match self.passing.get(&node) {
-            Some(passing) if passing.next.is_some() => {
-                (passing.later_generations().count() - usize::from(passing.first_ended_at.is_none())) as u32
+        match self.transient.get(&node) {
+            Some(transient) if transient.latest.is_some() => {
+                (transient.later_generations().count() - usize::from(transient.first_ended_at.is_none()))
+                    as u32
             }
             _ => 0,
         }
@@ -234,7 +246,7 @@ impl Generations {
 
     /// Nodes that are up for only a part of the run.
     pub(crate) fn transient_nodes(&self) -> impl Iterator<Item = NodeId> {
-        self.passing.keys().copied()
+        self.transient.keys().copied()
     }
 
     /// By node number, whether the node is up for the whole run so far.
@@ -244,19 +256,19 @@ impl Generations {
 
     /// All generations of all nodes, as receivers of writes.
     pub(crate) fn receivers(&self) -> Receivers {
-        let again = self.passing.iter().filter(|(_, passing)| passing.first_ended_at.is_some());
-        let again = again.flat_map(|(&node, passing)| {
-            passing.later_generations().map(move |generation| generation.receiver(node))
+        let again = self.transient.iter().filter(|(_, transient)| transient.first_ended_at.is_some());
+        let again = again.flat_map(|(&node, transient)| {
+            transient.later_generations().map(move |generation| generation.receiver(node))
         });
         Receivers::new(self.ids().map(|node| self.first_generation(node)), again.collect())
     }
 
     /// The first generation of a node.
     fn first_generation(&self, node: NodeId) -> Receiver {
-        let up = match self.passing.get(&node) {
+        let up = match self.transient.get(&node) {
             None => Time::ZERO..Receiver::NEVER,
-            Some(&Passing { first_ended_at: Some(ended), .. }) => Time::ZERO..ended,
-            Some(Passing { next: Some(generation), .. }) => return generation.receiver(node),
+            Some(&TransientNode { first_ended_at: Some(ended), .. }) => Time::ZERO..ended,
+            Some(TransientNode { latest: Some(generation), .. }) => return generation.receiver(node),
             // A node that never joined.
             Some(_) => return Receiver { node, up: Receiver::NEVER..Receiver::NEVER, caught_up: None },
         };
@@ -267,7 +279,7 @@ impl Generations {
     /// ended at `end`. Leaves out nodes that went down before.
     pub(crate) fn data_times(&self, end: Time) -> CensoredHistogram {
         let mut times = CensoredHistogram::default();
-        let later = self.passing.values().flat_map(Passing::later_generations);
+        let later = self.transient.values().flat_map(TransientNode::later_generations);
         for generation in later.filter(|generation| generation.needs_data) {
             match generation.caught_up {
                 Some(at) => times.record_observed(at - generation.at),
@@ -289,16 +301,17 @@ impl Generations {
     }
 
     fn time_up(&self, node: NodeId, time: &Range<Time>) -> Duration {
-        let Some(passing) = self.passing.get(&node) else { return time.end - time.start };
-        let mut up = passing.first_ended_at.map_or(Duration::ZERO, |ended| ended.min(time.end) - time.start);
-        for generation in passing.later_generations() {
+        let Some(transient) = self.transient.get(&node) else { return time.end - time.start };
+        let mut up =
+            transient.first_ended_at.map_or(Duration::ZERO, |ended| ended.min(time.end) - time.start);
+        for generation in transient.later_generations() {
             up += generation.until.unwrap_or(time.end).min(time.end) - generation.at.max(time.start);
         }
         up
     }
 
-    fn next(&self, node: NodeId) -> Option<&Generation> {
-        self.passing.get(&node).and_then(|passing| passing.next.as_ref())
+    fn latest(&self, node: NodeId) -> Option<&Generation> {
+        self.transient.get(&node).and_then(|transient| transient.latest.as_ref())
     }
 
     fn ids(&self) -> impl Iterator<Item = NodeId> {

@@ -4,7 +4,8 @@ use rumormill_protocol::{NodeId, Time};
 
 use super::{Generations, Pending};
 
-/// The nodes that joined during the run, and the members that they know. Stores one bit for each pair of a new node and another node.
+/// The nodes that joined during the run, and the members that they know.
+/// Stores one bit for each pair of a new node and another node.
 #[derive(Debug, Default)]
 pub(crate) struct Joins(BTreeMap<NodeId, Join>);
 

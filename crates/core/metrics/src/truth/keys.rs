@@ -1,7 +1,8 @@
 //! The keys that a cluster must still have at the end.
 //!
-//! A key must stay if a *survivor* has had it: a node that stays up until the end. The plan of the faults tells in advance which nodes these
-//! are. So one counter for each generation of a writer is enough, instead of the holders of each key.
+//! A key must stay if a *survivor* has had it: a node that stays up until the end. The plan of the faults
+//! tells in advance which nodes these are. So one counter for each generation of a writer is enough,
+//! instead of the holders of each key.
 
 use std::collections::{BTreeMap, BTreeSet};
 

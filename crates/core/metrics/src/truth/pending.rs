@@ -5,26 +5,30 @@ use rumormill_protocol::{NodeId, NodeSet, Time};
 pub(crate) struct Pending {
     seen_by: NodeSet,
     awaited_count: usize,
-    complete: Option<Time>,
+    completed_at: Option<Time>,
 }
 
 impl Pending {
     /// Waits for this number of nodes from now on.
     pub(crate) fn new(at: Time, awaited: usize) -> Self {
-        Self { seen_by: NodeSet::default(), awaited_count: awaited, complete: (awaited == 0).then_some(at) }
+        Self {
+            seen_by: NodeSet::default(),
+            awaited_count: awaited,
+            completed_at: (awaited == 0).then_some(at),
+        }
     }
 
     /// A node has seen the event. `is_awaited` tells whether it is one of the awaited nodes.
     pub(crate) fn mark_seen(&mut self, at: Time, node: NodeId, is_awaited: bool) {
         if !self.seen_by.contains(node) {
             self.seen_by.insert(node);
-            self.miss(at, usize::from(is_awaited));
+            self.reduce_awaited(at, usize::from(is_awaited));
         }
     }
 
     /// An awaited node went down, so nothing waits for it.
     pub(crate) fn stop_awaiting(&mut self, at: Time, node: NodeId) {
-        self.miss(at, usize::from(!self.seen_by.contains(node)));
+        self.reduce_awaited(at, usize::from(!self.seen_by.contains(node)));
     }
 
     pub(crate) fn has_seen(&self, node: NodeId) -> bool {
@@ -33,13 +37,13 @@ impl Pending {
 
     /// The time at which the last awaited node had seen the event.
     pub(crate) const fn completed_at(&self) -> Option<Time> {
-        self.complete
+        self.completed_at
     }
 
-    fn miss(&mut self, at: Time, fewer: usize) {
-        self.awaited_count -= fewer;
+    fn reduce_awaited(&mut self, at: Time, nodes: usize) {
+        self.awaited_count -= nodes;
         if self.awaited_count == 0 {
-            self.complete.get_or_insert(at);
+            self.completed_at.get_or_insert(at);
         }
     }
 }

@@ -18,8 +18,8 @@ pub(crate) use reach::Reach;
 /// The time after which a write that spreads separately counts as missing at the nodes that still lack it.
 const WAIT_MAX: Duration = Duration::from_secs(300);
 
-/// Tracks writes and the nodes that apply them. Stores one entry for each pair of an open write and a node that has applied it. A write is
-/// open until the recorder has folded it into the collectors, and calls [`forget`](Self::forget).
+/// Tracks writes and the nodes that apply them. Stores one entry for each pair of an open write and a node that has
+/// applied it. A write is open until the recorder has folded it into the collectors, and calls [`forget`](Self::forget).
 #[derive(Debug)]
 pub(crate) struct Writes {
     /// Writes with a scheduled time in this range count.
@@ -245,7 +245,8 @@ impl Writes {
         self.goodbyes.insert(node, at);
     }
 
-    /// Whether a writer has left since the scheduled time of a write. Nodes may drop such a write, so later nodes need not get it.
+    /// Whether a writer has left since the scheduled time of a write.
+    /// Nodes may drop such a write, so later nodes need not get it.
     pub(crate) fn may_expire(&self, writer: NodeId, intended_at: Time) -> bool {
         self.goodbyes.get(&writer).is_some_and(|&at| intended_at <= at)
     }
@@ -284,7 +285,7 @@ impl Writes {
     }
 
     /// A node received a write without earlier ones, so the protocol spreads each write separately.
-    pub(crate) const fn spread_separately(&mut self) {
+    pub(crate) const fn mark_unordered(&mut self) {
         self.is_unordered = true;
     }
 
@@ -408,7 +409,7 @@ impl Writes {
         receivers: &Receivers,
         mut check: impl FnMut(&Reach<'_>) -> bool,
     ) -> bool {
-        let mut had = vec![None; receivers.all().len()];
+        let mut received_at = vec![None; receivers.all().len()];
         let mut reported = vec![None; receivers.all().len()];
         let mut writer = None;
         // The earliest generation of a writer of which a visited write has arrived anywhere.
@@ -418,7 +419,7 @@ impl Writes {
         let writes = self.open.iter().rev();
         for (&dot, write) in writes.filter(|(_, write)| write.intended_at.is_none_or(|at| at >= start)) {
             if writer.replace(dot.writer) != Some(dot.writer) || self.is_unordered {
-                had.fill(None);
+                received_at.fill(None);
                 heard_generation = None;
             }
             let generation = write.intended_at.and_then(|at| receivers.index(dot.writer, at));
@@ -427,13 +428,13 @@ impl Writes {
             }
             // No node restarts during the warm-up, so each number is also the index of the receiver.
             for index in write.early_receivers.iter() {
-                had[index] = Some(Time::ZERO);
+                received_at[index] = Some(Time::ZERO);
                 reported[index] = Some(dot);
             }
             // Ignore the writer, because a restarted writer can get its own writes back.
             for (node, at) in write.arrivals.times().filter(|(node, _)| *node != dot.writer) {
                 let Some(index) = receivers.index(node, at) else { continue };
-                had[index] = Some(had[index].map_or(at, |first: Time| first.min(at)));
+                received_at[index] = Some(received_at[index].map_or(at, |first: Time| first.min(at)));
                 reported[index] = Some(dot);
             }
             let Some(intended) = write.intended_at.filter(|&at| at < self.counted_period.end) else {
@@ -449,7 +450,7 @@ impl Writes {
                 has_left_writer: heard_generation == generation,
                 write,
                 writes: self,
-                received_at: &had,
+                received_at: &received_at,
                 reported: &reported,
                 receivers,
                 topics: &topics,

@@ -29,7 +29,9 @@ pub(crate) struct WorkloadCollector {
 impl WorkloadCollector {
     fn add_stores(&mut self, snapshot: &CounterSnapshot, at: Time, truth: &GroundTruth) {
         for (id, node) in (0..).map(NodeId).zip(&snapshot.nodes) {
-            if let Some(bytes) = node.own_bytes.filter(|_| truth.generations.is_up(id, at)) {
+            if let Some(bytes) = node.own_bytes
+                && truth.generations.is_up(id, at)
+            {
                 self.stores.add(bytes as f64);
             }
         }

@@ -62,10 +62,12 @@ mod tests {
         let mut standing = 0;
         for _ in 0..10_000 {
             now.0 += random.random_range(0..3);
-            let to = Some(random.random_range(0..40)).filter(|id| *id > 0).map(NodeId);
+            let id: u32 = random.random_range(0..40);
+            let to = if id > 0 { Some(NodeId(id)) } else { None };
             let ahead = |floor: &Time| *floor > now;
             let found = floors.earliest_arrival(now, to);
-            assert_eq!(Some(found).filter(ahead), model.get(&to).copied().filter(ahead));
+            let future_floor = if ahead(&found) { Some(found) } else { None };
+            assert_eq!(future_floor, model.get(&to).copied().filter(ahead));
             standing += usize::from(ahead(&found));
             // Sometimes so much time passes that all earlier packets have arrived.
             now.0 += if random.random_bool(0.02) { 100 } else { 0 };

@@ -117,13 +117,12 @@ impl Uplink {
             zone = zones.zone(sender);
             routes.extend((0..zones.count()).map(|to| {
                 let path = *zones.path(zone, to);
-                let differs = path.loss != config.loss;
-                Route {
-                    path,
-                    bursts: differs.then(|| Bursts::new(path.loss, config.burst, &mut random)),
-                    line: line(path.rate_bits_per_second),
-                    wire_bytes: 0,
-                }
+                let route_bursts = if path.loss == config.loss {
+                    None
+                } else {
+                    Some(Bursts::new(path.loss, config.burst, &mut random))
+                };
+                Route { path, bursts: route_bursts, line: line(path.rate_bits_per_second), wire_bytes: 0 }
             }));
         }
         Self {
@@ -193,11 +192,12 @@ impl Uplink {
             self.lose(bytes);
             return Fate::default();
         }
-        let copied = chance(self.config.duplicate, &mut self.random);
+        let is_duplicated = chance(self.config.duplicate, &mut self.random);
         let path = self.path_to(zone);
         let arrival = Some(self.schedule_arrival(now, departure, to, path));
-        let copy = copied.then(|| self.schedule_arrival(now, departure, to, path));
-        if copied {
+        let mut copy = None;
+        if is_duplicated {
+            copy = Some(self.schedule_arrival(now, departure, to, path));
             self.counters.copied_packets += 1;
             self.counters.copied_quic_bytes += bytes as u64;
         }
@@ -342,11 +342,11 @@ impl Uplink {
         }
     }
 
-    /// Corrects the traffic counters of this sender, which include all packets that the sender offered. Packets that never left the sender or still wait
-    /// for its rate limit do not count as sent.
+    /// Corrects the traffic counters of this sender, which include all packets that the sender offered. Packets that
+    /// never left the sender or still wait for its rate limit do not count as sent.
     pub fn add_traffic_to(&self, now: Time, traffic_counters: &mut TrafficCounters) {
-        (traffic_counters.offered_packets, traffic_counters.offered_quic_bytes) =
-            (traffic_counters.packets, traffic_counters.quic_bytes);
+        traffic_counters.offered_packets = traffic_counters.packets;
+        traffic_counters.offered_quic_bytes = traffic_counters.quic_bytes;
         for (zone, route) in self.routes.iter().enumerate() {
             *traffic_counters.zone_bytes_mut(zone) += route.wire_bytes;
         }

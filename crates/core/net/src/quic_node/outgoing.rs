@@ -109,7 +109,11 @@ impl QuicNode {
     }
 
     fn dial(&mut self, now: Time, peer: NodeId) {
-        let address = self.directory.address(peer).filter(|_| self.connections.len() < self.connections_max);
+        if self.connections.len() >= self.connections_max {
+            self.links.dial_failed(now, peer);
+            return;
+        }
+        let address = self.directory.address(peer);
         let instant = self.clock.instant(now);
         let dialled = address.and_then(|address| {
             self.endpoint.connect(instant, self.client.clone(), address, &server_name(peer)).ok()

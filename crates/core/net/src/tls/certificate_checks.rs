@@ -1,7 +1,7 @@
 //! Checks the authority's signature of each certificate once for all nodes of a process.
 //!
-//! A node shows its certificate to 8 partners, and each check takes a fifth of a handshake. Names, dates and the signatures of the
-//! handshake itself are checked each time.
+//! A node shows its certificate to 8 partners, and each check takes a fifth of a handshake. Names, dates and the
+//! signatures of the handshake itself are checked each time.
 
 use std::{
     collections::BTreeSet,

@@ -4,7 +4,7 @@ use rumormill_metrics::{ContentResult, RunResult};
 use rumormill_protocol::{text::list, units};
 
 /// Names the diverged nodes and lost keys of each variant. `None` if no check has found any.
-pub fn damage(result: &RunResult) -> Option<String> {
+pub fn damage_sentence(result: &RunResult) -> Option<String> {
     let mut parts = Vec::new();
     for variant in result.variants.iter().filter(|variant| variant.content.is_damaged()) {
         let with = if result.variants.len() > 1 { format!(" with {}", variant.name) } else { String::new() };

@@ -18,17 +18,17 @@ pub(super) fn false_deaths(variants: &[VariantResult]) -> Option<Answer> {
             units::count(variant.detection.false_deaths),
         ));
     }
-    let is_free = detecting.iter().all(|variant| variant.detection.false_deaths == 0);
+    let has_no_false_deaths = detecting.iter().all(|variant| variant.detection.false_deaths == 0);
     let faults: &[FaultReport] = detecting.first().map_or(&[], |variant| &variant.faults);
-    if is_free && faults.is_empty() {
+    if has_no_false_deaths && faults.is_empty() {
         return None;
     }
     let value = match &detecting[..] {
-        [only] => units::count(describe_nodes(only)),
+        [only] => units::count(headline_node_count(only)),
         _ => range(&bars)?,
     };
     let (meaning, shown) = match &detecting[..] {
-        _ if is_free => ("live nodes were declared dead by mistake".to_owned(), Shown::Nothing),
+        _ if has_no_false_deaths => ("live nodes were declared dead by mistake".to_owned(), Shown::Nothing),
         [only] => (describe_deaths(only), Shown::Nothing),
         _ => ("live nodes were declared dead".to_owned(), bars_if_informative(bars)),
     };
@@ -37,12 +37,12 @@ pub(super) fn false_deaths(variants: &[VariantResult]) -> Option<Answer> {
         variant.detection.deaths_in_reach.is_some_and(|deaths| deaths.nodes == deaths.lasting)
     };
     let is_in_recovery_answer = variants.len() == 1 && detecting.iter().all(is_lasting);
-    let sentence = (!is_free && !is_in_recovery_answer).then(|| format!("{value} {meaning}"));
+    let sentence = (!has_no_false_deaths && !is_in_recovery_answer).then(|| format!("{value} {meaning}"));
     Some(Answer { question: "False deaths", value, meaning, sentence, shown })
 }
 
 /// The number of nodes that the sentence begins with: the healthy ones, if there are any.
-fn describe_nodes(variant: &VariantResult) -> u64 {
+fn headline_node_count(variant: &VariantResult) -> u64 {
     match variant.detection.deaths_in_reach {
         Some(deaths) if deaths.healthy > 0 => deaths.healthy,
         Some(deaths) if deaths.nodes > deaths.lasting => deaths.nodes - deaths.lasting,
@@ -67,7 +67,7 @@ fn describe_deaths(variant: &VariantResult) -> String {
     };
     let blamed = if healthy == 0 { own_fault } else { only_fault(variant) };
     let is_cut = blamed.is_some_and(|fault| fault.kind == FaultKind::Partition);
-    let (noun, were, each) = match describe_nodes(variant) {
+    let (noun, were, each) = match headline_node_count(variant) {
         1 => ("node", "was", ""),
         _ => ("nodes", "were", "each "),
     };
@@ -85,9 +85,9 @@ fn describe_deaths(variant: &VariantResult) -> String {
                 FaultKind::Partition => "it".to_owned(),
                 _ => format!("the {}", kind.name().replace('_', " ")),
             };
-            format!("{} after {fault} ended", times(since(from_us), since(to_us)))
+            format!("{} after {fault} ended", time_range(since(from_us), since(to_us)))
         }
-        None => format!("{} into the measurement", times(from_us, to_us)),
+        None => format!("{} into the measurement", time_range(from_us, to_us)),
     };
     let other = if hit.is_empty() { " other" } else { "" };
     let others = match nodes - lasting - healthy {
@@ -107,17 +107,22 @@ fn describe_deaths(variant: &VariantResult) -> String {
         }
         _ => String::new(),
     };
-    format!("{who}, {when}, {each}for {}{others}{at_end}{hidden}", times(shortest_us, longest_us))
+    format!("{who}, {when}, {each}for {}{others}{at_end}{hidden}", time_range(shortest_us, longest_us))
 }
 
-/// The fault that can explain the death of a healthy node, if there is only one. Crashes do not count, because they only show the detection.
+/// The only fault that can explain a false death of a healthy node. `None` if there are several.
+/// Crashes do not count, because they only serve to measure the detection.
 fn only_fault(variant: &VariantResult) -> Option<&FaultReport> {
     let mut faults = variant.faults.iter().filter(|fault| fault.kind != FaultKind::Crash);
-    faults.next().filter(|_| faults.next().is_none())
+    let first = faults.next()?;
+    if faults.next().is_some() {
+        return None;
+    }
+    Some(first)
 }
 
 /// Two times as a range, such as `56.1 to 60.3 s`.
-fn times(from_us: u64, to_us: u64) -> String {
+fn time_range(from_us: u64, to_us: u64) -> String {
     let from = units::duration_us(from_us);
     let to = units::duration_us(to_us);
     if from_us == 0 && to_us > 0 {

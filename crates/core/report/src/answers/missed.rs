@@ -9,10 +9,10 @@ use rumormill_scenario::FaultKind;
 /// Writes that did not reach all nodes.
 pub(super) fn writes(variant: &VariantResult) -> Option<String> {
     let missing = variant.convergence.unconverged_writes;
-    let made = variant.convergence.writes;
+    let total = variant.convergence.writes;
     let shown = units::count(missing);
-    let made = units::count(made);
-    (missing > 0).then(|| format!("Some node lacked {shown} of {made} writes at the end"))
+    let total = units::count(total);
+    (missing > 0).then(|| format!("Some node lacked {shown} of {total} writes at the end"))
 }
 
 /// Dead nodes that not all nodes noticed.
@@ -30,13 +30,16 @@ pub(super) fn deaths(variant: &VariantResult) -> Option<String> {
 /// Live nodes that others considered dead at the end, after a fault. `None` if a partition then still separated them.
 pub(super) fn recovery(variant: &VariantResult) -> Option<String> {
     let detection = &variant.detection;
-    let waited = detection.at_least.filter(|_| detection.no_false_death_us.is_none())?.recovery_us;
+    if detection.no_false_death_us.is_some() {
+        return None;
+    }
+    let waited_us = detection.at_least?.recovery_us;
     let is_cut =
         variant.faults.iter().any(|fault| fault.kind == FaultKind::Partition && fault.until_us.is_none());
     if variant.membership.wrongly_gone_pairs == 0 || is_cut {
         return None;
     }
-    let time = units::duration_us(waited);
+    let time = units::duration_us(waited_us);
     if !ends_too_early(variant) {
         return Some(format!("Live nodes were still considered dead at the end, {time} after the fault"));
     }
@@ -95,7 +98,7 @@ pub(super) fn agreement(variant: &VariantResult) -> Option<String> {
         ));
     }
     let missing = units::count(proposals - settled);
-    let made = units::count(*proposals);
+    let total = units::count(*proposals);
     (settled < proposals)
-        .then(|| format!("Some node had not acted on {missing} of {made} proposed values at the end"))
+        .then(|| format!("Some node had not acted on {missing} of {total} proposed values at the end"))
 }

@@ -3,8 +3,9 @@
 use rumormill_metrics::{RunResult, VariantResult};
 use rumormill_protocol::units::{count, seconds, significant};
 
-/// A cluster has collapsed if less than this share of the deliveries arrived, while a link or a CPU had more than the other share in use.
+/// A cluster has collapsed if less than this share of the deliveries arrived while a link or a CPU was full.
 const COLLAPSED_SHARE: f64 = 0.9;
+/// A link or a CPU is full above this utilization.
 const FULL_SHARE: f64 = 0.95;
 
 /// A smaller growth of the latency, in seconds per second, does not explain a backlog.
@@ -26,7 +27,8 @@ fn sentence(subject: &str, variant: &VariantResult) -> Option<String> {
     // A cluster that has collapsed delivers too few writes to show a trend.
     let utilization = &variant.utilization;
     let mut resources = [utilization.uplink, utilization.downlink, utilization.cpu].into_iter().flatten();
-    // One that catches up after the measured phase can hide the trend too, because its last writes have the links to themselves.
+    // A cluster that catches up after the measured phase can hide the trend too,
+    // because its last writes do not compete with new writes for the links.
     let is_behind = throughput.arrived_share < COLLAPSED_SHARE
         || throughput.delivered_per_second
             < COLLAPSED_SHARE * (1.0 - throughput.skipped_share) * throughput.offered_per_second;
@@ -34,7 +36,7 @@ fn sentence(subject: &str, variant: &VariantResult) -> Option<String> {
     if throughput.has_kept_up(measured_seconds) && !has_collapsed {
         return None;
     }
-    let sign = if throughput.dropped_writes > 0 {
+    let symptom = if throughput.dropped_writes > 0 {
         format!("the generator gave up {} further writes", count(throughput.dropped_writes))
     } else if throughput.backlog_grows && throughput.backlog_growth < GROWTH_SHOWN_MIN {
         "the backlog grew".to_owned()
@@ -48,6 +50,6 @@ fn sentence(subject: &str, variant: &VariantResult) -> Option<String> {
     let offered = significant(throughput.offered_per_second);
     let delivered = significant(throughput.delivered_per_second);
     Some(format!(
-        "{subject} did not keep up: it delivered {delivered} of {offered} writes per second, and {sign}."
+        "{subject} did not keep up: it delivered {delivered} of {offered} writes per second, and {symptom}."
     ))
 }

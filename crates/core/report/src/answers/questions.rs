@@ -8,7 +8,7 @@ use rumormill_metrics::{
 
 use super::{measured_value, missed, text};
 
-/// The median of this number of cases is a typical one.
+/// With fewer cases, an answer names the slowest case instead of the median.
 const MANY_CASES: u64 = 20;
 
 /// A question about times. The chart of a single variant has a bar for each step, and the last one is the answer.
@@ -17,7 +17,8 @@ pub(super) struct Times {
     pub(super) meaning: &'static str,
     /// The same as a sentence, with `{}` for the metric.
     pub(super) sentence: &'static str,
-    /// The sentence if the run ended before the event, with `{}` for the time until then. `None` if the metric is never a lower bound.
+    /// The sentence if the run ended before the event, with `{}` for the time until then.
+    /// `None` if the metric is never a lower bound.
     pub(super) unfinished: Option<&'static str>,
     /// A better sentence about events that never happened. It returns `None` if all happened.
     pub(super) missed: Option<fn(&VariantResult) -> Option<String>>,

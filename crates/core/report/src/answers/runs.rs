@@ -12,7 +12,7 @@ use rumormill_metrics::{
 use rumormill_protocol::units;
 
 use super::{
-    NOTICED_US,
+    NOTICED_OUTAGE_US_MIN,
     questions::{DETECTION, OTHERS, PARTITION, RECOVERY, REFUSED, Times, WRITES},
 };
 use crate::{
@@ -30,7 +30,9 @@ const UNSERVED: MetricSpec = shards::UNSERVED.at(P50);
 /// The answer of many runs with their conditions.
 pub(crate) fn index_header(index: &Index) -> Header {
     let mut conditions = Vec::from_iter(index.conditions.as_ref().map(ToString::to_string));
-    conditions.extend((index.repetitions > 1).then(|| format!("{} seeds", index.repetitions)));
+    if index.repetitions > 1 {
+        conditions.push(format!("{} seeds", index.repetitions));
+    }
     let answer = index.diff_answer.clone().unwrap_or_else(|| summarise(&Study::new(index)));
     Header::new(&answer, conditions.join(", "))
 }
@@ -50,11 +52,9 @@ fn summarise(study: &Study<'_>) -> String {
         (UNCONVERGED, "some node lacked a write"),
         (UNDETECTED, "some node missed a dead one"),
     ];
-    sentences.push(
-        findings(study, &failures)
-            .filter(|_| study.rows().count() > 1)
-            .map(|failures| format!("But {failures}.")),
-    );
+    if study.rows().count() > 1 {
+        sentences.push(findings(study, &failures).map(|failures| format!("But {failures}.")));
+    }
     let missing = study.cells.iter().filter(|rows| rows.is_empty()).count();
     sentences.push(
         (missing > 0).then(|| format!("{missing} of {} cells have no finished run.", study.cells.len())),
@@ -88,7 +88,8 @@ fn answer(study: &Study<'_>) -> Option<String> {
     let answer = match study.shape() {
         Shape::Ratio => ratio::answer(study),
         Shape::Curve(parameter) => curve::answer(study, parameter),
-        Shape::Map(_) | Shape::Table => map::answer(study).filter(|_| study.has_variants()),
+        Shape::Map(_) | Shape::Table if study.has_variants() => map::answer(study),
+        Shape::Map(_) | Shape::Table => None,
     };
     answer.or_else(|| extremes(study))
 }
@@ -106,7 +107,7 @@ fn repetition_sentences(row: &VariantRuns<'_>) -> String {
             "Live nodes were declared dead in {with_deaths} of {runs} runs, {mean} nodes per run on average."
         ));
     }
-    sentences.extend(time_sentence(row, &REFUSED, NOTICED_US));
+    sentences.extend(time_sentence(row, &REFUSED, NOTICED_OUTAGE_US_MIN));
     sentences.extend(mean_sentence(row, WIRE, "Each node sends {}"));
     sentences.extend(mean_sentence(row, DETECTION.main(), DETECTION.sentence));
     sentences.extend(
@@ -160,12 +161,12 @@ fn runs_with(row: &VariantRuns<'_>, count: MetricSpec) -> Option<String> {
 
 /// How long shards had no primary. The worst run counts, because users of the shard then have no service.
 fn outage(row: &VariantRuns<'_>) -> Option<String> {
-    let usual = row.estimate(&UNSERVED.path()).filter(|usual| !usual.is_bound)?;
+    let median = row.estimate(&UNSERVED.path()).filter(|median| !median.is_bound)?;
     let worst = row.worst(&UNSERVED.metric()).filter(|worst| !worst.is_bound)?;
-    let usual = units::duration_us(usual.interval.mean as u64);
+    let median = units::duration_us(median.interval.mean as u64);
     let worst = units::duration_us(worst.max as u64);
     Some(format!(
-        "A shard without a primary is served again after {usual}, and after {worst} in the worst case."
+        "A shard without a primary is served again after {median}, and after {worst} in the worst case."
     ))
 }
 

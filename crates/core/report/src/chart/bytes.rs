@@ -4,17 +4,17 @@ use rumormill_protocol::units;
 use super::{
     Chart, VARIANTS_MAX, WIDTH,
     answer::bars,
-    rows::{BAR, ROW, draw_labels},
+    rows::{BAR_HEIGHT, ROW_HEIGHT, draw_labels},
     svg::{Anchor, Svg},
     variant_colours,
 };
 use crate::chart_bar::{Bar, bar};
 
 /// Number of colours for causes. Further causes share the last colour.
-const CAUSES: usize = 8;
+pub(super) const CAUSE_COLOURS: usize = 8;
 
 /// Height of the name above the layers of a variant.
-const NAME: f64 = 20.0;
+const NAME_HEIGHT: f64 = 20.0;
 
 /// The sent bytes, measured at each layer from the message to the wire. Each variant has its own scale.
 pub(crate) fn by_layer(variants: &[VariantResult]) -> Option<Chart> {
@@ -31,12 +31,12 @@ pub(crate) fn by_layer(variants: &[VariantResult]) -> Option<Chart> {
             .map(layer_bar);
         all.push((variant, bars(WIDTH, &layer_bars)));
     }
-    let mut svg = Svg::new(WIDTH, all.iter().map(|(_, bars)| NAME + bars.height()).sum());
+    let mut svg = Svg::new(WIDTH, all.iter().map(|(_, bars)| NAME_HEIGHT + bars.height()).sum());
     let mut top = 0.0;
     for (variant, bars) in all {
         svg.text("label", Anchor::Start, (0.0, top + 14.0), &variant.name);
-        svg.nest((0.0, top + NAME), &bars);
-        top += NAME + bars.height();
+        svg.nest((0.0, top + NAME_HEIGHT), &bars);
+        top += NAME_HEIGHT + bars.height();
     }
     Some(Chart {
         kind: "layers",
@@ -51,13 +51,13 @@ pub(crate) fn by_layer(variants: &[VariantResult]) -> Option<Chart> {
 /// The wire bytes by cause, as shares of each variant's bytes.
 pub(crate) fn by_cause(variants: &[VariantResult]) -> Option<Chart> {
     let drawn = &variants[..variants.len().min(VARIANTS_MAX)];
-    let causes: Vec<_> = causes(drawn).into_iter().take(CAUSES - 1).collect();
+    let causes: Vec<_> = causes(drawn).into_iter().take(CAUSE_COLOURS - 1).collect();
     if causes.is_empty() {
         return None;
     }
-    let mut svg = Svg::new(WIDTH, ROW * drawn.len() as f64);
+    let mut svg = Svg::new(WIDTH, ROW_HEIGHT * drawn.len() as f64);
     for (index, variant) in drawn.iter().enumerate() {
-        let top = ROW * index as f64;
+        let top = ROW_HEIGHT * index as f64;
         let total = variant.bandwidth.layers_bytes_per_node_per_second.wire;
         draw_labels(&mut svg, top, &variant.name, &units::bytes_per_second(total));
         let mut parts = Vec::new();
@@ -71,7 +71,12 @@ pub(crate) fn by_cause(variants: &[VariantResult]) -> Option<Chart> {
         for (cause, (label, share)) in parts.into_iter().enumerate().filter(|(_, (_, share))| *share > 0.0) {
             let width = (WIDTH * share).min(WIDTH - left);
             let title = format!("{}: {label} {}", variant.name, units::percent(share));
-            svg.rect(&format!("fill {}", cause_colour(cause)), (left, top + 20.0), (width, BAR), &title);
+            svg.rect(
+                &format!("fill {}", cause_colour(cause)),
+                (left, top + 20.0),
+                (width, BAR_HEIGHT),
+                &title,
+            );
             left += width;
         }
     }
@@ -90,10 +95,10 @@ pub(super) const OTHERS: &str = "all others";
 /// The colours of these causes, and of all others.
 pub(super) fn legend_of_causes(causes: &[String]) -> Vec<(String, String)> {
     let named = (0..).zip(causes).map(|(index, cause)| (cause_colour(index), cause.clone()));
-    named.chain([(cause_colour(CAUSES - 1), OTHERS.to_owned())]).collect()
+    named.chain([(cause_colour(CAUSE_COLOURS - 1), OTHERS.to_owned())]).collect()
 }
 
 /// CSS class for the colour of a cause, by its position.
 pub(super) fn cause_colour(index: usize) -> String {
-    format!("c{}", index.min(CAUSES - 1))
+    format!("c{}", index.min(CAUSE_COLOURS - 1))
 }

@@ -4,7 +4,7 @@ use rumormill_metrics::VariantResult;
 
 use super::VARIANTS_MAX;
 
-/// The names that own each colour. Those of one colour never meet in a chart.
+/// The variant names that own each colour. Names that share a colour never appear in the same chart.
 const OWNERS: [&[&str]; VARIANTS_MAX] = [
     &["delta", "rumormill", "new"],
     &["full", "memberlist"],

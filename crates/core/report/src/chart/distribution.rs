@@ -20,14 +20,15 @@ use crate::{
 };
 
 /// Least height of a row.
-const ROW: f64 = 62.0;
+const ROW_HEIGHT_MIN: f64 = 62.0;
 /// Height of the texts above the bars of a row.
-const TEXTS: f64 = 26.0;
+const TEXT_HEIGHT: f64 = 26.0;
 /// Space below the rows for the labels of the axis.
-const BOTTOM: f64 = 20.0;
-/// Approximate width of a bin, and the room of a label on the axis.
-const BIN: f64 = 8.0;
-const TICK: f64 = 80.0;
+const AXIS_HEIGHT: f64 = 20.0;
+/// Approximate width of a bin.
+const BIN_WIDTH: f64 = 8.0;
+/// Approximate distance of two labels on the axis.
+const TICK_SPACING: f64 = 80.0;
 /// Distance of two texts in a row.
 const GAP: f64 = 14.0;
 
@@ -79,10 +80,10 @@ pub(crate) fn distribution(
     }
     let range = range(rows.iter().filter_map(|row| row.histogram))?;
     let logarithmic = log_scale(&(range.start * 0.9..range.end * 1.1));
-    let height = ((size.height - BOTTOM) / rows.len() as f64).max(ROW);
+    let height = ((size.height - AXIS_HEIGHT) / rows.len() as f64).max(ROW_HEIGHT_MIN);
     let bottom = height * rows.len() as f64;
     let mut plot = Plot {
-        svg: Svg::new(size.width, bottom + BOTTOM),
+        svg: Svg::new(size.width, bottom + AXIS_HEIGHT),
         scale: logarithmic.unwrap_or_else(|| Scale::up_to(range.end)),
         row_height: height,
         distribution,
@@ -126,7 +127,7 @@ impl Plot {
     fn axis(&mut self, bottom: f64) {
         let label =
             |value: f64| if self.distribution.unit() == Unit::Rate { rate(value) } else { time(value / 1e6) };
-        let ticks = self.scale.ticks((self.svg.width() / TICK) as usize);
+        let ticks = self.scale.ticks((self.svg.width() / TICK_SPACING) as usize);
         let ticks: Vec<_> = ticks.into_iter().map(|tick| (self.x(tick), label(tick))).collect();
         self.svg.axis(ticks, (0.0, bottom));
     }
@@ -140,7 +141,7 @@ impl Plot {
         self.svg.line("axis", (0.0, base), (self.svg.width(), base));
         if let Some(measured) = self.headline.metric.get(row.variant).filter(|measured| !measured.is_bound) {
             let x = self.x(measured.value);
-            self.svg.line("interval", (x, top + TEXTS - 2.0), (x, base));
+            self.svg.line("interval", (x, top + TEXT_HEIGHT - 2.0), (x, base));
         }
     }
 
@@ -168,12 +169,12 @@ impl Plot {
     }
 
     fn bars(&mut self, base: f64, row: &Row<'_>, histogram: &Histogram) {
-        let bins = bins(histogram, self.scale, (self.svg.width() / BIN) as usize);
+        let bins = bins(histogram, self.scale, (self.svg.width() / BIN_WIDTH) as usize);
         let step = self.svg.width() / bins.len() as f64;
         let samples_max = bins.iter().map(|bin| bin.samples).max().unwrap_or(0).max(1) as f64;
         let class = format!("fill {}", colour(row.colour));
         for (position, bin) in bins.iter().enumerate().filter(|(_, bin)| bin.samples > 0) {
-            let height = ((self.row_height - TEXTS) * bin.samples as f64 / samples_max).max(1.5);
+            let height = ((self.row_height - TEXT_HEIGHT) * bin.samples as f64 / samples_max).max(1.5);
             let up_to = self.distribution.unit().show(bin.up_to);
             let title = format!("{}: {} samples up to {up_to}", row.variant.name, units::count(bin.samples));
             self.svg.rect(

@@ -11,10 +11,12 @@ use super::{
 pub(super) use crate::csv::format_number as plain;
 
 /// Space above the plot for the name of the vertical axis.
-const TOP: f64 = 30.0;
+const TOP_MARGIN: f64 = 30.0;
 /// Space below the plot for the labels and the name of the horizontal axis.
-const BOTTOM: f64 = 40.0;
+const BOTTOM_MARGIN: f64 = 40.0;
 const RIGHT_MARGIN: f64 = 10.0;
+/// Approximate number of labels on the vertical axis.
+const Y_TICKS: usize = 6;
 
 /// A plot area with axes.
 pub(super) struct Frame {
@@ -51,18 +53,19 @@ impl Frame {
         size: Size,
         room: f64,
     ) -> Self {
-        let upright: Vec<_> = y.scale.ticks(6).into_iter().map(|tick| (tick, (y.label)(tick))).collect();
-        let left = upright.iter().map(|(_, label)| text_width(label)).fold(18.0, f64::max) + 8.0;
+        let y_ticks: Vec<_> =
+            y.scale.ticks(Y_TICKS).into_iter().map(|tick| (tick, (y.label)(tick))).collect();
+        let left = y_ticks.iter().map(|(_, label)| text_width(label)).fold(18.0, f64::max) + 8.0;
         let right = size.width - room.max(RIGHT_MARGIN);
         let mut frame = Self { svg: Svg::new(size.width, size.height), x: x.scale, y: y.scale, left, right };
         frame.svg.text("name", Anchor::Start, (0.0, 12.0), y.name);
         frame.svg.text("name", Anchor::End, (right, size.height - 4.0), x.name);
-        for (tick, label) in upright {
+        for (tick, label) in y_ticks {
             frame.horizontal("grid", tick);
             frame.svg.text("tick", Anchor::End, (left - 6.0, frame.y(tick) + 4.0), &label);
         }
         let ticks: Vec<_> = ticks.into_iter().map(|(tick, label)| (frame.x(tick), label)).collect();
-        frame.svg.axis(ticks, (TOP, frame.bottom()));
+        frame.svg.axis(ticks, (TOP_MARGIN, frame.bottom()));
         frame
     }
 
@@ -80,7 +83,7 @@ impl Frame {
     }
 
     pub(super) fn y(&self, value: f64) -> f64 {
-        self.bottom() - self.y.position(value) * (self.bottom() - TOP)
+        self.bottom() - self.y.position(value) * (self.bottom() - TOP_MARGIN)
     }
 
     /// The position of a pair of values, in CSS pixels.
@@ -89,11 +92,11 @@ impl Frame {
     }
 
     pub(super) const fn top(&self) -> f64 {
-        TOP
+        TOP_MARGIN
     }
 
     pub(super) const fn bottom(&self) -> f64 {
-        self.svg.height() - BOTTOM
+        self.svg.height() - BOTTOM_MARGIN
     }
 
     /// Draws a line with these CSS classes through pairs of values.
@@ -104,7 +107,7 @@ impl Frame {
 }
 
 /// Removes trailing zeros from the number of a label.
-fn short(text: &str) -> String {
+fn trim_zeros(text: &str) -> String {
     let Some((number, unit)) = text.split_once(' ') else { return text.to_owned() };
     let number =
         if number.contains('.') { number.trim_end_matches('0').trim_end_matches('.') } else { number };
@@ -112,22 +115,26 @@ fn short(text: &str) -> String {
 }
 
 pub(crate) fn bytes(value: f64) -> String {
-    if value == 0.0 { "0".to_owned() } else { short(&units::bytes(value)) }
+    if value == 0.0 { "0".to_owned() } else { trim_zeros(&units::bytes(value)) }
 }
 
 /// Bytes per second.
 pub(super) fn rate(value: f64) -> String {
-    if value == 0.0 { "0".to_owned() } else { short(&units::bytes_per_second(value)) }
+    if value == 0.0 { "0".to_owned() } else { trim_zeros(&units::bytes_per_second(value)) }
 }
 
 /// Bits per second.
 pub(crate) fn bits(rate: f64) -> String {
-    if rate == 0.0 { "0".to_owned() } else { short(&units::bits_per_second(rate / 8.0)) }
+    if rate == 0.0 { "0".to_owned() } else { trim_zeros(&units::bits_per_second(rate / 8.0)) }
 }
 
 /// Seconds, shown in a suitable unit.
 pub(crate) fn time(seconds: f64) -> String {
-    if seconds == 0.0 { "0".to_owned() } else { short(&units::duration_us((seconds * 1e6).round() as u64)) }
+    if seconds == 0.0 {
+        "0".to_owned()
+    } else {
+        trim_zeros(&units::duration_us((seconds * 1e6).round() as u64))
+    }
 }
 
 /// Seconds, always shown in seconds.

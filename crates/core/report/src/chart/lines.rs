@@ -21,9 +21,10 @@ const LOG_SCALE_RATIO: f64 = 20.0;
 const LABEL_SHARE_MAX: f64 = 0.36;
 const LABEL_HEIGHT: f64 = 15.0;
 
-/// Length of the arrow of a lower bound, and its distance from the mark.
-const ARROW: f64 = 12.0;
-const BESIDE: f64 = 7.0;
+/// Length of the arrow of a lower bound.
+const ARROW_LENGTH: f64 = 12.0;
+/// Distance of an arrow from its mark.
+const ARROW_GAP: f64 = 7.0;
 /// Least vertical distance of two arrows with values. The value of the lower one then touches no mark.
 const ARROW_DISTANCE_MIN: f64 = 38.0;
 
@@ -220,17 +221,17 @@ fn add_labels(frame: &mut Frame, lines: &[(&Line, usize)], factor: f64) {
         .filter_map(|(line, number)| Some((frame.y(line.points.last()?.y() * factor), line, number)))
         .collect();
     labels.sort_by(|left, right| left.0.total_cmp(&right.0));
-    let mut free = 0.0;
+    let mut free_from_y = 0.0;
     for (position, (end, line, number)) in labels.iter().enumerate() {
         let lowest = frame.bottom() - 4.0 - LABEL_HEIGHT * (labels.len() - 1 - position) as f64;
-        let y = end.max(free).min(lowest);
+        let y = end.max(free_from_y).min(lowest);
         frame.svg.text(
             &format!("tag {}", colour(**number)),
             Anchor::Start,
             (frame.right() + 8.0, y + 4.0),
             &line.name,
         );
-        free = y + LABEL_HEIGHT;
+        free_from_y = y + LABEL_HEIGHT;
     }
 }
 
@@ -240,15 +241,15 @@ fn add_bounds(svg: &mut Svg, mut bounds: Vec<(String, (f64, f64), String)>) {
     bounds.sort_by(|a, b| a.1.1.total_cmp(&b.1.1));
     let mut written: Vec<(f64, f64, f64)> = Vec::new();
     for (colour, (x, y), value) in bounds {
-        let top = y - BESIDE - ARROW;
-        svg.arrow(&format!("range {colour}"), (x, y - BESIDE), (x, top));
-        let half = text_width(&value) / 2.0;
+        let top = y - ARROW_GAP - ARROW_LENGTH;
+        svg.arrow(&format!("range {colour}"), (x, y - ARROW_GAP), (x, top));
+        let half_width = text_width(&value) / 2.0;
         let touches = |&(at, line, other): &(f64, f64, f64)| {
-            (x - at).abs() < half + other && (top - line).abs() < ARROW_DISTANCE_MIN
+            (x - at).abs() < half_width + other && (top - line).abs() < ARROW_DISTANCE_MIN
         };
         if !written.iter().any(touches) {
             svg.text("tick", Anchor::Middle, (x, top - 3.0), &value);
-            written.push((x, top, half));
+            written.push((x, top, half_width));
         }
     }
 }

@@ -12,11 +12,13 @@ const TITLE: &str = "The longest pause that a node survives, and the detection o
 const WIDTH: f64 = 800.0;
 const MARGIN: f64 = 28.0;
 /// The room for the title and the legend.
-const HEAD: f64 = 92.0;
-const ROW: f64 = 21.0;
-const BAR: f64 = 11.0;
+const HEADER_HEIGHT: f64 = 92.0;
+const ROW_HEIGHT: f64 = 21.0;
+const BAR_HEIGHT: f64 = 11.0;
 /// The room between a name and its bar.
 const GAP: f64 = 10.0;
+/// Distance from the middle of a row to the baseline of its text.
+const BASELINE_OFFSET: f64 = 4.5;
 const TICKS: usize = 8;
 
 /// The libraries at one size of the cluster.
@@ -50,24 +52,24 @@ pub fn pause_chart(groups: &[PauseGroup]) -> Option<String> {
     let left = MARGIN + rows().map(|row| text_width(&row.name)).fold(0.0, f64::max) + GAP;
     let axis = TimeAxis { scale: Scale::up_to(longest_seconds), left };
     // Each group has a row for its title, and one for the labels of the axis.
-    let height = HEAD + ROW * (rows().count() + 2 * groups.len()) as f64 + MARGIN;
+    let height = HEADER_HEIGHT + ROW_HEIGHT * (rows().count() + 2 * groups.len()) as f64 + MARGIN;
     let mut svg = Svg::new(WIDTH, height);
     svg.background("card");
     svg.text("title", Anchor::Start, (MARGIN, MARGIN + 16.0), TITLE);
-    legend(&mut svg, HEAD - ROW);
-    let mut top = HEAD;
+    legend(&mut svg, HEADER_HEIGHT - ROW_HEIGHT);
+    let mut top = HEADER_HEIGHT;
     for group in &groups {
-        svg.text("label", Anchor::Start, (MARGIN, top + ROW - 4.0), &group.title);
-        top += ROW;
+        svg.text("label", Anchor::Start, (MARGIN, top + ROW_HEIGHT - 4.0), &group.title);
+        top += ROW_HEIGHT;
         let ticks = axis.scale.ticks(TICKS).into_iter().map(|tick| (axis.x(tick), seconds(tick)));
-        svg.axis(ticks, (top, top + ROW * group.rows.len() as f64));
+        svg.axis(ticks, (top, top + ROW_HEIGHT * group.rows.len() as f64));
         let mut sorted: Vec<_> = group.rows.iter().collect();
         sorted.sort_by(|left, right| left.detection_seconds.total_cmp(&right.detection_seconds));
         for row in sorted {
-            axis.draw(&mut svg, row, top + ROW / 2.0);
-            top += ROW;
+            axis.draw(&mut svg, row, top + ROW_HEIGHT / 2.0);
+            top += ROW_HEIGHT;
         }
-        top += ROW;
+        top += ROW_HEIGHT;
     }
     Some(inline_styles(&svg.finish_alone(TITLE, FONTS)))
 }
@@ -84,10 +86,15 @@ impl TimeAxis {
 
     /// Draws a row with its middle at `y`.
     fn draw(&self, svg: &mut Svg, row: &PauseRow, y: f64) {
-        svg.text("words", Anchor::End, (self.left - GAP, y + 4.5), &row.name);
+        svg.text("words", Anchor::End, (self.left - GAP, y + BASELINE_OFFSET), &row.name);
         for (class, seconds) in [("bar", row.half_survive_seconds), ("main", row.all_survive_seconds)] {
-            let size = (self.x(seconds) - self.left, BAR);
-            svg.rect(class, (self.left, y - BAR / 2.0), size, &format!("{}: {seconds:.2} s", row.name));
+            let size = (self.x(seconds) - self.left, BAR_HEIGHT);
+            svg.rect(
+                class,
+                (self.left, y - BAR_HEIGHT / 2.0),
+                size,
+                &format!("{}: {seconds:.2} s", row.name),
+            );
         }
         let detection = (self.x(row.detection_seconds), y);
         svg.line("interval", (self.x(row.half_survive_seconds), y), detection);
@@ -99,11 +106,11 @@ impl TimeAxis {
 fn legend(svg: &mut Svg, y: f64) {
     let mut x = MARGIN;
     for (class, meaning) in [("main", "all paused nodes survive"), ("bar", "at least half of them survive")] {
-        svg.rect(class, (x, y - BAR / 2.0), (2.0 * BAR, BAR), "");
-        x += 2.0 * BAR + GAP;
-        svg.text("words", Anchor::Start, (x, y + 4.5), meaning);
+        svg.rect(class, (x, y - BAR_HEIGHT / 2.0), (2.0 * BAR_HEIGHT, BAR_HEIGHT), "");
+        x += 2.0 * BAR_HEIGHT + GAP;
+        svg.text("words", Anchor::Start, (x, y + BASELINE_OFFSET), meaning);
         x += text_width(meaning);
     }
     svg.dot("spot s1", (x + GAP, y), "detection", "");
-    svg.text("words", Anchor::Start, (x + 2.0 * GAP, y + 4.5), "all nodes know of a crash");
+    svg.text("words", Anchor::Start, (x + 2.0 * GAP, y + BASELINE_OFFSET), "all nodes know of a crash");
 }

@@ -15,6 +15,8 @@ const NINES_MAX: f64 = 6.0;
 
 /// Times below this percentile are drawn at the lower edge.
 const FIRST_SHARE: f64 = 0.05;
+/// From this ratio of the longest to the shortest time on, the vertical axis is logarithmic.
+const LOG_SCALE_RATIO: f64 = 20.0;
 
 /// A metric by percentile, with the percentile axis of HdrHistogram's plots.
 pub(crate) fn percentiles(
@@ -33,7 +35,7 @@ pub(crate) fn percentiles(
     let largest = lines.iter().map(|(.., line)| line.quantile(1.0)).max().unwrap_or(1) as f64 / 1e6;
     let median = metric.at(Statistic::P50).metric();
     let x = Axis { scale: Scale::Nines(nines), label: percent, name: "percentile" };
-    let y = Axis { scale: Scale::fitting(smallest, largest, 20.0), label: time, name: "at most" };
+    let y = Axis { scale: Scale::fitting(smallest, largest, LOG_SCALE_RATIO), label: time, name: "at most" };
     let mut frame = Frame::new(&x, &y, Size::SMALL);
     for (index, variant, line) in &lines {
         // A line ends at the highest percentile for which it has a time.

@@ -47,8 +47,8 @@ pub(crate) fn rounds(variants: &[VariantResult], records: &[Record], size: Size)
     Some(Chart {
         kind: "rounds",
         title: "Dissemination of the rumor".into(),
-        caption: "Share of the nodes that knew after each round, averaged over the repetitions. Dots: mean rounds until 50, 90, 99 \
-                  and 100 % knew. Grey rings: theory."
+        caption: "Share of the nodes that knew after each round, averaged over the repetitions. \
+                  Dots: mean rounds until 50, 90, 99 and 100 % knew. Grey rings: theory."
             .into(),
         legend: Vec::new(),
         svg: frame.svg,

@@ -7,16 +7,16 @@ use super::{
 };
 
 /// Height of a bar with the text above it.
-pub(super) const ROW: f64 = 42.0;
-pub(super) const BAR: f64 = 14.0;
+pub(super) const ROW_HEIGHT: f64 = 42.0;
+pub(super) const BAR_HEIGHT: f64 = 14.0;
 /// Space below the bars for the labels of the axis.
-const FOOT: f64 = 22.0;
+const AXIS_HEIGHT: f64 = 22.0;
 /// From this ratio of the largest to the smallest value on, the axis is logarithmic.
 const LOG_SCALE_RATIO: f64 = 20.0;
 /// On a logarithmic axis, the shortest bar spans this factor.
 const SHORTEST_BAR_FACTOR: f64 = 3.0;
 /// Length of the arrow behind a lower bound.
-const ARROW: f64 = 14.0;
+const ARROW_LENGTH: f64 = 14.0;
 
 /// A bar, with its values in the unit of the axis.
 pub(super) struct Row {
@@ -33,8 +33,8 @@ pub(super) struct Row {
     pub(super) is_bound: bool,
 }
 
-/// The bars on a common axis. If their values differ strongly, the axis is logarithmic, so that small bars stay visible. Also returns the
-/// words for the title that say so. `None` if all values are 0.
+/// Draws bars on a common axis. If their values differ strongly, the axis is logarithmic, so small bars stay visible.
+/// Also returns the suffix of the title that names the scale. `None` if all values are 0.
 pub(super) fn rows(
     rows: &[Row],
     limits: &[f64],
@@ -55,11 +55,11 @@ pub(super) fn rows(
     let by_factors =
         Scale::by_factors(value_min / SHORTEST_BAR_FACTOR, value_max, SHORTEST_BAR_FACTOR * LOG_SCALE_RATIO);
     let scale = by_factors.unwrap_or_else(|| Scale::up_to(value_max));
-    let x = |value: f64| scale.position(value) * (size.width - ARROW);
-    let height = ((size.height - FOOT) / rows.len() as f64).max(ROW);
-    let thickness = BAR + 0.6 * (height - ROW);
+    let x = |value: f64| scale.position(value) * (size.width - ARROW_LENGTH);
+    let height = ((size.height - AXIS_HEIGHT) / rows.len() as f64).max(ROW_HEIGHT);
+    let thickness = BAR_HEIGHT + 0.6 * (height - ROW_HEIGHT);
     let bottom = height * rows.len() as f64;
-    let mut svg = Svg::new(size.width, bottom + FOOT);
+    let mut svg = Svg::new(size.width, bottom + AXIS_HEIGHT);
     svg.axis(scale.ticks(TICKS).into_iter().map(|tick| (x(tick), label(tick))), (0.0, bottom));
     for (line, row) in rows.iter().enumerate() {
         let top = height * line as f64;
@@ -77,7 +77,7 @@ pub(super) fn rows(
             svg.line("limit", (x(limit), top + 18.0), (x(limit), top + height));
         }
         if row.is_bound {
-            svg.arrow("interval", (end, middle), (end + ARROW, middle));
+            svg.arrow("interval", (end, middle), (end + ARROW_LENGTH, middle));
         }
     }
     Some((svg, if by_factors.is_some() { ", log scale" } else { "" }))

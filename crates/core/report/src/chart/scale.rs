@@ -10,9 +10,12 @@ pub enum Scale {
     Nines(f64),
 }
 
-/// Sizes on an axis, and other values, can get a logarithmic scale from this ratio of the largest to the smallest one on.
-const SIZES_APART: f64 = 4.0;
-const FACTORS_APART: f64 = 8.0;
+/// An axis of sizes is logarithmic from this ratio of the largest to the smallest size on.
+const SIZE_LOG_SCALE_RATIO: f64 = 4.0;
+/// An axis of other values can be logarithmic from this ratio on.
+const LOG_SCALE_RATIO: f64 = 8.0;
+/// The room at each end of a linear axis through given values, as a share of their range.
+const MARGIN_SHARE: f64 = 0.04;
 
 impl Scale {
     /// A linear scale from 0 to the largest value.
@@ -20,22 +23,23 @@ impl Scale {
         Self::Linear(0.0, if largest > 0.0 { largest * 1.05 } else { 1.0 })
     }
 
-    /// A scale through these ascending values with a little room at both ends. It is logarithmic if that separates the values better, or
-    /// for sizes, which differ by factors.
+    /// A scale through these ascending values, with a margin at both ends.
+    /// It is logarithmic if that separates the values better, or for sizes, which differ by factors.
     pub(super) fn through(values: &[f64], are_sizes: bool) -> Self {
         let value_min = values[0];
         let value_max = values[values.len() - 1];
-        let gap = |from: fn(f64) -> f64| {
-            let gaps = values.windows(2).map(|pair| from(pair[1]) - from(pair[0]));
-            gaps.fold(f64::INFINITY, f64::min) / (from(value_max) - from(value_min))
+        let smallest_gap = |transform: fn(f64) -> f64| {
+            let gaps = values.windows(2).map(|pair| transform(pair[1]) - transform(pair[0]));
+            gaps.fold(f64::INFINITY, f64::min) / (transform(value_max) - transform(value_min))
         };
-        let is_even = |value| value;
-        let apart = if are_sizes { SIZES_APART } else { FACTORS_APART };
-        let by_factors = Self::by_factors(value_min, value_max, apart);
-        let margin = (value_max - value_min) * 0.04;
-        by_factors
-            .filter(|_| are_sizes || gap(f64::ln) > gap(is_even))
-            .unwrap_or(Self::Linear(value_min - margin, value_max + margin))
+        let ratio_min = if are_sizes { SIZE_LOG_SCALE_RATIO } else { LOG_SCALE_RATIO };
+        if let Some(logarithmic) = Self::by_factors(value_min, value_max, ratio_min)
+            && (are_sizes || smallest_gap(f64::ln) > smallest_gap(|value| value))
+        {
+            return logarithmic;
+        }
+        let margin = (value_max - value_min) * MARGIN_SHARE;
+        Self::Linear(value_min - margin, value_max + margin)
     }
 
     /// The same scale, with a sixth more at the upper end.
@@ -59,15 +63,15 @@ impl Scale {
         Self::Linear((smallest - room).max(0.0), largest + room)
     }
 
-    /// A logarithmic scale if the values differ at least by the factor `far_apart`. Otherwise a linear one
+    /// A logarithmic scale if the values differ at least by the factor `log_scale_ratio`. Otherwise a linear one
     /// from 0.
-    pub fn fitting(smallest: f64, largest: f64, far_apart: f64) -> Self {
-        Self::by_factors(smallest, largest, far_apart).unwrap_or_else(|| Self::up_to(largest))
+    pub fn fitting(smallest: f64, largest: f64, log_scale_ratio: f64) -> Self {
+        Self::by_factors(smallest, largest, log_scale_ratio).unwrap_or_else(|| Self::up_to(largest))
     }
 
-    /// A logarithmic scale if the values differ at least by the factor `far_apart`.
-    pub(super) fn by_factors(smallest: f64, largest: f64, far_apart: f64) -> Option<Self> {
-        (smallest > 0.0 && largest.is_finite() && largest / smallest >= far_apart)
+    /// A logarithmic scale if the values differ at least by the factor `log_scale_ratio`.
+    pub(super) fn by_factors(smallest: f64, largest: f64, log_scale_ratio: f64) -> Option<Self> {
+        (smallest > 0.0 && largest.is_finite() && largest / smallest >= log_scale_ratio)
             .then_some(Self::Log(smallest * 0.9, largest * 1.1))
     }
 
@@ -91,10 +95,10 @@ impl Scale {
     }
 
     /// Round values along the axis, approximately as many as requested.
-    pub(super) fn ticks(self, about: usize) -> Vec<f64> {
+    pub(super) fn ticks(self, target_count: usize) -> Vec<f64> {
         match self {
-            Self::Linear(low, high) => linear_ticks(low, high, about),
-            Self::Log(low, high) => log_ticks(low, high, about),
+            Self::Linear(low, high) => linear_ticks(low, high, target_count),
+            Self::Log(low, high) => log_ticks(low, high, target_count),
             Self::Nines(most) => {
                 let nines = (1..=most as i32).map(|nines| 1.0 - 10.0_f64.powi(-nines));
                 [0.0, 0.5].into_iter().chain(nines).collect()
@@ -103,8 +107,8 @@ impl Scale {
     }
 }
 
-fn linear_ticks(low: f64, high: f64, about: usize) -> Vec<f64> {
-    let rough = (high - low) / about.max(1) as f64;
+fn linear_ticks(low: f64, high: f64, target_count: usize) -> Vec<f64> {
+    let rough = (high - low) / target_count.max(1) as f64;
     let power = 10.0_f64.powf(rough.log10().floor());
     let step = [1.0, 2.0, 5.0, 10.0].map(|step| step * power).into_iter().find(|&step| step >= rough * 0.999);
     let step = step.unwrap_or(power * 10.0);
@@ -123,12 +127,12 @@ fn steps_of_decades(low: f64, high: f64, steps: &[f64]) -> Vec<f64> {
     all.filter(|tick| (low * 0.999..=high * 1.001).contains(tick)).collect()
 }
 
-fn log_ticks(low: f64, high: f64, about: usize) -> Vec<f64> {
+fn log_ticks(low: f64, high: f64, target_count: usize) -> Vec<f64> {
     let all = [&[1.0, 2.0, 5.0][..], &[1.0, 3.0], &[1.0]].map(|steps| steps_of_decades(low, high, steps));
-    let fits = all.iter().position(|ticks| ticks.len() <= about + 1).unwrap_or(all.len() - 1);
+    let fits = all.iter().position(|ticks| ticks.len() <= target_count + 1).unwrap_or(all.len() - 1);
     let ticks = &all[fits];
-    if ticks.len() > about + 1 {
-        let every = ticks.len().div_ceil(about.max(1));
+    if ticks.len() > target_count + 1 {
+        let every = ticks.len().div_ceil(target_count.max(1));
         return ticks.iter().step_by(every).copied().collect();
     }
     if ticks.len() < 2 { all[0].clone() } else { ticks.clone() }

@@ -11,27 +11,31 @@ use crate::{Header, study::group_by};
 /// The smallest and the largest slide, in units of 16 × 9 CSS pixels. A larger slide has smaller letters.
 const UNITS_MIN: u32 = 56;
 const UNITS_MAX: u32 = 400;
+/// A slide grows in steps of this size until its charts fit.
+const UNITS_STEP: usize = 4;
 
 const MARGIN: f64 = 24.0;
 const GAP: f64 = 28.0;
-/// Height of a line of the title, and the width of its letters relative to other labels.
-const TITLE_LINE: f64 = 24.0;
-const TITLE_LETTERS: f64 = 1.5;
-const LINE: f64 = 16.0;
+/// Height of a line of the title.
+const TITLE_LINE_HEIGHT: f64 = 24.0;
+/// Width of the letters of the title, relative to other labels.
+const TITLE_WIDTH_FACTOR: f64 = 1.5;
+const LINE_HEIGHT: f64 = 16.0;
 const CHART_SIZE_MIN: Size = Size { width: 260.0, height: 200.0 };
 
-/// Charts below the finding and its conditions, as an SVG file of 16:9. `note` follows their captions. `None` if no chart has data.
+/// Charts below the finding and its conditions, as an SVG file of 16:9. `note` follows their captions.
+/// `None` if no chart has data.
 pub fn slide(header: &Header, note: &str, drawings: &[Drawing<'_>]) -> Option<String> {
     let (drawings, drafts): (Vec<_>, Vec<_>) =
         drawings.iter().filter_map(|draw| Some((draw, draw(Size::SMALL)?))).unzip();
+    if drafts.is_empty() {
+        return None;
+    }
     let sentences = drafts.iter().flat_map(|chart| chart.caption.split_inclusive(". ")).chain([note]);
     let captions: Vec<_> =
         group_by(sentences, |sentence| sentence.trim()).into_iter().map(|(sentence, _)| sentence).collect();
     let slide = Slide { header, caption: captions.join(" "), drawings, drafts: &drafts };
-    let svg = (UNITS_MIN..=UNITS_MAX)
-        .step_by(4)
-        .filter(|_| !drafts.is_empty())
-        .find_map(|units| slide.draw(units))?;
+    let svg = (UNITS_MIN..=UNITS_MAX).step_by(UNITS_STEP).find_map(|units| slide.draw(units))?;
     Some(inline_styles(&svg.finish_alone(header.title(), FONTS)))
 }
 
@@ -48,27 +52,31 @@ impl Slide<'_> {
     fn draw(&self, units: u32) -> Option<Svg> {
         let mut svg = Svg::new(f64::from(16 * units), f64::from(9 * units));
         svg.background("card");
-        let inner = svg.width() - 2.0 * MARGIN;
+        let inner_width = svg.width() - 2.0 * MARGIN;
         let below_title = write(
             &mut svg,
             "title",
             (MARGIN, MARGIN / 2.0),
-            TITLE_LINE,
-            &wrap(self.header.title(), inner / TITLE_LETTERS),
+            TITLE_LINE_HEIGHT,
+            &wrap(self.header.title(), inner_width / TITLE_WIDTH_FACTOR),
         );
-        let top =
-            write(&mut svg, "step", (MARGIN, below_title + 5.0), LINE, &wrap(&self.header.conditions, inner))
-                + 8.0;
-        let caption = wrap(&self.caption, inner * 1.15);
-        let bottom = svg.height() - MARGIN / 2.0 - LINE * caption.len() as f64;
-        write(&mut svg, "small", (MARGIN, bottom), LINE, &caption);
+        let top = write(
+            &mut svg,
+            "step",
+            (MARGIN, below_title + 5.0),
+            LINE_HEIGHT,
+            &wrap(&self.header.conditions, inner_width),
+        ) + 8.0;
+        let caption = wrap(&self.caption, inner_width * 1.15);
+        let bottom = svg.height() - MARGIN / 2.0 - LINE_HEIGHT * caption.len() as f64;
+        write(&mut svg, "small", (MARGIN, bottom), LINE_HEIGHT, &caption);
 
         let rows = (self.drawings.len() as f64 / 3.0).sqrt().ceil() as usize;
         let columns = self.drawings.len().div_ceil(rows);
-        let width = (inner + GAP) / columns as f64 - GAP;
+        let width = (inner_width + GAP) / columns as f64 - GAP;
         let row_height = (bottom - top) / rows as f64;
         let titles: Vec<_> = self.drafts.iter().map(|chart| wrap(&chart.title, width / BOLD)).collect();
-        let title_height = LINE * titles.iter().map(Vec::len).max()? as f64 + 6.0;
+        let title_height = LINE_HEIGHT * titles.iter().map(Vec::len).max()? as f64 + 6.0;
         let size = Size { width, height: row_height - title_height - 2.0 };
         let mut fits = size.width >= CHART_SIZE_MIN.width && size.height >= CHART_SIZE_MIN.height;
         for (position, (draw, title)) in self.drawings.iter().zip(&titles).enumerate() {
@@ -79,7 +87,7 @@ impl Slide<'_> {
                 && chart.legend.is_empty();
             let x = MARGIN + (width + GAP) * (position % columns) as f64;
             let y = top + row_height * (position / columns) as f64;
-            write(&mut svg, "label", (x, y), LINE, title);
+            write(&mut svg, "label", (x, y), LINE_HEIGHT, title);
             svg.nest((x, y + title_height), &chart.svg);
         }
         (fits || units == UNITS_MAX).then_some(svg)

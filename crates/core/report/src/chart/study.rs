@@ -60,12 +60,13 @@ pub(crate) fn histogram_charts<'a>(variants: &'a [VariantResult], records: &'a [
 /// Whether the charts of a metric would show more than one bar or flat lines.
 pub(crate) fn is_informative(study: &Study<'_>, metric: &Metric) -> bool {
     let means = study.rows().filter_map(|row| Some(row.valid_estimate(metric)?.interval.mean));
-    match Parameter::axis(&study.parameters)
-        .filter(|_| study.parameters.len() == 1 && *metric != study.metric)
+    if study.parameters.len() == 1
+        && *metric != study.metric
+        && let Some(axis) = Parameter::axis(&study.parameters)
     {
-        Some(axis) => study.lines(metric, axis, None).iter().any(|line| line.spread() >= FLAT_FACTOR),
-        None => spread(means) >= FLAT_FACTOR,
+        return study.lines(metric, axis, None).iter().any(|line| line.spread() >= FLAT_FACTOR);
     }
+    spread(means) >= FLAT_FACTOR
 }
 
 /// The charts of one metric: lines over a parameter that has numbers, and otherwise bars. All have the same vertical axis.
@@ -85,7 +86,8 @@ pub(crate) fn metric_charts<'a>(study: &'a Study<'a>, metric: &Metric) -> Vec<Dr
     charts.into_iter().map(|chart| LineChart { covered: covered.clone(), ..chart }.drawing()).collect()
 }
 
-/// The horizontal axis of each chart, and the value of another parameter that the chart is about. A map has two cuts through its middle.
+/// For each chart: the parameter on its horizontal axis, and the fixed value of another parameter.
+/// A map gets one chart for each parameter, at the middle value of the other parameter.
 fn panels<'a>(
     study: &'a Study<'_>,
     axis: &'a Parameter,
@@ -129,6 +131,10 @@ fn bars(study: &Study<'_>, metric: &Metric, size: Size) -> Option<Chart> {
             });
         }
     }
+    if bars.len() < 2 {
+        return None;
+    }
+
     let mut caption = "Thin lines are 95 % confidence intervals.".to_owned();
     if bars.len() > VARIANTS_MAX {
         caption += &format!(" The chart has the first {VARIANTS_MAX} of {} bars.", bars.len());
@@ -137,7 +143,7 @@ fn bars(study: &Study<'_>, metric: &Metric, size: Size) -> Option<Chart> {
     let limits = limits::of_metric(study, metric);
     caption.extend(limits.iter().map(|(_, text)| format!(" A red line is the limit {text}.")));
     let limits: Vec<_> = limits.iter().map(|(value, _)| value * factor).collect();
-    let (svg, scale) = rows(&bars, &limits, label, size).filter(|_| bars.len() > 1)?;
+    let (svg, scale) = rows(&bars, &limits, label, size)?;
     Some(Chart {
         kind: "intervals",
         title: format!("{}{scale}", metric.label),

@@ -125,8 +125,8 @@ impl Svg {
         ));
     }
 
-    /// The mean of a variant in a chart. Each variant has its own shape, because charts are often printed without colours. Lower bounds are
-    /// open shapes.
+    /// Marks the mean of a variant. Each variant has its own shape, because charts are often printed without colours.
+    /// Lower bounds are open shapes.
     pub(super) fn marker(&mut self, variant: usize, is_bound: bool, at: (f64, f64), title: &str, data: &str) {
         let class = format!("{} {}", if is_bound { "dot" } else { "spot" }, colour(variant));
         let corners = SHAPES[variant % SHAPES.len()];

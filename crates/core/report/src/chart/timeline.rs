@@ -3,7 +3,7 @@ use rumormill_metrics::{FaultReport, Record, Span, VariantResult, causes};
 use super::{
     Chart, Drawn, POINTS_MAX, Size, VARIANTS_MAX,
     answer::downsample,
-    bytes::{OTHERS, cause_colour, legend_of_causes},
+    bytes::{CAUSE_COLOURS, OTHERS, cause_colour, legend_of_causes},
     colour, drawn_variants,
     frame::{Axis, Frame, bytes, count, percent, seconds, time},
     legend,
@@ -15,12 +15,18 @@ use crate::study::curve::spread;
 
 /// The maximum number of marked faults.
 const MARKS_MAX: usize = 200;
+/// From this ratio of the largest to the smallest value on, an axis of times or bytes is logarithmic.
+const LOG_SCALE_RATIO: f64 = 30.0;
 
 /// A variant with its time series.
 type TimelineSeries<'a> = Drawn<'a, &'a [Span]>;
 
-fn courses<'a>(variants: &'a [VariantResult], records: &'a [Record]) -> Vec<TimelineSeries<'a>> {
-    drawn_variants(variants, records, |_, record| Some(&record.spans[..]).filter(|spans| spans.len() > 1))
+fn all_series<'a>(variants: &'a [VariantResult], records: &'a [Record]) -> Vec<TimelineSeries<'a>> {
+    drawn_variants(
+        variants,
+        records,
+        |_, record| if record.spans.len() > 1 { Some(&record.spans[..]) } else { None },
+    )
 }
 
 /// A chart of one value over time.
@@ -48,33 +54,34 @@ const PANELS: [Panel; 7] = [
                 .collect()
         },
         label: time,
-        scale: |smallest, largest| Scale::fitting(smallest, largest, 30.0),
+        scale: |smallest, largest| Scale::fitting(smallest, largest, LOG_SCALE_RATIO),
     },
     Panel {
         title: "Wire bytes over time",
         caption: "Sent per live node and second. Shaded: the measured phase. Numbers: faults, listed below.",
         name: "bytes per node and second",
-        points: |course| {
-            sample_points(course, |span| span.wire_bytes_per_second / span.nodes_up.max(1) as f64)
+        points: |series| {
+            sample_points(series, |span| span.wire_bytes_per_second / span.nodes_up.max(1) as f64)
         },
         label: bytes,
-        scale: |smallest, largest| Scale::fitting(smallest, largest, 30.0),
+        scale: |smallest, largest| Scale::fitting(smallest, largest, LOG_SCALE_RATIO),
     },
     Panel {
         title: "Live nodes over time",
         caption: "Nodes that are up. The axis may not begin at 0.",
         name: "nodes",
-        points: |course| sample_points(course, |span| span.nodes_up as f64),
+        points: |series| sample_points(series, |span| span.nodes_up as f64),
         label: count,
         scale: Scale::around,
     },
     Panel {
         title: "Known members over time",
-        caption: "Pairs of a live node and a member that it considers alive, divided by the square of the live nodes. 100 % means \
-                  that all nodes know all. Dead members that are still considered alive add to it. The axis may not begin at 0.",
+        caption: "Pairs of a live node and a member that it considers alive, divided by the square of the \
+                  live nodes. 100 % means that all nodes know all. Dead members that are still considered alive \
+                  add to it. The axis may not begin at 0.",
         name: "known pairs",
-        points: |course| {
-            sample_points(course, |span| span.known_pairs as f64 / (span.nodes_up.max(1) as f64).powi(2))
+        points: |series| {
+            sample_points(series, |span| span.known_pairs as f64 / (span.nodes_up.max(1) as f64).powi(2))
         },
         label: percent,
         scale: Scale::around,
@@ -83,14 +90,14 @@ const PANELS: [Panel; 7] = [
         title: "Scheduler lag over time",
         caption: "How late nodes woke up, 99th percentile. All measured times include this delay.",
         name: "lag, p99",
-        points: |course| sample_points(course, |span| span.lag_p99_us as f64 / 1e6),
+        points: |series| sample_points(series, |span| span.lag_p99_us as f64 / 1e6),
         label: time,
         scale: |_, largest| Scale::up_to(largest),
     },
     Panel {
         title: "Reliability over time",
-        caption: "Mean share of the live nodes that a write reached, by the time at which the write was due. Variants whose writes \
-                  always reached nearly all nodes are left out.",
+        caption: "Mean share of the live nodes that a write reached, by the time at which the write was due. \
+                  Variants whose writes always reached nearly all nodes are left out.",
         name: "reached nodes",
         points: reliability,
         label: percent,
@@ -132,39 +139,40 @@ fn unserved((_, variant, _): &TimelineSeries<'_>) -> Vec<(f64, f64)> {
 
 /// The time series of all variants. Charts without data or with flat lines are left out.
 pub(crate) fn timelines(variants: &[VariantResult], records: &[Record]) -> Vec<Chart> {
-    let courses = courses(variants, records);
-    PANELS.iter().filter_map(|panel| over_time(panel, variants, &courses)).collect()
+    let all_series = all_series(variants, records);
+    PANELS.iter().filter_map(|panel| over_time(panel, variants, &all_series)).collect()
 }
 
-fn over_time(panel: &Panel, variants: &[VariantResult], courses: &[TimelineSeries<'_>]) -> Option<Chart> {
-    let lines: Vec<_> = courses.iter().map(panel.points).collect();
+fn over_time(panel: &Panel, variants: &[VariantResult], all_series: &[TimelineSeries<'_>]) -> Option<Chart> {
+    let lines: Vec<_> = all_series.iter().map(panel.points).collect();
     if lines.iter().all(|line| spread(line.iter().map(|(_, value)| *value)) == 1.0) {
         return None;
     }
     let values = lines.iter().flatten().map(|(_, value)| *value).filter(|&value| value > 0.0);
     let smallest = values.clone().reduce(f64::min)?;
     let scale = (panel.scale)(smallest, values.fold(0.0, f64::max));
-    let mut frame = time_frame(&Axis { scale, label: panel.label, name: panel.name }, courses);
-    for (course, line) in courses.iter().zip(lines) {
-        frame.path(&format!("line {}", colour(variant_colours(variants)[course.0])), line);
+    let mut frame = time_frame(&Axis { scale, label: panel.label, name: panel.name }, all_series);
+    for (series, line) in all_series.iter().zip(lines) {
+        frame.path(&format!("line {}", colour(variant_colours(variants)[series.0])), line);
     }
     Some(Chart {
         kind: "timeline",
         title: panel.title.to_owned(),
         caption: panel.caption.to_owned(),
-        legend: legend(variants, courses),
+        legend: legend(variants, all_series),
         svg: frame.svg,
     })
 }
 
 /// The bytes of each variant by cause, as stacked areas.
 pub(crate) fn causes_over_time(variants: &[VariantResult], records: &[Record]) -> Vec<Chart> {
-    let causes: Vec<_> = causes(&variants[..variants.len().min(VARIANTS_MAX)]).into_iter().take(7).collect();
-    courses(variants, records).iter().map(|course| stacked_chart(course, &causes)).collect()
+    let causes: Vec<_> =
+        causes(&variants[..variants.len().min(VARIANTS_MAX)]).into_iter().take(CAUSE_COLOURS - 1).collect();
+    all_series(variants, records).iter().map(|series| stacked_chart(series, &causes)).collect()
 }
 
-fn stacked_chart(course: &TimelineSeries<'_>, causes: &[String]) -> Chart {
-    let spans = downsample(course.2, POINTS_MAX / 2);
+fn stacked_chart(series: &TimelineSeries<'_>, causes: &[String]) -> Chart {
+    let spans = downsample(series.2, POINTS_MAX / 2);
     // The upper edge of each layer over time, from the bottom.
     let mut edges = vec![vec![0.0; spans.len()]];
     for cause in causes.iter().map(Some).chain([None]) {
@@ -181,7 +189,7 @@ fn stacked_chart(course: &TimelineSeries<'_>, causes: &[String]) -> Chart {
     }
     let largest = edges.last().into_iter().flatten().copied().fold(0.0, f64::max);
     let y = Axis { scale: Scale::up_to(largest), label: bytes, name: "bytes per node and second" };
-    let mut frame = time_frame(&y, std::slice::from_ref(course));
+    let mut frame = time_frame(&y, std::slice::from_ref(series));
     for (layer, pair) in edges.windows(2).enumerate() {
         let bottom = edge_points(&frame, spans.iter().map(|span| span.time_seconds), &pair[0]);
         let top = edge_points(&frame, spans.iter().map(|span| span.time_seconds), &pair[1]);
@@ -192,7 +200,7 @@ fn stacked_chart(course: &TimelineSeries<'_>, causes: &[String]) -> Chart {
     }
     Chart {
         kind: "causes-over-time",
-        title: format!("{}: bytes by cause over time", course.1.name),
+        title: format!("{}: bytes by cause over time", series.1.name),
         caption: "Sent per live node and second, stacked.".to_owned(),
         legend: legend_of_causes(causes),
         svg: frame.svg,
@@ -201,24 +209,24 @@ fn stacked_chart(course: &TimelineSeries<'_>, causes: &[String]) -> Chart {
 
 /// A frame over the time of all series, with the phases and faults of the first. All variants of a run have
 /// the same ones.
-fn time_frame(y: &Axis<'_>, courses: &[TimelineSeries<'_>]) -> Frame {
-    let times = courses.iter().flat_map(|course| course.2.iter().map(|span| span.time_seconds));
+fn time_frame(y: &Axis<'_>, all_series: &[TimelineSeries<'_>]) -> Frame {
+    let times = all_series.iter().flat_map(|series| series.2.iter().map(|span| span.time_seconds));
     let first = times.clone().fold(f64::INFINITY, f64::min);
     let last = times.fold(f64::NEG_INFINITY, f64::max);
     let scale = Scale::Linear(first, if last > first { last } else { first + 1.0 });
     let x = Axis { scale, label: seconds, name: "time since the measured phase began" };
     let mut frame = Frame::new(&x, y, Size::SMALL);
-    if let Some(course) = courses.first() {
-        phases(&mut frame, course, first, last);
-        faults(&mut frame, &course.1.faults, last);
+    if let Some(series) = all_series.first() {
+        phases(&mut frame, series, first, last);
+        faults(&mut frame, &series.1.faults, last);
     }
     frame
 }
 
-fn phases(frame: &mut Frame, course: &TimelineSeries<'_>, first: f64, last: f64) {
+fn phases(frame: &mut Frame, series: &TimelineSeries<'_>, first: f64, last: f64) {
     let top = frame.top();
     let bottom = frame.bottom();
-    let measured = course.1.measured_seconds;
+    let measured = series.1.measured_seconds;
     if measured > 0.0 {
         let from = frame.x(0.0);
         let to = frame.x(measured.min(last));
@@ -226,25 +234,25 @@ fn phases(frame: &mut Frame, course: &TimelineSeries<'_>, first: f64, last: f64)
     }
     // The last sample of a phase marks its end. The warm-up and the measured phase have exact ends.
     let mut ends: Vec<(&str, f64)> = Vec::new();
-    for span in course.2 {
+    for span in series.2 {
         match ends.last_mut() {
             Some((name, end)) if *name == span.phase => *end = span.time_seconds,
             _ => ends.push((&span.phase, span.time_seconds)),
         }
     }
-    let mut begun = first;
+    let mut start_seconds = first;
     for (name, end) in ends {
         let end = match name {
             "warm-up" => 0.0,
             "measure" => measured,
             _ => end,
         };
-        let from = frame.x(begun);
+        let from = frame.x(start_seconds);
         let to = frame.x(end);
         if to - from > text_width(name) + 6.0 {
             frame.svg.text("phase-name", Anchor::Middle, (f64::midpoint(from, to), bottom - 5.0), name);
         }
-        begun = end;
+        start_seconds = end;
     }
 }
 
@@ -255,10 +263,10 @@ fn faults(frame: &mut Frame, faults: &[FaultReport], last: f64) {
     // Faults that begin at about the same time have a common label.
     let mut labels: Vec<(f64, usize, usize)> = Vec::new();
     for (index, fault) in (1..).zip(faults.iter().take(MARKS_MAX)) {
-        let begun = fault.at_us.max(0) as f64 / 1e6;
-        let from = frame.x(begun);
+        let start_seconds = fault.at_us.max(0) as f64 / 1e6;
+        let from = frame.x(start_seconds);
         if let Some(until) = fault.until_us {
-            let to = frame.x((until as f64 / 1e6).clamp(begun, begun.max(last)));
+            let to = frame.x((until as f64 / 1e6).clamp(start_seconds, start_seconds.max(last)));
             frame.svg.rect("fault-time", (from, top), (to - from, bottom - top), fault.kind.name());
         }
         frame.svg.line("fault", (from, top), (from, bottom));
@@ -267,12 +275,12 @@ fn faults(frame: &mut Frame, faults: &[FaultReport], last: f64) {
             _ => labels.push((from, index, index)),
         }
     }
-    let mut free = f64::NEG_INFINITY;
+    let mut free_from_x = f64::NEG_INFINITY;
     for (at, first, end) in labels {
         let label = if first == end { first.to_string() } else { format!("{first}–{end}") };
-        if at - text_width(&label) / 2.0 > free {
+        if at - text_width(&label) / 2.0 > free_from_x {
             frame.svg.text("fault-number", Anchor::Middle, (at, top - 4.0), &label);
-            free = at + text_width(&label) / 2.0 + 4.0;
+            free_from_x = at + text_width(&label) / 2.0 + 4.0;
         }
     }
 }

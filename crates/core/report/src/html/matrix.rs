@@ -87,7 +87,11 @@ pub(super) fn table(study: &Study<'_>) -> Markup {
                     tr {
                         th scope="row" { (row.variant) }
                         @for column in &columns {
-                            @if let Column::Metric(metric) = column { (cell(row, metric)) } @else { td { (column.cell(study, row)) } }
+                            @if let Column::Metric(metric) = column {
+                                (cell(row, metric))
+                            } @else {
+                                td { (column.cell(study, row)) }
+                            }
                         }
                         @if has_links { (links(row)) }
                     }
@@ -132,7 +136,8 @@ fn footer(index: &Index) -> Markup {
     html! {
         footer {
             p {
-                (link("summary.csv")) " has one row for each variant and cell, and " (link("intervals.csv")) " has their confidence intervals. "
+                (link("summary.csv")) " has one row for each variant and cell, and "
+                (link("intervals.csv")) " has their confidence intervals. "
                 "The main metrics of each run are in " (link("metrics.csv")) " and " (link("index.json")) ". "
                 @if index.diff_answer.is_none() { (link("scenario.toml")) " repeats all runs. " }
                 code { "rumormill report DIR --picture slide.svg" } " draws the main chart for a slide."

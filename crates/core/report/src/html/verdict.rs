@@ -11,7 +11,8 @@ pub(super) fn verdict(result: &RunResult) -> Markup {
     let verdict = &result.verdict;
     let reasons = sentences("Reasons", "reason", &merged_sentences(&verdict.reasons, &result.variants));
     if verdict.only_times {
-        let meaning = "The machine was busy. The bytes are valid, but metrics marked ! describe the machine and not the protocol.";
+        let meaning = "The machine was busy. The bytes are valid, \
+            but metrics marked ! describe the machine and not the protocol.";
         return section(verdict.status, "Times not valid: saturated", meaning, reasons);
     }
     status_section(verdict.status, reasons)

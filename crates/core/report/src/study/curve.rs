@@ -1,4 +1,4 @@
-//! The answer of a study with one list: how each line grows, and where two lines cross.
+//! The answer of a study with one parameter: how each line grows, and where two lines cross.
 
 use std::cmp::Ordering;
 
@@ -121,19 +121,14 @@ impl Curve<'_> {
         }
         text += &self.growth_in_words(first);
         for (position, line) in lines.iter().enumerate().skip(1) {
-            let own_range =
-                Some(self.range(line)).filter(|own| *own != range).map(|own| format!(" with {own}"));
+            let own_range = self.range(line);
+            let range_note = if own_range == range { String::new() } else { format!(" with {own_range}") };
             let start = if position == 1 {
                 ", and that".to_owned()
             } else {
                 format!(". {}", capitalised(self.subject))
             };
-            text += &format!(
-                "{start} of {} {}{}",
-                line.name,
-                self.growth_in_words(line),
-                own_range.unwrap_or_default()
-            );
+            text += &format!("{start} of {} {}{range_note}", line.name, self.growth_in_words(line));
         }
         text.push('.');
         let pairs = lines
@@ -205,7 +200,8 @@ impl Curve<'_> {
         }
     }
 
-    /// The places where a line crosses a multiple of another one, each with their order behind it. Ties between them do not count.
+    /// The positions at which `one` crosses `factor` times `other`, each with the order of the lines after the crossing.
+    /// Points at which the lines tie do not count.
     fn crossings(&self, one: &Line, other: &Line, factor: f64) -> Vec<(String, Ordering)> {
         let mut gaps = Vec::new();
         for point in one.points.iter().filter(|point| point.y() > 0.0 && !point.estimate.is_bound) {
@@ -222,7 +218,7 @@ impl Curve<'_> {
         changes
             .filter_map(|pair| {
                 let x =
-                    gaps[pair[0]..=pair[1]].windows(2).find_map(|near| near[0].closes_before(&near[1]))?;
+                    gaps[pair[0]..=pair[1]].windows(2).find_map(|near| near[0].crossing_before(&near[1]))?;
                 Some((self.parameter.named(&self.parameter.label_at(x)), gaps[pair[1]].order))
             })
             .collect()
@@ -238,9 +234,11 @@ struct Gap {
 
 impl Gap {
     /// The position at which the lines meet, if both are straight on logarithmic axes.
-    fn closes_before(&self, next: &Self) -> Option<f64> {
-        let share = Some(self.log_ratio / (self.log_ratio - next.log_ratio))
-            .filter(|share| (0.0..=1.0).contains(share))?;
+    fn crossing_before(&self, next: &Self) -> Option<f64> {
+        let share = self.log_ratio / (self.log_ratio - next.log_ratio);
+        if !(0.0..=1.0).contains(&share) {
+            return None;
+        }
         let x = if self.x > 0.0 { self.x * (next.x / self.x).powf(share) } else { next.x * share };
         Some(rounded(x, 2).max(self.x).min(next.x))
     }
@@ -292,7 +290,10 @@ pub(crate) fn answer(study: &Study<'_>, parameter: &Parameter) -> Option<String>
     {
         text += &savings(&curve, full, delta);
     }
-    for time in [CONVERGENCE.metric(), DETECTION.metric()].iter().filter(|_| !study.has_variants()) {
+    if study.has_variants() {
+        return Some(text);
+    }
+    for time in &[CONVERGENCE.metric(), DETECTION.metric()] {
         let lines = study.lines(time, parameter, None);
         let show = &|estimate: &Estimate| estimate.shown(Unit::Micros);
         let curve = Curve { parameter, lines, subject: &time.name, show, noise_share: TIME_NOISE_SHARE };
@@ -315,7 +316,7 @@ pub(crate) fn table(study: &Study<'_>, parameter: &Parameter) -> Table {
     let variants = study.variants();
     let main = [Strategy::Full.name(), Strategy::Delta.name()];
     let pair =
-        Some(&main).filter(|main| main.iter().all(|name| variants.contains(name))).or(variants.first_chunk());
+        if main.iter().all(|name| variants.contains(name)) { Some(&main) } else { variants.first_chunk() };
     for metric in [study.metric.clone(), CONVERGENCE.metric(), DETECTION.metric()]
         .iter()
         .filter(|metric| study.index.has(metric))
@@ -332,7 +333,7 @@ pub(crate) fn table(study: &Study<'_>, parameter: &Parameter) -> Table {
                 cells(&value_at),
             );
         }
-        if let Some([one, other]) = pair.filter(|_| is_main) {
+        if is_main && let Some([one, other]) = pair {
             let ratio_at = |value: &str| {
                 let ratio = find(one, value)?
                     .valid_estimate(metric)?

@@ -1,4 +1,4 @@
-//! The answer of a study with two lists: the cheapest variant of each cell.
+//! The answer of a study with two parameters: the cheapest variant of each cell.
 
 use std::cmp::Reverse;
 
@@ -13,12 +13,13 @@ use crate::{
 };
 
 /// Explains the cells of a map.
-pub(crate) const LEGEND: &str = "A cell has the variant with the lowest bandwidth, its lead over the next one, and its median time until all \
-                                 nodes have a write. Chance explains the lead in a tie. A variant skips a value if a newer one replaces it on its way.";
+pub(crate) const LEGEND: &str = "A cell has the variant with the lowest bandwidth, its lead over the next one, \
+    and its median time until all nodes have a write. Chance explains the lead in a tie. \
+    A variant skips a value if a newer one replaces it on its way.";
 
 /// The rows with the lowest bandwidth.
 pub(crate) struct Cheapest<'a> {
-    /// The cheapest row, and all whose distance to it chance explains.
+    /// The cheapest row, and all rows whose bandwidth is not significantly higher.
     pub(crate) rows: Vec<&'a VariantRuns<'a>>,
     /// The other variants, each with its bandwidth as a multiple of the lowest one. The multiples ascend.
     pub(crate) others: Vec<(&'a str, f64)>,

@@ -1,4 +1,4 @@
-//! The answer of a comparison: the ratio of two bandwidths, and the price of the cheapest variant.
+//! The answer of a comparison: the ratio of two bandwidths, and the drawbacks of the cheapest variant.
 
 use rumormill_metrics::{
     Strategy, bandwidth::WIRE, convergence::UNCONVERGED, throughput::SKIPPED, workload::CHANGED,
@@ -46,7 +46,8 @@ impl Competitor<'_> {
     }
 }
 
-/// Compares full state with deltas, or else the dearest row with the cheapest one. `None` unless all of several rows have valid bytes.
+/// Compares full state with deltas, or else the rows with the highest and the lowest bandwidth.
+/// `None` with fewer than two rows, or if a row has no valid bandwidth.
 pub(crate) fn answer(study: &Study<'_>) -> Option<String> {
     let mut all = Vec::new();
     for row in study.rows() {
@@ -61,9 +62,9 @@ pub(crate) fn answer(study: &Study<'_>) -> Option<String> {
         });
     }
     all.sort_by(|left, right| left.bandwidth.interval.mean.total_cmp(&right.bandwidth.interval.mean));
-    let [cheapest, .., dearest] = &all[..] else { return None };
+    let [cheapest, .., costliest] = &all[..] else { return None };
     let mut main = all.iter().filter(|one| matches!(one.strategy, Some(Strategy::Full | Strategy::Delta)));
-    let (less, more) = main.next().zip(main.next()).unwrap_or((cheapest, dearest));
+    let (less, more) = main.next().zip(main.next()).unwrap_or((cheapest, costliest));
     let mut sentences = vec![ratio(more, less)?];
     sentences.extend(more.strategy.and(more.row.mean(CHANGED)).map(|share| {
         format!(
@@ -72,7 +73,7 @@ pub(crate) fn answer(study: &Study<'_>) -> Option<String> {
         )
     }));
     sentences.extend(convergence(more, less));
-    sentences.extend(price_of_cheapest(&all));
+    sentences.extend(drawbacks_of_cheapest(&all));
     Some(sentences.join(" "))
 }
 
@@ -108,11 +109,11 @@ fn convergence(left: &Competitor<'_>, right: &Competitor<'_>) -> Option<String> 
 }
 
 /// The drawbacks of the first competitor. `None` if chance explains its lead, or if it has none.
-fn price_of_cheapest(all: &[Competitor<'_>]) -> Option<String> {
+fn drawbacks_of_cheapest(all: &[Competitor<'_>]) -> Option<String> {
     let [cheapest, second] = all.first_chunk()?;
-    let mut prices = Vec::new();
+    let mut drawbacks = Vec::new();
     let skipped = cheapest.row.mean(SKIPPED).filter(|share| *share >= SKIPPED_SHARE_MIN);
-    prices.extend(
+    drawbacks.extend(
         skipped.map(|share| format!("{} {} of the deliveries", cheapest.verb("skip"), units::percent(share))),
     );
     let converged = all.iter().filter_map(|one| Some((one, one.convergence()?)));
@@ -120,9 +121,9 @@ fn price_of_cheapest(all: &[Competitor<'_>]) -> Option<String> {
         converged.min_by(|(_, left), (_, right)| left.interval.mean.total_cmp(&right.interval.mean))
         && cheapest.convergence().is_some_and(|own| own.order(&time, TIME_NOISE_SHARE).is_gt())
     {
-        prices.push(format!("{} later than {}", cheapest.verb("converge"), fastest.noun));
+        drawbacks.push(format!("{} later than {}", cheapest.verb("converge"), fastest.noun));
     }
     let has_lead = cheapest.bandwidth.order(&second.bandwidth, BANDWIDTH_NOISE_SHARE).is_lt();
-    (has_lead && !prices.is_empty())
-        .then(|| format!("{} the fewest bytes, but {}.", cheapest.needs(), list(&prices)))
+    (has_lead && !drawbacks.is_empty())
+        .then(|| format!("{} the fewest bytes, but {}.", cheapest.needs(), list(&drawbacks)))
 }

@@ -13,7 +13,7 @@ use super::{CONVERGENCE, DETECTION, Study, limits::sign};
 use crate::{
     estimates::VariantRuns,
     metrics::{LOWER_BOUND_MARK, P99_SAMPLES_MIN, SLOW_WRITES},
-    parameter::{Parameter, last},
+    parameter::{Parameter, last_key_segment},
     table::Table,
 };
 
@@ -33,7 +33,7 @@ pub(crate) enum Column<'a> {
 impl Column<'_> {
     pub(crate) fn heading(&self) -> &str {
         match self {
-            Self::Parameter(parameter) => last(&parameter.key),
+            Self::Parameter(parameter) => last_key_segment(&parameter.key),
             Self::Metric(metric) if metric.is(SLOW_WRITES) => "p99",
             Self::Metric(metric) => &metric.name,
             Self::Ratio => "ratio",
@@ -77,7 +77,8 @@ fn ratio(study: &Study<'_>, row: &VariantRuns<'_>) -> Option<f64> {
     let has_variants = study.has_variants();
     let bandwidth = |row: &VariantRuns<'_>| Some(row.valid_estimate(&study.metric)?.interval.mean);
     let rivals = study.rows().filter(|other| !has_variants || other.cell() == row.cell());
-    Some(bandwidth(row)? / rivals.filter_map(bandwidth).reduce(f64::min)?).filter(|ratio| ratio.is_finite())
+    let ratio = bandwidth(row)? / rivals.filter_map(bandwidth).reduce(f64::min)?;
+    if ratio.is_finite() { Some(ratio) } else { None }
 }
 
 /// The main metrics and those with a limit, if a row has them.
@@ -96,7 +97,9 @@ pub(crate) fn metrics(study: &Study<'_>) -> Vec<Metric> {
             (CONVERGENCE, SLOW_WRITES, has_samples && study.has_variants()),
             (DETECTION, CRASH_BYTES, true),
         ] {
-            metrics.extend((is_shown && metric.is(before)).then(|| follower.metric()));
+            if is_shown && metric.is(before) {
+                metrics.push(follower.metric());
+            }
         }
     }
     for path in &study.index.limited {
@@ -108,20 +111,23 @@ pub(crate) fn metrics(study: &Study<'_>) -> Vec<Metric> {
     metrics
 }
 
-/// The columns that say something. A count of failures without a limit is left out if it is 0, or if the answer of a single run tells it.
+/// The informative columns. A count of failures without a limit is left out if it is 0,
+/// or if the answer of a single run already has it.
 pub(crate) fn columns<'a>(study: &'a Study<'_>) -> Vec<Column<'a>> {
     let mut columns: Vec<_> = study.parameters.iter().map(Column::Parameter).collect();
     for metric in metrics(study) {
         let is_zero =
             study.rows().filter_map(|row| row.estimate(&metric.path)).all(|estimate| estimate.max == 0.0);
         let has_ratio = metric.is(WIRE) && study.rows().count() > 1;
-        let is_told = metric.unit == Unit::Count
+        let is_in_answer = metric.unit == Unit::Count
             && matches!(&study.index.runs[..], [only] if only.verdict == Some(VerdictStatus::Valid));
-        let is_left_out = is_told || is_zero && matches!(metric.unit, Unit::Count | Unit::Micros);
+        let is_left_out = is_in_answer || is_zero && matches!(metric.unit, Unit::Count | Unit::Micros);
         if !is_left_out || study.index.limited.contains(&metric.path) {
             columns.push(Column::Metric(Box::new(metric)));
         }
-        columns.extend(has_ratio.then_some(Column::Ratio));
+        if has_ratio {
+            columns.push(Column::Ratio);
+        }
     }
     if !study.parameters.is_empty() && study.rows().any(|row| row.limits().next().is_some()) {
         columns.push(Column::Limits);
@@ -161,11 +167,14 @@ pub(crate) fn legend(study: &Study<'_>) -> String {
     text
 }
 
-/// The ranges of all metrics that differ widely between repetitions. Their means say little about a single run. Empty with lists,
-/// which have too many.
+/// The ranges of all metrics that differ widely between repetitions. Their means say little about a single run.
+/// Empty for a study with parameters, which would have too many ranges.
 fn ranges(study: &Study<'_>) -> String {
+    if !study.parameters.is_empty() {
+        return String::new();
+    }
     let mut ranges = String::new();
-    for row in study.rows().filter(|_| study.parameters.is_empty()) {
+    for row in study.rows() {
         for metric in study.index.metrics(Level::Matrix).filter(|metric| metric.is_compared()) {
             let Some(runs) = row.estimate(&metric.path).filter(|runs| runs.max > WIDE_RATIO * runs.min)
             else {

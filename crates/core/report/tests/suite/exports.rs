@@ -9,7 +9,7 @@ use rumormill_metrics::{
 };
 use rumormill_report::{
     Detail, Export, Index, IndexEntry, MergedHistograms, Picture, comparison, export_names, exports,
-    is_export, kept, possible_names,
+    is_export, possible_names, read_exports,
 };
 use rumormill_scenario::{BackendKind, FaultKind};
 use serde_json::Value;
@@ -126,7 +126,7 @@ fn all_files_can_be_created_again_from_the_stored_files() {
     let mut files = made(&result, &records);
     // No other file needs the opinions or the bytes of each node, so they stay as they are.
     assert!(files.remove("events.csv").is_some() && files.remove("nodes.csv").is_some());
-    let again = kept(&result, |name| Ok(files.get(name).cloned())).expect("written above");
+    let again = read_exports(&result, |name| Ok(files.get(name).cloned())).expect("written above");
     assert_eq!(again.missing, [""; 0]);
     let remade = made(&result, &again.records);
     assert_eq!(files.keys().collect::<Vec<_>>(), remade.keys().collect::<Vec<_>>());
@@ -154,21 +154,21 @@ fn distributions_with_missing_events_belong_to_their_run() {
     times.record_censored(Duration::from_secs(20));
     result.variants[0].detection.all_dead_us = records[0].histograms.keep(detection::ALL_DEAD, times);
     let files = made(&result, &records);
-    let again = kept(&result, |name| Ok(files.get(name).cloned())).expect("written above");
+    let again = read_exports(&result, |name| Ok(files.get(name).cloned())).expect("written above");
     assert_eq!(again.missing, [""; 0]);
 }
 
 #[test]
 fn missing_files_and_files_of_other_runs_are_reported() {
     let (result, records) = run(&["delta"], 60);
-    let none = kept(&result, |_| Ok(None)).expect("missing files are no error");
+    let none = read_exports(&result, |_| Ok(None)).expect("missing files are no error");
     assert_eq!(none.missing.len(), 2, "{:?}", none.missing);
     let files = made(&result, &none.records);
     assert_eq!(files.keys().collect::<Vec<_>>(), ["metrics.prom", "report.html", "result.md", "summary.csv"]);
     let mut other = result.clone();
     other.variants[0].convergence.pairs_us.p50 += 1;
     let files = made(&result, &records);
-    let stale = kept(&other, |name| Ok(files.get(name).cloned())).expect("a readable file");
+    let stale = read_exports(&other, |name| Ok(files.get(name).cloned())).expect("a readable file");
     assert!(
         stale.missing[0].contains("belongs to another run, because its convergence.pairs_us"),
         "{:?}",
@@ -184,7 +184,7 @@ fn a_corrupt_file_is_an_error_and_no_panic() {
     let with = |broken: &str, content: &[u8]| {
         let file =
             |name: &str| Ok(if name == broken { Some(content.to_vec()) } else { files.get(name).cloned() });
-        kept(&result, file).map(|_| ()).map_err(|error| error.to_string())
+        read_exports(&result, file).map(|_| ()).map_err(|error| error.to_string())
     };
     for content in [
         &b"Tag=scheduler_lag_us,0.0,1.0,1.0,AAAA\n"[..],
@@ -243,12 +243,12 @@ fn impossible_numbers_in_a_table_are_an_error_and_no_panic() {
                     let content = files.get(wanted).cloned();
                     Ok(if wanted == name { Some(table.clone().into_bytes()) } else { content })
                 };
-                match kept(&result, file) {
+                match read_exports(&result, file) {
                     Ok(kept) => drop(make_all(&result, &kept.records)),
                     Err(error) => assert!(error.to_string().starts_with(name), "{error}"),
                 }
                 if ["1e308", "nan", "inf"].contains(&number) && lines[0][column].ends_with("_s") {
-                    assert!(kept(&result, file).is_err(), "{} {number}", lines[0][column]);
+                    assert!(read_exports(&result, file).is_err(), "{} {number}", lines[0][column]);
                 }
             }
         }
@@ -285,7 +285,7 @@ fn impossible_numbers_in_a_result_cause_no_panic() {
             let read = RunResult::read(&json);
             assert!(number.as_f64() != Some(1e308) || read.is_err(), "{path}");
             let Ok(result) = read else { continue };
-            let Ok(kept) = kept(&result, |name| Ok(files.get(name).cloned())) else { continue };
+            let Ok(kept) = read_exports(&result, |name| Ok(files.get(name).cloned())) else { continue };
             let texts = std::panic::catch_unwind(|| make_all(&result, &kept.records));
             assert!(texts.is_ok(), "{path} = {number}");
         }

@@ -37,7 +37,8 @@ pub(crate) fn keys() -> Vec<FaultKey> {
         ("kind", "Kind of the fault.", Takes::In(FaultKind::RANGE)),
         (
             "nodes",
-            "The nodes that are hit. A number or a percentage hits random nodes. A list or a range hits the same nodes with each seed: \"0-7\" is a rack with 8 nodes.",
+            "The nodes that are hit. A number or a percentage hits random nodes. \
+             A list or a range hits the same nodes with each seed: \"0-7\" is a rack with 8 nodes.",
             Takes::Victims,
         ),
         (
@@ -47,7 +48,8 @@ pub(crate) fn keys() -> Vec<FaultKey> {
         ),
         (
             "over",
-            "The nodes are hit one after the other, evenly over this time. Without it, all are hit at the same time. `rekey` needs it.",
+            "The nodes are hit one after the other, evenly over this time. \
+             Without it, all are hit at the same time. `rekey` needs it.",
             Takes::In(duration(MOMENT, DAY)),
         ),
         ("for", "Length of the fault. A `leave` without it is final.", Takes::In(duration(MOMENT, HOUR))),

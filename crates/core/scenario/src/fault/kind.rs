@@ -12,7 +12,8 @@ choices! {
         Crash = "crash",
         /// The nodes send a leave message and stop. With `for`, they start again without any state, and join.
         Leave = "leave",
-        /// The nodes stop suddenly. After `for` they start again with the same ids, but without any state, and join through the seed nodes.
+        /// The nodes stop suddenly. After `for` they start again with the same ids, but without any state, and join
+        /// through the seed nodes.
         Restart = "restart",
         /// The nodes are suspended, and then continue as if no time had passed. Their packets wait in the kernel.
         Pause = "pause",
@@ -27,8 +28,9 @@ choices! {
         /// Long UDP packets between the nodes and all others are dropped silently, as by a firewall or a path with a small MTU.
         /// TCP passes, because real hosts adapt the length of their segments.
         Filter = "filter",
-        /// The nodes get a new encryption key, one after the other. Nodes with different keys drop each other's packets. At the
-        /// end of `over`, all nodes of the cluster have the new key. Serf does this if agents restart with a new key and no keyring.
+        /// The nodes get a new encryption key, one after the other. Nodes with different keys drop each other's
+        /// packets. At the end of `over`, all nodes of the cluster have the new key. Serf does this if agents restart
+        /// with a new key and no keyring.
         Rekey = "rekey",
         /// The clocks of the nodes run faster or slower.
         Skew = "skew",
@@ -368,7 +370,8 @@ choices! {
     pub enum Host {
         /// The host is silent, as after a power failure.
         Down = "down",
-        /// Only the process ends, as after `kill -9`. The host closes its TCP connections and refuses new ones. UDP and QUIC get no answer.
+        /// Only the process ends, as after `kill -9`. The host closes its TCP connections and refuses new ones. UDP
+        /// and QUIC get no answer.
         Up = "up",
     }
 }

@@ -126,7 +126,10 @@ fn listed_nodes(fault: &Fault, nodes: usize, taken: &mut BTreeSet<NodeId>) -> Re
 /// The maximum number of nodes that a fault keeps down at the same time.
 fn down_at_once(fault: &Fault, nodes: usize) -> usize {
     let count = fault.nodes.count(nodes);
-    let Some(lasts) = fault.lasts.filter(|_| !fault.over.is_zero() && count > 0) else { return count };
+    if fault.over.is_zero() || count == 0 {
+        return count;
+    }
+    let Some(lasts) = fault.lasts else { return count };
     let interval = fault.over / u32::try_from(count).unwrap_or(u32::MAX);
     count.min(1 + (lasts.as_secs_f64() / interval.as_secs_f64()) as usize)
 }
@@ -134,7 +137,10 @@ fn down_at_once(fault: &Fault, nodes: usize) -> usize {
 /// Checks a recurring fault.
 fn recurrence(fault: &Fault, nodes: usize) -> Result<(), ScenarioError> {
     let &FaultSettings { every, during, timing, .. } = &fault.settings;
-    let Some(lasts) = fault.lasts.filter(|_| fault.recurs()) else { return Ok(()) };
+    if !fault.recurs() {
+        return Ok(());
+    }
+    let Some(lasts) = fault.lasts else { return Ok(()) };
     if lasts >= every {
         let lasts = format_duration(lasts);
         let every = format_duration(every);

@@ -36,15 +36,13 @@ const DECIDED: [&str; 12] = [
 pub(crate) const KEY: WorkloadKey = WorkloadKey {
     path: "workload.name",
     accept: |value| text(value).map(|_| value.clone()),
-    describe: || {
-        ScenarioKey {
-        meaning: "Built-in workload of a real application. It replaces the earlier values, sizes, writers and rate. Other keys change it \
-                  further. `run --print` shows it as settings."
+    describe: || ScenarioKey {
+        meaning: "Built-in workload of a real application. It replaces the earlier values, sizes, \
+            writers and rate. Other keys change it further. `run --print` shows it as settings."
             .to_owned(),
         takes: keys::list(&WORKLOADS.map(|(name, _)| format!("\"{name}\"")), "or"),
         values: WORKLOADS.iter().map(|(name, text)| ((*name).to_owned(), summary(text))).collect(),
         ..ScenarioKey::default()
-    }
     },
 };
 

@@ -23,12 +23,12 @@ const FIRST_VALUE_SHARE: f64 = 0.75;
 pub(crate) const STATE_KEY: WorkloadKey = WorkloadKey {
     path: "cluster.state_bytes",
     accept: |value| read(&STATE_BYTES, value).map(to_toml_value),
-    describe: || {
-        ScenarioKey {
-        meaning: "Size of all values that one node owns, in bytes. It sets `keys_per_node` from the mean size of the values.".to_owned(),
+    describe: || ScenarioKey {
+        meaning: "Size of all values that one node owns, in bytes. \
+            It sets `keys_per_node` from the mean size of the values."
+            .to_owned(),
         takes: expected_text(&STATE_BYTES),
         ..ScenarioKey::default()
-    }
     },
 };
 
@@ -102,7 +102,10 @@ impl ScenarioBuilder {
 
     /// The limit that the size of a preset or a named workload exceeds.
     fn limit_of_usual_size(&self) -> Option<SizeLimit> {
-        let bytes = self.size(WRITE_BYTES).filter(|_| self.has_usual_size)?;
+        if !self.has_usual_size {
+            return None;
+        }
+        let bytes = self.size(WRITE_BYTES)?;
         self.size_limit(|_| true).filter(|limit| limit.bytes < bytes)
     }
 
@@ -156,7 +159,8 @@ impl ScenarioBuilder {
         })
     }
 
-    /// The lowest limit among the protocols with these traits. Skips protocols with invalid settings, which have errors of their own.
+    /// The lowest limit among the protocols with these traits. Skips protocols with invalid settings, which have
+    /// errors of their own.
     fn size_limit(&self, counts: fn(&ProtocolTraits) -> bool) -> Option<SizeLimit> {
         let mut names = self.protocol_names();
         if !self.explicit.contains_key("protocol") {

@@ -1,6 +1,7 @@
 //! `workload.values`: the content of the values.
 //!
-//! A scenario has only the hash and the sizes of the user's file. So it gives away no data, and the scenario of a stranger reads no file.
+//! A scenario stores only the hash and the sizes of the user's file. A shared scenario therefore reveals no data, and
+//! an untrusted scenario cannot read a file.
 
 use std::sync::Arc;
 
@@ -13,10 +14,9 @@ use crate::{ScenarioBuilder, ScenarioError, ScenarioKey, limits::WRITE_BYTES_MAX
 pub(crate) const KEY: WorkloadKey = WorkloadKey {
     path: "workload.values",
     accept: |value| Values::read(value).map(|values| values.to_value()),
-    describe: || {
-        ScenarioKey {
-        meaning: "Content of the values. `--values FILE` takes them from a file, and sets this key to its hash and sizes. The scenario then \
-                  runs only with `--values` and the same file."
+    describe: || ScenarioKey {
+        meaning: "Content of the values. `--values FILE` takes them from a file, and sets this key \
+            to its hash and sizes. The scenario then runs only with `--values` and the same file."
             .to_owned(),
         takes: "\"random\" or \"json\"; only the option --values names a file".to_owned(),
         default: Some(Values::Random.to_value().to_string()),
@@ -27,7 +27,6 @@ pub(crate) const KEY: WorkloadKey = WorkloadKey {
         .map(|(values, meaning)| (values.name().to_owned(), meaning.to_owned()))
         .into(),
         ..ScenarioKey::default()
-    }
     },
 };
 
@@ -149,7 +148,8 @@ impl ValueFile {
     }
 
     fn is_valid(&self) -> bool {
-        self.sha256.len() == 64
+        const SHA256_HEX_DIGITS: usize = 64;
+        self.sha256.len() == SHA256_HEX_DIGITS
             && self.sha256.bytes().all(|digit| digit.is_ascii_hexdigit())
             && (1..=Self::COUNT_MAX).contains(&self.count)
             && (self.count..=Self::BYTES_MAX).contains(&self.bytes)

@@ -10,15 +10,14 @@ use crate::{Owners, Scenario, ScenarioError, ScenarioKey, Victims};
 pub(crate) const KEY: WorkloadKey = WorkloadKey {
     path: "workload.writers",
     accept: |value| read(value).map(Value::from),
-    describe: || {
-        ScenarioKey {
-        meaning: "Number of nodes that write. The seed chooses them among the nodes of the boot. A percentage also holds for the nodes \
-                  that join later. If not all nodes write, random crashes and leaves spare one of them."
+    describe: || ScenarioKey {
+        meaning: "Number of nodes that write. The seed chooses them among the nodes of the boot. \
+            A percentage also holds for the nodes that join later. \
+            If not all nodes write, random crashes and leaves spare one of them."
             .to_owned(),
         takes: "a count from 1, or a percentage above \"0%\" and up to \"100%\"".to_owned(),
         default: Some(Writers::default().to_value().to_string()),
         ..ScenarioKey::default()
-    }
     },
 };
 

@@ -206,8 +206,8 @@ impl RunDirectory {
     }
 }
 
-/// Writes a file atomically: readers see either the old or the new content. After an error, no part of the new one is left. Devices and links
-/// stay what they are, so they are written directly.
+/// Writes a file atomically: readers see either the old or the new content. An error leaves no partial file. Devices
+/// and links are written directly, because a rename would replace them.
 ///
 /// # Errors
 /// If the file cannot be written.

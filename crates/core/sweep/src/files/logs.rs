@@ -1,5 +1,5 @@
-//! Files that a run writes before its result: the logs of programs, and the changes that `--watch` keeps. Each variant has its own
-//! directory below `logs`.
+//! Files that a run writes before its result: the logs of programs, and the changes that `--watch` keeps. Each
+//! variant has its own directory below `logs`.
 
 use std::{
     fs,
@@ -51,7 +51,7 @@ pub(crate) fn forget_new(directory: &Path) -> Result<(), Error> {
     inventory::remove(&logs.collect(), directory)
 }
 
-/// The logs below `place`, each with the name of its variant and its path relative to `directory`.
+/// The logs below `folder`, each with the name of its variant and its path relative to `directory`.
 fn logs_below(directory: &Path, folder: &str) -> Vec<(String, String)> {
     let mut logs = Vec::new();
     for variant in names(&directory.join(folder)) {

@@ -7,8 +7,8 @@ use super::{Existing, RunDirectory};
 /// The name of the directory with files that are not complete.
 const STAGING_NAME: &str = ".unfinished-answer";
 
-/// A new directory for the answer of a command. Its files appear all together at the end. After an error or an interruption, none is left,
-/// and the same directory can be used again.
+/// A new directory for the answer of a command. Its files appear all together at the end. After an error or an
+/// interruption, none is left, and the same directory can be used again.
 pub struct NewDirectory {
     home: RunDirectory,
     /// The place of the files until the end.
@@ -22,7 +22,7 @@ impl NewDirectory {
     /// If the directory is in use, cannot be written, or is not empty.
     pub fn claim(requested: Option<&Path>, command: &str) -> Result<Self, Error> {
         let home = RunDirectory::claim(requested, Existing::Overwrite, command)?;
-        // A command that was killed can have left one. It does not run any more, because the directory is locked.
+        // A killed command can leave a staging directory behind. The lock shows that no command still uses it.
         let _ = fs::remove_dir_all(home.path().join(STAGING_NAME));
         if !home.is_empty().is_ok_and(|empty| empty) {
             let directory = home.path().display();

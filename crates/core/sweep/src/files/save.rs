@@ -17,8 +17,8 @@ pub struct Saved {
     pub files: Result<(), Error>,
 }
 
-/// Writes the result first, then the scenario and all other files. If `home` has an earlier result, they go to a new directory. That replaces
-/// the earlier result when it is complete, and only if the run has finished.
+/// Writes the result first, then the scenario and all other files. If `home` has an earlier result, the files go to a
+/// subdirectory. They replace the earlier result only if all are written and the run has finished.
 ///
 /// # Errors
 /// If not even the result can be written, or if the earlier one cannot be replaced.

@@ -9,8 +9,8 @@ use super::GOSSIP_INTERVAL;
 settings! {
     /// The settings of a Cassandra node, with the names and defaults of cassandra.yaml and of the Java properties.
     pub struct CassandraSettings {
-        /// Highest phi of a live member. Phi is the time since the member's last heartbeat, divided by 2.3 times the mean interval between
-        /// its heartbeats. So each step of 1 adds 2.3 to 3 s to the detection.
+        /// Highest phi of a live member. Phi is the time since the member's last heartbeat, divided by 2.3 times
+        /// the mean interval between its heartbeats. So each step of 1 adds 2.3 to 3 s to the detection.
         phi_convict_threshold: f64 = 8.0, Range::number(5.0, 16.0);
         /// Number of tokens of a node. Most messages have all tokens of their sender. Before Cassandra 4.0, the default was 256.
         num_tokens: u32 = 16, Range::whole(1, 1_536);

@@ -1,4 +1,4 @@
-//! Decides who is up. Phi declares a member dead (`FailureDetector`), and only the answer to an echo brings it back.
+//! Decides which members are up. Phi declares a member dead (`FailureDetector`). Only an echo response revives it.
 
 use std::f64::consts::LOG10_E;
 
@@ -84,8 +84,8 @@ impl Cassandra {
         }
     }
 
-    /// Declares the members dead whose phi is too high (`doStatusCheck`). After a pause of this node, all members seem silent. So the
-    /// node first waits for their heartbeats.
+    /// Declares the members dead whose phi is too high (`doStatusCheck`).
+    /// After a pause of this node, all members seem silent. So the node first waits for their heartbeats.
     pub(super) fn check_members(&mut self, now: Time) {
         let settings = &self.config.settings;
         if self.checked_at.replace(now).is_some_and(|last| now - last > settings.max_local_pause) {

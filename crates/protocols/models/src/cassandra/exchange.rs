@@ -40,11 +40,11 @@ impl Cassandra {
         newer: Vec<EndpointState>,
     ) {
         self.apply_all(now, newer);
-        let is_known = |digest: &&Digest| {
+        let has_newer_state = |digest: &&Digest| {
             self.members.get(digest.node.index()).is_some_and(|member| member.version > digest.version)
         };
         let states =
-            wanted.iter().filter(is_known).map(|digest| self.state_after(digest.node, digest.version));
+            wanted.iter().filter(has_newer_state).map(|digest| self.state_after(digest.node, digest.version));
         let ack2 = Verb::Ack2(states.collect());
         self.links.send(now, from, ack2);
     }

@@ -1,4 +1,5 @@
-//! The connections of a node to its members (`OutboundConnection`). A connection opens with the first message, and carries no answers.
+//! The connections of a node to its members (`OutboundConnection`).
+//! A connection opens with the first message, and carries no answers.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -13,8 +14,8 @@ use crate::outbox::Outbox;
 /// Time between two dials of a host that does not answer: `internode_tcp_connect_timeout`, and a wait of 1 s.
 const REDIAL_AFTER: Duration = Duration::from_secs(3);
 
-/// Maximum number of messages that wait for one connection. The oldest are dropped first. Cassandra keeps 4 MiB, but all nodes together
-/// would need too much memory.
+/// Maximum number of messages that wait for one connection. The oldest are dropped first.
+/// Cassandra keeps 4 MiB, but all nodes together would need too much memory.
 const WAITING_MAX: usize = 8;
 
 /// The connections, and all outputs of the node.

@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::arrivals::Arrivals;
 
-/// The version of a member's state. Cassandra takes the versions of heartbeats and of application states from one counter. So the order of
-/// the two counters here is the same.
+/// The version of a member's state. Cassandra numbers heartbeats and application states with one counter.
+/// The two counters here sort versions in the same order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Version {
     /// Number of the member's starts. 0 if the node has no state of the member.

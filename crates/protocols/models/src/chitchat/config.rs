@@ -10,8 +10,8 @@ settings! {
     pub struct ChitchatConfig {
         /// Time between two rounds of gossip. In each round, a node exchanges states with 3 live members.
         gossip_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
-        /// Highest phi of a live member. A member's phi is the time since its last heartbeat, divided by the mean interval between its
-        /// heartbeats.
+        /// Highest phi of a live member. A member's phi is the time since its last heartbeat,
+        /// divided by the mean interval between its heartbeats.
         phi_threshold: f64 = 8.0, Range::number(1.0, 100.0);
         /// Number of intervals between heartbeats that count for the mean.
         sampling_window_size: usize = 1_000, Range::whole(1, 100_000);

@@ -34,7 +34,7 @@ const WRITE: u8 = 1;
 const SET: u8 = 0;
 
 /// The version of the latest deletion that the sender has forgotten. There are no deletions.
-const FORGOTTEN: [u8; 8] = [0; 8];
+const FORGOTTEN_VERSION: [u8; 8] = [0; 8];
 
 /// A delta that is being written. It never exceeds its limit.
 pub(super) struct DeltaWriter {
@@ -52,7 +52,7 @@ impl DeltaWriter {
     pub(super) fn add_node(&mut self, id: ChitchatId, after: u64) -> bool {
         let mut item = vec![NODE];
         id.put(&mut item, self.ipv6);
-        item.extend(FORGOTTEN);
+        item.extend(FORGOTTEN_VERSION);
         item.extend(after.to_le_bytes());
         let has_room = self.stream.append(&item);
         if has_room {
@@ -113,7 +113,7 @@ impl Delta {
 
 fn read_node(reader: &mut Reader<'_>, ipv6: &mut bool) -> Result<NodeDelta, DecodeError> {
     let id = ChitchatId::read(reader, ipv6)?;
-    if reader.array()? != FORGOTTEN {
+    if reader.array()? != FORGOTTEN_VERSION {
         return Err(DecodeError::Range);
     }
     Ok(NodeDelta { id, after: u64::from_le_bytes(reader.array()?), writes: Vec::new() })

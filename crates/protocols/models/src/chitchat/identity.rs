@@ -5,8 +5,8 @@ use rumormill_protocol::{DecodeError, NodeId, Reader};
 use super::text::{put_text, read_text};
 use crate::roster::MAX_MEMBERS;
 
-/// One generation of a node, as in the library's `ChitchatId`. The name `n17`, the address `10.0.0.17:7946` and the start time are
-/// derived from these numbers.
+/// One generation of a node, as in the library's `ChitchatId`.
+/// The name `n17`, the address `10.0.0.17:7946` and the start time are derived from these numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ChitchatId {
     pub(super) node: NodeId,
@@ -24,6 +24,7 @@ impl ChitchatId {
     pub(super) fn bytes(self, ipv6: bool) -> usize {
         let digits = self.node.0.checked_ilog10().unwrap_or(0) as usize + 1;
         let address = if ipv6 { 1 + 16 + 2 } else { 1 + 4 + 2 };
+        // The length of the name, its letter `n`, its digits, the start time, and the address.
         2 + 1 + digits + 8 + address
     }
 

@@ -11,7 +11,7 @@ const BLOCK_BYTES_MAX: usize = 16_384;
 const BLOCK_HEADER_BYTES: usize = 3;
 
 /// zstd's default.
-const LEVEL: i32 = 0;
+const COMPRESSION_LEVEL: i32 = 0;
 
 const END: u8 = 0;
 const COMPRESSED: u8 = 1;
@@ -27,22 +27,22 @@ thread_local! {
 pub(super) struct StreamWriter {
     limit: usize,
     block_bytes: usize,
-    done: Vec<u8>,
-    plain_done: usize,
+    finished_blocks: Vec<u8>,
+    finished_plain_bytes: usize,
     block: Vec<u8>,
 }
 
 impl StreamWriter {
     pub(super) fn new(limit: usize) -> Self {
         let block_bytes = BLOCK_BYTES_MAX.min(limit);
-        Self { limit, block_bytes, done: Vec::new(), plain_done: 0, block: Vec::new() }
+        Self { limit, block_bytes, finished_blocks: Vec::new(), finished_plain_bytes: 0, block: Vec::new() }
     }
 
     /// Appends an item if the stream stays within its limit, even if the rest does not compress. Returns whether it did.
     pub(super) fn append(&mut self, item: &[u8]) -> bool {
         let new_block = self.block.len() + item.len() > self.block_bytes;
         let headers = BLOCK_HEADER_BYTES * (1 + usize::from(new_block));
-        if headers + self.done.len() + self.block.len() + item.len() + 1 > self.limit {
+        if headers + self.finished_blocks.len() + self.block.len() + item.len() + 1 > self.limit {
             return false;
         }
         self.block.extend(item);
@@ -62,19 +62,19 @@ impl StreamWriter {
             Some(frame) => (COMPRESSED, frame),
             None => (PLAIN, self.block.clone()),
         };
-        self.done.push(kind);
-        self.done.extend((content.len() as u16).to_le_bytes());
-        self.done.extend(content);
-        self.plain_done += BLOCK_HEADER_BYTES + self.block.len();
+        self.finished_blocks.push(kind);
+        self.finished_blocks.extend((content.len() as u16).to_le_bytes());
+        self.finished_blocks.extend(content);
+        self.finished_plain_bytes += BLOCK_HEADER_BYTES + self.block.len();
         self.block.clear();
     }
 
     /// Returns the stream, and its sizes with and without compression.
     pub(super) fn finish(mut self) -> (Vec<u8>, Sizes) {
         self.end_block();
-        self.done.push(END);
-        let sizes = Sizes { payload: self.plain_done + 1, compressed: self.done.len() };
-        (self.done, sizes)
+        self.finished_blocks.push(END);
+        let sizes = Sizes { payload: self.finished_plain_bytes + 1, compressed: self.finished_blocks.len() };
+        (self.finished_blocks, sizes)
     }
 }
 
@@ -82,7 +82,7 @@ impl StreamWriter {
 fn compressed(block: &[u8]) -> Option<Vec<u8>> {
     COMPRESSOR.with_borrow_mut(|slot| {
         if slot.is_none() {
-            *slot = Compressor::new(LEVEL).ok();
+            *slot = Compressor::new(COMPRESSION_LEVEL).ok();
         }
         let mut frame = vec![0; block.len()];
         let length = slot.as_mut()?.compress_to_buffer(block, frame.as_mut_slice()).ok()?;
@@ -104,7 +104,7 @@ pub(super) fn read_stream(reader: &mut Reader<'_>) -> Result<(Vec<u8>, Sizes), D
         let content = reader.take(length)?;
         let before = items.len();
         match kind {
-            COMPRESSED => items.extend(decompressed(content)?),
+            COMPRESSED => items.extend(decompress_block(content)?),
             PLAIN => items.extend(content),
             other => return Err(DecodeError::Tag(other)),
         }
@@ -116,7 +116,7 @@ pub(super) fn read_stream(reader: &mut Reader<'_>) -> Result<(Vec<u8>, Sizes), D
     }
 }
 
-fn decompressed(frame: &[u8]) -> Result<Vec<u8>, DecodeError> {
+fn decompress_block(frame: &[u8]) -> Result<Vec<u8>, DecodeError> {
     DECOMPRESSOR.with_borrow_mut(|slot| {
         if slot.is_none() {
             *slot = Decompressor::new().ok();

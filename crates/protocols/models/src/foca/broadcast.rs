@@ -5,8 +5,8 @@ use super::message::{Payload, SpreadMessage};
 /// The messages that a broadcast protocol wants to send, with their receivers.
 pub(super) type Sends = Vec<(NodeId, SpreadMessage)>;
 
-/// A protocol that spreads writes over the members that foca knows. `members` has all live members but this node, in the order of their
-/// numbers.
+/// A protocol that spreads writes over the members that foca knows.
+/// `members` has all live members but this node, in the order of their numbers.
 pub(super) trait Broadcast: Send {
     /// Spreads a write of this node.
     fn spread(&mut self, now: Time, payload: Payload, members: &[NodeId], sends: &mut Sends);
@@ -21,7 +21,7 @@ pub(super) trait Broadcast: Send {
         sends: &mut Sends,
     ) -> Option<Payload>;
 
-    /// Does what is due.
+    /// Handles the timers that are due.
     fn handle_timeout(&mut self, now: Time, members: &[NodeId], sends: &mut Sends);
 
     /// The time of the next [`handle_timeout`](Self::handle_timeout).

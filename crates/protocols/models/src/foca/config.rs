@@ -32,20 +32,24 @@ settings! {
         announce_frequency: Duration = Duration::from_secs(30), Range::INTERVAL;
         /// Number of live members that get such a request (periodic_announce.num_members).
         announce_members: usize = 1, Range::whole(1, 64);
-        /// Time between two attempts to reach dead members, which heal a split cluster (periodic_announce_to_down_members.frequency).
+        /// Time between two attempts to reach dead members, which heal a split cluster
+        /// (periodic_announce_to_down_members.frequency).
         announce_to_down_frequency: Duration = Duration::from_secs(65), Range::INTERVAL;
         /// Number of dead members that one attempt goes to (periodic_announce_to_down_members.num_members).
         announce_to_down_members: usize = 2, Range::whole(1, 64);
-        /// Each write and each update about a member is sent `retransmit_mult` × log10(nodes + 1) times, rounded down (max_transmissions).
+        /// Each write and each update about a member is sent `retransmit_mult` × log10(nodes + 1) times,
+        /// rounded down (max_transmissions).
         retransmit_mult: usize = 4, Range::whole(1, 100);
-        /// Whether a node without live members announces itself to those that it knew, once per `probe_period`. foca leaves this to applications.
+        /// Whether a node without live members announces itself to those that it knew, once per `probe_period`.
+        /// foca leaves this to applications.
         announce_when_alone: AnnounceWhenAlone = AnnounceWhenAlone::On, AnnounceWhenAlone::RANGE;
         /// How writes spread over the members that foca knows.
         broadcast: BroadcastMethod = BroadcastMethod::Foca, BroadcastMethod::RANGE, Cluster;
-        /// With `broadcast = "plumtree"`, a node that gets more duplicates of a write than this number removes their sender from its tree.
+        /// With `broadcast = "plumtree"`, a node that gets more duplicates of a write than this number
+        /// removes their sender from its tree.
         prune_threshold: u32 = 5, Range::whole(0, 1_000);
-        /// With `broadcast = "plumtree"`, a node gets its writes directly from a peer that announced a write, if the write itself came with more than
-        /// this number of additional hops. 0 switches this off.
+        /// With `broadcast = "plumtree"`, a node gets its writes directly from a peer that announced a write,
+        /// if the write itself came with more than this number of additional hops. 0 switches this off.
         optimization_threshold: u32 = 0, Range::whole(0, 1_000);
     }
 }

@@ -7,12 +7,18 @@ use rumormill_protocol::{Cause, DecodeError, Dot, Reader, Sink, WIRE_ID_BYTES};
 
 use super::{PACKET_BYTES, received_writes::dot_of};
 
-/// The first byte of each message. Corrosion has the highest byte of the length there, which is always 0. Packets of foca begin with
-/// lower values than this one.
+/// The first byte of each message. Corrosion has the highest byte of the length there, which is always 0.
+/// Packets of foca begin with lower values than this one.
 pub(super) const FIRST_BYTE: u8 = 0xc0;
 
 /// The bytes of a digest: the id of a write, and its round.
 const DIGEST_BYTES: usize = WIRE_ID_BYTES + 40;
+
+// The kinds of Plumtree's messages on the wire.
+const GOSSIP: u32 = 0;
+const IHAVE: u32 = 1;
+const GRAFT: u32 = 2;
+const PRUNE: u32 = 3;
 
 /// An encoded write.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,24 +67,24 @@ impl SpreadMessage {
         match self {
             Self::Push(..) => {}
             Self::Gossip(payload, round) => {
-                put_numbers(out, &[0, *round]);
+                put_numbers(out, &[GOSSIP, *round]);
                 put_sender(out);
                 put_id(out, payload.dot);
                 put_payload(out, payload);
             }
             Self::IHave(writes) => {
-                put_numbers(out, &[1]);
+                put_numbers(out, &[IHAVE]);
                 put_sender(out);
                 put_digests(out, writes);
             }
             Self::Graft { wants, writes } => {
-                put_numbers(out, &[2]);
+                put_numbers(out, &[GRAFT]);
                 put_sender(out);
                 out.put(&[u8::from(*wants)]);
                 put_digests(out, writes);
             }
             Self::Prune(dot) => {
-                put_numbers(out, &[3]);
+                put_numbers(out, &[PRUNE]);
                 put_sender(out);
                 out.put(&[1]);
                 put_id(out, *dot);
@@ -110,10 +116,10 @@ impl SpreadMessage {
 
     fn read_plumtree(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let kind = number(reader)?;
-        let round = if kind == 0 { number(reader)? } else { 0 };
+        let round = if kind == GOSSIP { number(reader)? } else { 0 };
         expect_zeros::<WIRE_ID_BYTES>(reader)?;
         Ok(match kind {
-            0 => {
+            GOSSIP => {
                 let dot = id(reader)?;
                 let payload = payload(reader)?;
                 if payload.dot != dot {
@@ -121,9 +127,9 @@ impl SpreadMessage {
                 }
                 Self::Gossip(payload, round)
             }
-            1 => Self::IHave(digests(reader)?.into()),
-            2 => Self::Graft { wants: flag(reader)?, writes: digests(reader)? },
-            3 if flag(reader)? => Self::Prune(id(reader)?),
+            IHAVE => Self::IHave(digests(reader)?.into()),
+            GRAFT => Self::Graft { wants: flag(reader)?, writes: digests(reader)? },
+            PRUNE if flag(reader)? => Self::Prune(id(reader)?),
             _ => return Err(DecodeError::Range),
         })
     }

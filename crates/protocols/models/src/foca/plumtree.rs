@@ -27,12 +27,14 @@ const GRAFT_WRITES_MAX: usize = 10;
 
 /// Plumtree over all members, as in Corrosion (crate `plum-foca`).
 ///
-/// A node sends each new write to its eager peers, and announces it to its lazy peers. A peer that sends too many duplicates becomes
-/// lazy. If an announced write does not arrive, the node asks the announcing peer for it, and is one of that peer's eager peers from then
-/// on. Unlike in the paper, a peer does not become eager because it sends a write, and the first duplicates are tolerated. So one set of links serves all writers.
+/// A node sends each new write to its eager peers, and announces it to its lazy peers. A peer that sends
+/// too many duplicates becomes lazy. If an announced write does not arrive, the node asks the announcing peer
+/// for it, and is one of that peer's eager peers from then on. Unlike in the paper, a peer does not become
+/// eager because it sends a write, and the first duplicates are tolerated.
+/// So one set of links serves all writers.
 ///
-/// Corrosion prefers eager peers with short round trips. Nodes of this simulation know no round trips, so they choose at random, as
-/// Corrosion does among peers at the same distance.
+/// Corrosion prefers eager peers with short round trips. Nodes of this simulation know no round trips,
+/// so they choose at random, as Corrosion does among peers at the same distance.
 pub(super) struct Plumtree {
     me: NodeId,
     random: Random,
@@ -49,16 +51,16 @@ pub(super) struct Plumtree {
     announce_at: Option<Time>,
     /// Announced writes that have not arrived, with the peer that announced them first.
     missing: BTreeMap<Dot, (NodeId, u32)>,
-    /// Questions for missing writes.
-    questions: DelayQueue<Question>,
+    /// Pending requests for missing writes.
+    graft_requests: DelayQueue<GraftRequest>,
     /// The peers that get no PRUNE until this time.
     no_prune_until: BTreeMap<NodeId, Time>,
     select_at: Option<Time>,
     selected_at: Option<Time>,
 }
 
-/// A question for writes to each of these peers in turn, until all writes have arrived.
-struct Question {
+/// A request for missing writes. It goes to each of these peers in turn, until all writes have arrived.
+struct GraftRequest {
     writes: Vec<Dot>,
     peers: Vec<NodeId>,
 }
@@ -88,7 +90,7 @@ impl Plumtree {
             news: Vec::new(),
             announce_at: None,
             missing: BTreeMap::new(),
-            questions: DelayQueue::new(),
+            graft_requests: DelayQueue::new(),
             no_prune_until: BTreeMap::new(),
             select_at: None,
             selected_at: None,
@@ -137,8 +139,8 @@ impl Plumtree {
     }
 
     /// Sends a write to all eager peers but these two.
-    fn pass_on(&self, payload: &Payload, round: u32, but: [NodeId; 2], sends: &mut Sends) {
-        for &peer in self.eager.iter().filter(|peer| !but.contains(peer)) {
+    fn pass_on(&self, payload: &Payload, round: u32, excluded: [NodeId; 2], sends: &mut Sends) {
+        for &peer in self.eager.iter().filter(|peer| !excluded.contains(peer)) {
             sends.push((peer, SpreadMessage::Gossip(payload.clone(), round)));
         }
     }
@@ -157,9 +159,8 @@ impl Plumtree {
         }
     }
 
-    /// If the write was announced over a path that is much shorter than that of this copy, the announcing peer sends its writes to this node
-    /// from now on.
-    fn shorten(&mut self, from: NodeId, dot: Dot, round: u32, sends: &mut Sends) {
+    /// Grafts the peer that announced a write, if the announcement took far fewer hops than the write itself.
+    fn shorten_path(&mut self, from: NodeId, dot: Dot, round: u32, sends: &mut Sends) {
         if let Some((peer, announced)) = self.missing.remove(&dot)
             && self
                 .optimization_threshold
@@ -183,17 +184,20 @@ impl Plumtree {
         if !writes.is_empty() {
             let other = self.eager.iter().copied().filter(|peer| *peer != from).choose(&mut self.random);
             let peers = other.into_iter().chain([from]).collect();
-            self.questions.push(now + GRAFT_TIMEOUT, Question { writes, peers });
+            self.graft_requests.push(now + GRAFT_TIMEOUT, GraftRequest { writes, peers });
         }
     }
 
-    /// Asks the last peer of a question for the writes that are still missing.
-    fn ask(&mut self, now: Time, question: Question, sends: &mut Sends) {
-        let Question { mut writes, mut peers } = question;
+    /// Asks the last peer of a request for the writes that are still missing.
+    fn ask(&mut self, now: Time, request: GraftRequest, sends: &mut Sends) {
+        let GraftRequest { mut writes, mut peers } = request;
         writes.retain(|dot| self.missing.contains_key(dot));
-        let Some(peer) = peers.pop().filter(|_| !writes.is_empty()) else { return };
-        for some in writes.chunks(GRAFT_WRITES_MAX) {
-            let writes = some.iter().map(|dot| (*dot, self.missing[dot].1)).collect();
+        if writes.is_empty() {
+            return;
+        }
+        let Some(peer) = peers.pop() else { return };
+        for chunk in writes.chunks(GRAFT_WRITES_MAX) {
+            let writes = chunk.iter().map(|dot| (*dot, self.missing[dot].1)).collect();
             sends.push((peer, SpreadMessage::Graft { wants: true, writes }));
         }
         self.no_prune_until.insert(peer, now + GRAFTED_FOR);
@@ -202,7 +206,7 @@ impl Plumtree {
                 self.missing.remove(dot);
             }
         } else {
-            self.questions.push(now + GRAFT_TIMEOUT / 2, Question { writes, peers });
+            self.graft_requests.push(now + GRAFT_TIMEOUT / 2, GraftRequest { writes, peers });
         }
     }
 }
@@ -234,7 +238,7 @@ impl Broadcast for Plumtree {
                     if !self.eager.contains(&from) {
                         self.make_lazy(from, members);
                     }
-                    self.shorten(from, payload.dot, round, sends);
+                    self.shorten_path(from, payload.dot, round, sends);
                     return Some(payload);
                 }
                 if duplicates > self.prune_threshold {
@@ -260,8 +264,8 @@ impl Broadcast for Plumtree {
         if self.select_at.is_some_and(|at| at <= now) {
             self.select(now, members);
         }
-        while let Some(question) = self.questions.pop_due(now) {
-            self.ask(now, question, sends);
+        while let Some(request) = self.graft_requests.pop_due(now) {
+            self.ask(now, request, sends);
         }
         if self.announce_at.is_some_and(|at| at <= now) {
             self.announce_at = None;
@@ -271,7 +275,7 @@ impl Broadcast for Plumtree {
     }
 
     fn next(&self) -> Option<Time> {
-        [self.select_at, self.questions.next_at(), self.announce_at].into_iter().flatten().min()
+        [self.select_at, self.graft_requests.next_at(), self.announce_at].into_iter().flatten().min()
     }
 
     fn member_changed(&mut self, now: Time, member: NodeId, members: &[NodeId]) {

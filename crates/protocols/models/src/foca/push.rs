@@ -19,23 +19,23 @@ const FANOUT_MIN: usize = 3;
 
 /// Sends each new write several times to random members, as Corrosion does with `gossip.broadcast = "gossip"`.
 ///
-/// Corrosion also sends a write of its own immediately to all members with a round trip below 6 ms. A node of this simulation knows no
-/// round trips.
+/// Corrosion also sends a write of its own immediately to all members with a round trip below 6 ms.
+/// A node of this simulation knows no round trips.
 pub(super) struct Push {
     me: NodeId,
     random: Random,
     transmissions: u32,
     had: HadWrites,
     /// New writes, and the size of their payloads.
-    collected: Vec<Waiting>,
+    collected: Vec<PendingWrite>,
     collected_bytes: usize,
     /// A time at which the node sent its collected writes. It does so every [`COLLECTS_FOR`] before and after it.
-    beat: Time,
+    flush_at: Time,
     /// Writes that are sent again.
-    waiting: DelayQueue<Waiting>,
+    waiting: DelayQueue<PendingWrite>,
 }
 
-struct Waiting {
+struct PendingWrite {
     payload: Payload,
     round: u32,
     sent: u32,
@@ -46,7 +46,7 @@ impl Push {
     /// Sends each write `transmissions` times.
     pub(super) fn new(me: NodeId, mut random: Random, transmissions: u32) -> Self {
         // The nodes have started at different times.
-        let beat = Time::ZERO + random.random_range(Duration::ZERO..COLLECTS_FOR);
+        let flush_at = Time::ZERO + random.random_range(Duration::ZERO..COLLECTS_FOR);
         Self {
             me,
             random,
@@ -54,19 +54,19 @@ impl Push {
             had: HadWrites::default(),
             collected: Vec::new(),
             collected_bytes: 0,
-            beat,
+            flush_at,
             waiting: DelayQueue::new(),
         }
     }
 
     /// Adds a write to those that the node sends next.
     fn collect(&mut self, now: Time, payload: Payload, round: u32, members: &[NodeId], sends: &mut Sends) {
-        if self.collected.is_empty() && self.beat <= now {
-            let beats = now.since(self.beat).as_nanos() / COLLECTS_FOR.as_nanos() + 1;
-            self.beat += COLLECTS_FOR * beats as u32;
+        if self.collected.is_empty() && self.flush_at <= now {
+            let intervals = now.since(self.flush_at).as_nanos() / COLLECTS_FOR.as_nanos() + 1;
+            self.flush_at += COLLECTS_FOR * intervals as u32;
         }
         self.collected_bytes += payload.bytes.len();
-        self.collected.push(Waiting { payload, round, sent: 0, sent_to: NodeSet::default() });
+        self.collected.push(PendingWrite { payload, round, sent: 0, sent_to: NodeSet::default() });
         if self.collected_bytes >= COLLECTED_BYTES_MAX {
             self.send_collected(now, members, sends);
         }
@@ -79,7 +79,7 @@ impl Push {
         }
     }
 
-    fn send(&mut self, now: Time, mut write: Waiting, members: &[NodeId], sends: &mut Sends) {
+    fn send(&mut self, now: Time, mut write: PendingWrite, members: &[NodeId], sends: &mut Sends) {
         let fanout = (members.len() / (10 * self.transmissions as usize)).max(FANOUT_MIN);
         let others: Vec<NodeId> =
             members.iter().copied().filter(|member| !write.sent_to.contains(*member)).collect();
@@ -118,7 +118,7 @@ impl Broadcast for Push {
     }
 
     fn handle_timeout(&mut self, now: Time, members: &[NodeId], sends: &mut Sends) {
-        if self.beat <= now {
+        if self.flush_at <= now {
             self.send_collected(now, members, sends);
         }
         while let Some(write) = self.waiting.pop_due(now) {
@@ -127,8 +127,8 @@ impl Broadcast for Push {
     }
 
     fn next(&self) -> Option<Time> {
-        let beat = (!self.collected.is_empty()).then_some(self.beat);
-        [beat, self.waiting.next_at()].into_iter().flatten().min()
+        let flush_at = (!self.collected.is_empty()).then_some(self.flush_at);
+        [flush_at, self.waiting.next_at()].into_iter().flatten().min()
     }
 
     fn member_changed(&mut self, _now: Time, _member: NodeId, _members: &[NodeId]) {}

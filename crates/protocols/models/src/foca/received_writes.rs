@@ -34,14 +34,14 @@ pub(super) fn dot_of(bytes: &[u8]) -> Result<Dot, DecodeError> {
 /// Stores which writes were received, so that foca passes on each write once.
 pub(super) struct ReceivedWrites {
     warm: Option<Arc<WarmBoot>>,
-    heard: BTreeMap<NodeId, WriterVersion>,
+    versions: BTreeMap<NodeId, WriterVersion>,
     /// Gets each write that arrives, and whether it is new.
     received: Sender<(Dot, bool)>,
 }
 
 impl ReceivedWrites {
     pub(super) const fn new(warm: Option<Arc<WarmBoot>>, received: Sender<(Dot, bool)>) -> Self {
-        Self { warm, heard: BTreeMap::new(), received }
+        Self { warm, versions: BTreeMap::new(), received }
     }
 }
 
@@ -52,11 +52,11 @@ impl BroadcastHandler<Peer> for ReceivedWrites {
     fn receive_item(&mut self, data: &[u8], _sender: Option<&Peer>) -> Result<Option<Rumor>, DecodeError> {
         let dot = dot_of(data)?;
         let Dot { writer, counter } = dot;
-        let heard = self
-            .heard
+        let version = self
+            .versions
             .entry(writer)
             .or_insert_with(|| WriterVersion::new(self.warm.as_ref().map_or(0, |warm| warm.version(writer))));
-        let is_news = heard.insert(counter);
+        let is_news = version.insert(counter);
         // If the receiver does not exist, the node has ended.
         let _ = self.received.send((dot, is_news));
         Ok(is_news.then_some(Rumor(dot)))

@@ -29,7 +29,8 @@ impl Spreader {
                 Box::new(Push::new(start.me, random, config.swim().max_transmissions.get().into()))
             }
             BroadcastMethod::Plumtree => {
-                let optimization = Some(settings.optimization_threshold).filter(|threshold| *threshold > 0);
+                let threshold = settings.optimization_threshold;
+                let optimization = if threshold > 0 { Some(threshold) } else { None };
                 Box::new(Plumtree::new(start.me, random, settings.prune_threshold, optimization))
             }
         };

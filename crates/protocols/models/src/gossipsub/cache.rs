@@ -94,7 +94,7 @@ impl Cache {
         for id in self.windows.drain(settings.mcache_len.min(self.windows.len())..).flatten() {
             self.messages.remove(&id);
         }
-        while self.seen_at.front().is_some_and(|(at, _)| is_over(now, *at, settings.seen_ttl)) {
+        while self.seen_at.front().is_some_and(|(at, _)| has_expired(now, *at, settings.seen_ttl)) {
             self.forget_oldest();
         }
     }
@@ -106,6 +106,6 @@ impl Cache {
     }
 }
 
-fn is_over(now: Time, since: Time, lasts: Duration) -> bool {
-    now.since(since) > lasts
+fn has_expired(now: Time, since: Time, lifetime: Duration) -> bool {
+    now.since(since) > lifetime
 }

@@ -37,19 +37,21 @@ settings! {
         prune_backoff: Duration = Duration::from_secs(60), Range::INTERVAL;
         /// Whether a node sends its own messages to all peers, and not only to its mesh.
         flood_publish: bool = true, Range::Flag;
-        /// When a node receives a message with more bytes, it tells its mesh at once that it does not want another copy (IDONTWANT, version
-        /// 1.2). 0 switches this off, as in version 1.1.
+        /// When a node receives a message with more bytes, it tells its mesh at once that it does not want
+        /// another copy (IDONTWANT, version 1.2). 0 switches this off, as in version 1.1.
         idontwant_threshold: usize = 1_000, Range::whole(0, MESSAGE_BYTES_MAX as u64);
         /// How long a node validates a message before it forwards it.
         validation_delay: Duration = Duration::ZERO, Range::Duration { least: Duration::ZERO, most: Duration::from_secs(10) };
         /// Whether a node forwards the messages of others. Without it, the node is a free rider, or part of an attack.
         forwards: bool = true, Range::Flag;
-        /// Whether a node whose mesh is too small adds a new subscriber immediately. Otherwise it waits for its next heartbeat, as in go-libp2p.
+        /// Whether a node whose mesh is too small adds a new subscriber immediately.
+        /// Otherwise it waits for its next heartbeat, as in go-libp2p.
         graft_subscribers: bool = true, Range::Flag;
-        /// Whether a node asks every peer that announces a missing message, as in go-libp2p. Otherwise it asks one peer at a time.
+        /// Whether a node asks every peer that announces a missing message, as in go-libp2p.
+        /// Otherwise it asks one peer at a time.
         iwant_all: bool = false, Range::Flag;
-        /// Whether an IDONTWANT removes the message from the queue for this peer. A connection takes up to 256 KiB before messages wait in
-        /// this queue.
+        /// Whether an IDONTWANT removes the message from the queue for this peer.
+        /// A connection takes up to 256 KiB before messages wait in this queue.
         idontwant_unqueues: bool = true, Range::Flag;
         /// Maximum number of messages in the queue for a peer. Further ones are dropped.
         queue_length: usize = 5_000, Range::whole(1, 100_000);
@@ -57,8 +59,8 @@ settings! {
         publish_queue_duration: Duration = Duration::from_secs(5), QUEUE_DURATION;
         /// How long a forwarded message can wait in the queue for a peer. Then it is dropped. 0 means without limit.
         forward_queue_duration: Duration = Duration::from_secs(1), QUEUE_DURATION;
-        /// Time after which a TCP connection ends if the peer does not answer. rust-libp2p leaves this to Linux, which waits for 15 minutes.
-        /// With go-libp2p, Yamux ends the connection after 40 s.
+        /// Time after which a TCP connection ends if the peer does not answer. rust-libp2p leaves this to Linux,
+        /// which waits for 15 minutes. With go-libp2p, Yamux ends the connection after 40 s.
         connection_timeout: Duration = Duration::from_secs(15 * 60),
             Range::Duration { least: Duration::from_secs(1), most: Duration::from_secs(24 * 60 * 60) };
     }
@@ -150,18 +152,18 @@ impl Settings for GossipsubSettings {
                 format!("is {}, above mcache_len of {}", self.mcache_gossip, self.mcache_len),
             ),
         ];
-        let kept = self.heartbeat_interval * (self.mcache_len as u32 - 1);
-        if !self.validation_delay.is_zero() && self.validation_delay >= kept {
+        let cache_time = self.heartbeat_interval * (self.mcache_len as u32 - 1);
+        if !self.validation_delay.is_zero() && self.validation_delay >= cache_time {
             let problem =
-                format!("is {:?}, but a node keeps messages only for {kept:?}", self.validation_delay);
+                format!("is {:?}, but a node keeps messages only for {cache_time:?}", self.validation_delay);
             return Err(Contradiction {
                 setting: "validation_delay",
                 problem,
                 fix: "lower it, or raise mcache_len",
             });
         }
-        for (is_kept, setting, problem) in rules {
-            if !is_kept {
+        for (is_satisfied, setting, problem) in rules {
+            if !is_satisfied {
                 return Err(Contradiction { setting, problem, fix: "change one of them" });
             }
         }

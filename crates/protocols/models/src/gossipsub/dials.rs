@@ -1,5 +1,5 @@
-//! The members that a node dials. Real nodes find them with a discovery service, such as discv5. Here the backend names some members from time
-//! to time, and the node draws from them.
+//! The members that a node dials. Real nodes find them with a discovery service, such as discv5.
+//! Here the backend names some members from time to time, and the node draws from them.
 
 use std::time::Duration;
 
@@ -31,7 +31,7 @@ pub(super) struct Dials {
 struct Dialled {
     peer: NodeId,
     /// Since when the node waits for the member. `None` while it is a peer.
-    missing: Option<Time>,
+    missing_since: Option<Time>,
 }
 
 impl Default for Dials {
@@ -45,8 +45,8 @@ impl Dials {
         Self { contacts: Vec::new(), wanted, topics, turns: 0, dialled: Vec::new() }
     }
 
-    /// The node has found these members.
-    pub(super) fn find(&mut self, contacts: Vec<NodeId>) {
+    /// Replaces the members from which the node draws its peers.
+    pub(super) fn set_contacts(&mut self, contacts: Vec<NodeId>) {
         self.contacts = contacts;
     }
 
@@ -63,7 +63,7 @@ impl Dials {
     pub(super) fn draw(&mut self, now: Time, me: NodeId, random: &mut Random) -> Option<NodeId> {
         let mut expected = 0;
         for dialled in &self.dialled {
-            if dialled.missing.is_none_or(|since| now.since(since) < AWAITED_FOR) {
+            if dialled.missing_since.is_none_or(|since| now.since(since) < AWAITED_FOR) {
                 expected += 1;
             }
         }
@@ -75,7 +75,7 @@ impl Dials {
         for _ in 0..DRAWS_MAX {
             let drawn = self.contacts[random.random_range(0..self.contacts.len())];
             if self.topics.node_topics(drawn).contains(topic) && drawn != me && !self.includes(drawn) {
-                self.dialled.push(Dialled { peer: drawn, missing: Some(now) });
+                self.dialled.push(Dialled { peer: drawn, missing_since: Some(now) });
                 return Some(drawn);
             }
         }
@@ -86,7 +86,7 @@ impl Dials {
     pub(super) fn record_connected(&mut self, peer: NodeId) {
         for dialled in &mut self.dialled {
             if dialled.peer == peer {
-                dialled.missing = None;
+                dialled.missing_since = None;
             }
         }
     }
@@ -94,7 +94,7 @@ impl Dials {
     pub(super) fn record_disconnected(&mut self, now: Time, peer: NodeId) {
         for dialled in &mut self.dialled {
             if dialled.peer == peer {
-                dialled.missing.get_or_insert(now);
+                dialled.missing_since.get_or_insert(now);
             }
         }
     }
@@ -103,11 +103,11 @@ impl Dials {
         self.dialled.retain(|dialled| dialled.peer != peer);
     }
 
-    /// Forgets one member and returns it, if necessary. This is a member that was missing for a long time. If there are too many peers,
-    /// because lost ones have returned, it is the one that was drawn last.
+    /// Removes and returns a dialled member that has been unreachable for too long, or that is surplus.
+    /// Peers become surplus when lost peers return. The member that was drawn last goes first.
     pub(super) fn evict_one(&mut self, now: Time) -> Option<NodeId> {
-        let peers = self.dialled.iter().filter(|dialled| dialled.missing.is_none()).count();
-        let index = self.dialled.iter().rposition(|dialled| match dialled.missing {
+        let peers = self.dialled.iter().filter(|dialled| dialled.missing_since.is_none()).count();
+        let index = self.dialled.iter().rposition(|dialled| match dialled.missing_since {
             Some(since) => now.since(since) > TRIED_FOR,
             None => peers > self.wanted,
         })?;

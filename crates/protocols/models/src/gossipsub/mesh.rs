@@ -1,4 +1,5 @@
-//! The mesh: the peers to which a node forwards each message. At each heartbeat, a node keeps its size between `d_low` and `d_high`.
+//! The mesh: the peers to which a node forwards each message.
+//! At each heartbeat, a node keeps its size between `d_low` and `d_high`.
 
 use rand::RngExt;
 use rumormill_protocol::{NodeId, Time};
@@ -138,7 +139,7 @@ impl Gossipsub {
 
     pub(super) fn handle_prune(&mut self, now: Time, from: NodeId, topic: u8, seconds: u64) {
         let requested = std::time::Duration::from_secs(seconds);
-        // A peer cannot keep this node away for longer than this node would do it.
+        // The node limits the requested backoff to its own `prune_backoff`.
         self.backoffs.insert((from, topic), now + requested.min(self.config.settings.prune_backoff));
         if let Some(peer) = self.peers.get_mut(&from) {
             peer.mesh.remove(topic);

@@ -1,4 +1,5 @@
-//! The messages between gossipsub nodes, as protobuf. Their sizes are those of rust-libp2p with short names of topics and anonymous messages.
+//! The messages between gossipsub nodes, as protobuf.
+//! Their sizes are those of rust-libp2p with short names of topics and anonymous messages.
 //!
 //! ```text
 //! RPC        { 1: subscription { 1: flag, 2: topic }, 2: message { 2: data, 4: topic }, 3: control }

@@ -8,7 +8,8 @@ use rumormill_protocol::{
 use super::{names, products::PRODUCTS, renaming::Renaming, ring, serf, user_message, zones::ZoneRoles};
 
 /// An interval, or 0 for never.
-const PAUSE: Range = Range::Duration { least: Duration::ZERO, most: Duration::from_secs(24 * 60 * 60) };
+const INTERVAL_OR_NEVER: Range =
+    Range::Duration { least: Duration::ZERO, most: Duration::from_secs(24 * 60 * 60) };
 
 /// Serf's `ReconnectInterval`.
 const SERF_RECONNECT_INTERVAL: Duration = Duration::from_secs(30);
@@ -22,12 +23,14 @@ settings! {
         gossip_interval: Duration = Duration::from_millis(200), Range::INTERVAL;
         /// How long a dead member still receives gossip, so that it can refute its death.
         gossip_to_the_dead_time: Duration = Duration::from_secs(30), Range::INTERVAL;
-        /// How long a member must be dead before it can return at a new address, as a restarted pod does. Other nodes ignore it until
-        /// then. With 0, they ignore it until they forget the dead member. The default with the protocol name "consul" is 30 s.
-        dead_node_reclaim_time: Duration = Duration::ZERO, PAUSE;
+        /// How long a member must be dead before it can return at a new address, as a restarted pod does.
+        /// Other nodes ignore it until then. With 0, they ignore it until they forget the dead member.
+        /// The default with the protocol name "consul" is 30 s.
+        dead_node_reclaim_time: Duration = Duration::ZERO, INTERVAL_OR_NEVER;
         /// Time between two probes by one node.
         probe_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
-        /// How long a node waits for an ack before it asks others to probe. From `probe_interval` on, no time is left for indirect probes.
+        /// How long a node waits for an ack before it asks others to probe.
+        /// From `probe_interval` on, no time is left for indirect probes.
         probe_timeout: Duration = Duration::from_millis(500), Range::INTERVAL;
         /// Number of members that are asked to probe a member that does not answer.
         indirect_checks: usize = 3, Range::whole(0, 64);
@@ -40,31 +43,35 @@ settings! {
         suspicion_mult: usize = 4, Range::whole(1, 64);
         /// Longest suspicion timeout, as a multiple of the shortest. With 1, confirmations do not shorten a suspicion.
         suspicion_max_timeout_mult: usize = 6, Range::whole(1, 64);
-        /// Whether a node pings a suspect once more before it declares the suspect dead. An ack ends the suspicion. No release of memberlist
-        /// does this. It is a proposed repair.
+        /// Whether a node pings a suspect once more before it declares the suspect dead.
+        /// An ack ends the suspicion. No release of memberlist does this. It is a proposed repair.
         ping_before_dead: Switch = Switch::Off, Switch::RANGE;
-        /// Whether a node waits before it declares others dead, if it got no ack from anybody for four `probe_interval`. It waits for up to
-        /// three times the longest suspicion. No release of memberlist does this. It is a proposed repair.
+        /// Whether a node waits before it declares others dead, if it got no ack from anybody for four
+        /// `probe_interval`. It waits for up to three times the longest suspicion.
+        /// No release of memberlist does this. It is a proposed repair.
         judge_only_when_connected: Switch = Switch::Off, Switch::RANGE;
         /// A node with problems of its own waits longer for acks, by up to this factor. 1 switches this off.
         awareness_max_multiplier: usize = 8, Range::whole(1, 64);
         /// Time between two push/pulls of a node, in a cluster of up to 32 nodes. It doubles at 33 nodes and triples at 65.
         push_pull_interval: Duration = Duration::from_secs(30), Range::INTERVAL;
-        /// Whether nodes run Serf above memberlist, as agents of Consul, Serf and Nomad do. Serf adds user events, announcements of joins and
-        /// leaves, and the defaults `coordinates = "on"` and `reconnect_interval = "30s"`.
+        /// Whether nodes run Serf above memberlist, as agents of Consul, Serf and Nomad do. Serf adds
+        /// user events, announcements of joins and leaves, and the defaults `coordinates = "on"`
+        /// and `reconnect_interval = "30s"`.
         serf: bool = false, Range::Flag, Cluster;
-        /// Time between two attempts of a node to reconnect to failed members. Serf and Docker Swarm try one of them, Alertmanager all. With
-        /// 0s, nodes never try it, and a cluster can stay split after a partition.
-        reconnect_interval: Duration = Duration::ZERO, PAUSE;
-        /// Time between two joins of a node through its seed nodes, which can heal a split cluster. With 0s, a node joins only at its start.
-        rejoin_interval: Duration = Duration::ZERO, PAUSE;
+        /// Time between two attempts of a node to reconnect to failed members. Serf and Docker Swarm try
+        /// one of them, Alertmanager all. With 0s, nodes never try it, and a cluster can stay split
+        /// after a partition.
+        reconnect_interval: Duration = Duration::ZERO, INTERVAL_OR_NEVER;
+        /// Time between two joins of a node through its seed nodes, which can heal a split cluster.
+        /// With 0s, a node joins only at its start.
+        rejoin_interval: Duration = Duration::ZERO, INTERVAL_OR_NEVER;
         /// When a node joins again after `rejoin_interval`.
         rejoin_when: RejoinWhen = RejoinWhen::Always, RejoinWhen::RANGE;
         /// Members are missing for `rejoin_when` while a node has fewer live ones, including itself. 0 means `cluster.nodes`.
         expected_members: usize = 0, Range::whole(0, 1_000_000);
-        /// Time between two heartbeats of a node in the ring of Grafana's dskit. Each heartbeat goes to all nodes, with all tokens of its
-        /// node. With 0s there is no ring, and a large simulation is much faster.
-        ring_heartbeat_period: Duration = Duration::ZERO, PAUSE, Cluster;
+        /// Time between two heartbeats of a node in the ring of Grafana's dskit. Each heartbeat goes to all nodes,
+        /// with all tokens of its node. With 0s there is no ring, and a large simulation is much faster.
+        ring_heartbeat_period: Duration = Duration::ZERO, INTERVAL_OR_NEVER, Cluster;
         /// Number of tokens of each node in the ring. Each token adds 5 bytes to a heartbeat.
         ring_tokens: usize = 128, Range::whole(0, ring::TOKENS_MAX as u64), Cluster;
         /// Whether acks carry network coordinates.
@@ -79,16 +86,18 @@ settings! {
         services: Services = Services::None, Services::RANGE, Cluster;
         /// Tags of each member. They are part of announcements and push/pulls.
         tags: Tags = Tags::None, Tags::RANGE, Cluster;
-        /// Pattern of the members' names. `{}` is the number of the node, and each `?` is a letter or digit that looks random. It needs `{}`
-        /// or at least four `?`. The default with the protocol name "nomad" is `n{}.global`, and "alertmanager" has names of 26 letters.
+        /// Pattern of the members' names. `{}` is the number of the node, and each `?` is a letter or digit that
+        /// looks random. It needs `{}` or at least four `?`. The default with the protocol name "nomad"
+        /// is `n{}.global`, and "alertmanager" has names of 26 letters.
         name: &'static str = names::NUMBERED, Range::Text { most: 128 }, Cluster;
-        /// Whether a node draws a new name at each start. Others accept it immediately, also at a new address. The old name stays behind,
-        /// and is declared dead.
+        /// Whether a node draws a new name at each start. Others accept it immediately, also at a new address.
+        /// The old name stays behind, and is declared dead.
         randomize_name: bool = false, Range::Flag, Cluster;
-        /// Whether gossip and push/pulls stay inside zones, as in Grafana's dskit. Probes always go to all zones, and carry news as well.
+        /// Whether gossip and push/pulls stay inside zones, as in Grafana's dskit.
+        /// Probes always go to all zones, and carry news as well.
         zone_routing: ZoneRouting = ZoneRouting::Off, ZoneRouting::RANGE;
-        /// Number of members of each zone that connect it with the other zones, if `zone_routing` is on. These are the members with the
-        /// lowest numbers.
+        /// Number of members of each zone that connect it with the other zones, if `zone_routing` is on.
+        /// These are the members with the lowest numbers.
         bridges_per_zone: usize = 3, Range::whole(1, 64);
     }
 }
@@ -110,7 +119,8 @@ choices! {
         Always = "always",
         /// Only while it has fewer than `expected_members`. Source: Weaviate, pull request 10698.
         Missing = "missing",
-        /// Only through the seed nodes that are not among its live members. Source: Alertmanager, `refresh` in `cluster/cluster.go`.
+        /// Only through the seed nodes that are not among its live members.
+        /// Source: Alertmanager, `refresh` in `cluster/cluster.go`.
         SeedMissing = "seed-missing",
     }
 }
@@ -120,11 +130,12 @@ choices! {
     pub enum Packets {
         /// UDP, with up to 1,400 bytes in a packet.
         Udp = "udp",
-        /// TCP, with a new connection for each packet, and up to 10 MiB in it. A second ping over TCP is left out. Source: Grafana's dskit, as
-        /// in Loki, Mimir and Tempo.
+        /// TCP, with a new connection for each packet, and up to 10 MiB in it. A second ping over TCP is left out.
+        /// Source: Grafana's dskit, as in Loki, Mimir and Tempo.
         Tcp = "tcp",
-        /// UDP, but the writer sends a write above 700 bytes to each live member over TCP. Writes are text, and nodes gossip shorter ones with
-        /// `gossip_nodes` instead of `retransmit_mult`. Source: Alertmanager, `cluster/channel.go`.
+        /// UDP, but the writer sends a write above 700 bytes to each live member over TCP. Writes are text,
+        /// and nodes gossip shorter ones with `gossip_nodes` instead of `retransmit_mult`.
+        /// Source: Alertmanager, `cluster/channel.go`.
         Alertmanager = "alertmanager",
     }
 }
@@ -136,8 +147,8 @@ choices! {
         None = "none",
         /// It hides them until the member is alive again. Source: Docker Swarm since moby/moby#53142.
         Hidden = "hidden",
-        /// It deletes them. They return with the second of two exchanges with other nodes, after up to a minute. Source: Docker Swarm before
-        /// moby/moby#53142.
+        /// It deletes them. They return with the second of two exchanges with other nodes, after up to a minute.
+        /// Source: Docker Swarm before moby/moby#53142.
         Deleted = "deleted",
     }
 }
@@ -155,8 +166,8 @@ choices! {
 choices! {
     /// How a node chooses random members.
     pub enum MemberChoice {
-        /// It draws at most three times for each member, so it can miss members of a small cluster. Source: memberlist up to 0.5.4, as in
-        /// Consul, Serf and Nomad.
+        /// It draws at most three times for each member, so it can miss members of a small cluster.
+        /// Source: memberlist up to 0.5.4, as in Consul, Serf and Nomad.
         Draws = "draws",
         /// It misses no member of a small cluster. Source: memberlist 0.6.0.
         Exhaustive = "exhaustive",
@@ -284,7 +295,7 @@ impl Settings for MemberlistSettings {
             gossip_interval: self.gossip_interval,
             writes_are_events: true,
             leave_time: super::leave::time_max(self.serf),
-            // With gossip alone, the rate of writes stays too low for that.
+            // With gossip alone, the rate of writes is too low for old writes to delay new ones.
             accumulates_writes: !self.serf && self.packets == Packets::Alertmanager,
             write_bytes_max: Some(write_bytes_max),
             text_encoding: (self.packets == Packets::Alertmanager)

@@ -80,9 +80,9 @@ impl Memberlist {
             return;
         }
         self.next_gossip = None;
-        let reachable = self.config.gossip_to_the_dead_time;
+        let gossip_to_dead_for = self.config.gossip_to_the_dead_time;
         let peers = self.choose_peers(self.config.gossip_nodes, |table, id, state| {
-            state.is_up() || state == State::Dead && table.died_within(id, now, reachable)
+            state.is_up() || state == State::Dead && table.died_within(id, now, gossip_to_dead_for)
         });
         for peer in peers {
             let mut messages = Vec::new();

@@ -1,5 +1,5 @@
-//! The encoding of a member's identity. Inside rumormill, a member is a number. Its name, its address `10.0.0.17:7946` and its tags
-//! are derived from the number.
+//! The encoding of a member's identity. Inside rumormill, a member is a number.
+//! Its name, its address `10.0.0.17:7946` and its tags are derived from the number.
 
 use std::net::IpAddr;
 

@@ -1,7 +1,7 @@
 //! Two proposed rules against false deaths. Their settings are `ping_before_dead` and `judge_only_when_connected`.
 //!
-//! Without them, a node that was offline can declare healthy members dead after its return. The members never received its suspicions, so
-//! they could not refute them.
+//! Without them, a node that was offline can declare healthy members dead after its return.
+//! The members never received its suspicions, so they could not refute them.
 
 use std::time::Duration;
 

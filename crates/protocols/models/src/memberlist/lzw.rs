@@ -54,7 +54,8 @@ fn encode(plain: &[u8], mut put: impl FnMut(u32, u32)) {
     let mut newest_code = END;
     // The code of the longest known prefix of the input that is not written yet.
     let mut prefix = u32::from(first);
-    // The final `None` matches no entry, so it flushes the last prefix. Like each other code, that one can widen or clear the dictionary.
+    // The final `None` matches no entry, so it flushes the last prefix.
+    // Like each other code, that one can widen or clear the dictionary.
     for position in 1..=plain.len() {
         let byte = plain.get(position).map(|byte| u32::from(*byte));
         let pair = (prefix << LITERAL_BITS) | byte.unwrap_or_default();

@@ -39,18 +39,27 @@ pub(super) struct Member {
     pub(super) time: u32,
 }
 
+// The layout of `Member::bits`.
+const STATE_MASK: u32 = 0b111;
 const LEAVES: u32 = 1 << 3;
+const GENERATION_SHIFT: u32 = 4;
+const GENERATION_MASK: u32 = 0xf << GENERATION_SHIFT;
+const INCARNATION_SHIFT: u32 = 8;
+const INCARNATION_MASK: u32 = INCARNATION_MAX << INCARNATION_SHIFT;
 
 impl Member {
     /// Higher values than [`INCARNATION_MAX`] and [`GENERATION_MAX`] are replaced by these limits.
     pub(super) const fn new(state: State, incarnation: u32, generation: u32, time: u32) -> Self {
         let incarnation = if incarnation > INCARNATION_MAX { INCARNATION_MAX } else { incarnation };
         let generation = if generation > GENERATION_MAX { GENERATION_MAX } else { generation };
-        Self { bits: (incarnation << 8) | (generation << 4) | state as u32, time }
+        Self {
+            bits: (incarnation << INCARNATION_SHIFT) | (generation << GENERATION_SHIFT) | state as u32,
+            time,
+        }
     }
 
     pub(super) const fn state(self) -> State {
-        match self.bits & 7 {
+        match self.bits & STATE_MASK {
             1 => State::Alive,
             2 => State::Suspect,
             3 => State::Dead,
@@ -61,11 +70,11 @@ impl Member {
     }
 
     pub(super) const fn incarnation(self) -> u32 {
-        self.bits >> 8
+        self.bits >> INCARNATION_SHIFT
     }
 
     pub(super) const fn generation(self) -> u32 {
-        (self.bits >> 4) & 0xf
+        (self.bits & GENERATION_MASK) >> GENERATION_SHIFT
     }
 
     /// Whether the member has announced its leave, as Serf's members do.
@@ -74,15 +83,18 @@ impl Member {
     }
 
     pub(super) const fn with_state(self, state: State) -> Self {
-        Self { bits: self.bits & !7 | state as u32, ..self }
+        Self { bits: self.bits & !STATE_MASK | state as u32, ..self }
     }
 
     pub(super) const fn with_incarnation(self, incarnation: u32) -> Self {
-        Self { bits: Self::new(State::Unknown, incarnation, 0, 0).bits | self.bits & 0xff, ..self }
+        Self {
+            bits: Self::new(State::Unknown, incarnation, 0, 0).bits | self.bits & !INCARNATION_MASK,
+            ..self
+        }
     }
 
     pub(super) const fn with_generation(self, generation: u32) -> Self {
-        Self { bits: Self::new(State::Unknown, 0, generation, 0).bits | self.bits & !0xf0, ..self }
+        Self { bits: Self::new(State::Unknown, 0, generation, 0).bits | self.bits & !GENERATION_MASK, ..self }
     }
 
     pub(super) const fn with_leaving(self, leaves: bool) -> Self {

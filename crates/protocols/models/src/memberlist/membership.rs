@@ -28,7 +28,7 @@ impl Memberlist {
     pub(super) fn queue_broadcast(&mut self, message: MemberlistMessage) {
         let about = match message {
             MemberlistMessage::Alive { node, .. } => node.id(),
-            MemberlistMessage::Suspect(verdict) | MemberlistMessage::Dead(verdict) => verdict.node,
+            MemberlistMessage::Suspect(accusation) | MemberlistMessage::Dead(accusation) => accusation.node,
             _ => return,
         };
         let bytes = message.length(self.encoding());
@@ -83,8 +83,8 @@ impl Memberlist {
         }
     }
 
-    pub(super) fn suspect(&mut self, now: Time, verdict: Accusation) {
-        let Accusation { incarnation, node, from } = verdict;
+    pub(super) fn suspect(&mut self, now: Time, accusation: Accusation) {
+        let Accusation { incarnation, node, from } = accusation;
         let before = self.member(node);
         if !before.state().is_listed() || incarnation < before.incarnation() {
             return;
@@ -94,7 +94,7 @@ impl Memberlist {
                 if !suspicion.is_over {
                     self.suspicions_end.set(node, suspicion.ends());
                 }
-                self.queue_broadcast(MemberlistMessage::Suspect(verdict));
+                self.queue_broadcast(MemberlistMessage::Suspect(accusation));
             }
             return;
         }
@@ -105,7 +105,7 @@ impl Memberlist {
             self.refute(now, incarnation);
             return;
         }
-        self.queue_broadcast(MemberlistMessage::Suspect(verdict));
+        self.queue_broadcast(MemberlistMessage::Suspect(accusation));
         self.set(now, node, before.with_state(State::Suspect).with_incarnation(incarnation));
         let config = &self.config;
         let timeouts = Timeouts::new(
@@ -122,8 +122,8 @@ impl Memberlist {
     }
 
     /// Declares a member dead. If the message comes from the member itself, it has left.
-    pub(super) fn declare_dead(&mut self, now: Time, verdict: Accusation) {
-        let Accusation { incarnation, node, from } = verdict;
+    pub(super) fn declare_dead(&mut self, now: Time, accusation: Accusation) {
+        let Accusation { incarnation, node, from } = accusation;
         let before = self.member(node);
         if !before.state().is_listed() || incarnation < before.incarnation() {
             return;
@@ -136,7 +136,7 @@ impl Memberlist {
             self.refute(now, incarnation);
             return;
         }
-        self.queue_broadcast(MemberlistMessage::Dead(verdict));
+        self.queue_broadcast(MemberlistMessage::Dead(accusation));
         let state = if node == from { State::Left } else { State::Dead };
         // With Serf, only an intent announces a leave.
         let leaves = before.is_leaving() || state == State::Left && !self.config.serf;

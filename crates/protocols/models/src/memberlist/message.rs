@@ -262,8 +262,8 @@ impl MemberlistMessage {
                 put_map(out, 1);
                 put_sequence(out, *sequence);
             }
-            Self::Suspect(verdict) => verdict.put(out, kind::SUSPECT, encoding),
-            Self::Dead(verdict) => verdict.put(out, kind::DEAD, encoding),
+            Self::Suspect(accusation) => accusation.put(out, kind::SUSPECT, encoding),
+            Self::Dead(accusation) => accusation.put(out, kind::DEAD, encoding),
             Self::Alive { incarnation, node, generation } => {
                 out.put(&[kind::ALIVE]);
                 put_map(out, 6);

@@ -145,7 +145,10 @@ fn number_in(text: &[u8], pattern: &str) -> Option<u64> {
 pub(super) fn number(digits: &[u8]) -> Option<u64> {
     let is_canonical =
         digits.iter().all(u8::is_ascii_digit) && (digits.len() == 1 || digits.first() != Some(&b'0'));
-    std::str::from_utf8(digits).ok().filter(|_| is_canonical)?.parse().ok()
+    if !is_canonical {
+        return None;
+    }
+    std::str::from_utf8(digits).ok()?.parse().ok()
 }
 
 #[cfg(test)]

@@ -58,7 +58,8 @@ const PART_BYTES_MAX: usize = u16::MAX as usize;
 
 const CHECKSUM_BYTES: usize = 1 + 4;
 
-/// The bytes that dskit adds to a packet on a connection of its own: its type, the sender's address with its length, and an MD5 digest.
+/// The bytes that dskit adds to a packet on a connection of its own:
+/// its type, the sender's address with its length, and an MD5 digest.
 const CONNECTION_BYTES: usize = 1 + 1 + "10.128.3.45:7946".len() + 16;
 
 /// The bytes that encryption adds to a datagram: the version, the nonce and the tag of AES-GCM.
@@ -132,7 +133,7 @@ impl MemberlistPacket {
             _ => {
                 let mut plain = Vec::new();
                 self.put_plain(&mut plain);
-                (plain.len(), repeated_bytes(plain))
+                (plain.len(), cached_compressed_bytes(plain))
             }
         };
         let wrapped_bytes = compressed_bytes + length(|out| put_compressed_header(out, compressed_bytes));
@@ -157,9 +158,9 @@ impl MemberlistPacket {
     }
 }
 
-/// The length after compression. A node gossips the same messages to several members, one after the other. So the last length is kept,
-/// which saves half of the compressions while many members fail.
-fn repeated_bytes(plain: Vec<u8>) -> usize {
+/// The length after compression. A node gossips the same messages to several members in a row.
+/// Caching the last result saves half of the compressions while many members fail.
+fn cached_compressed_bytes(plain: Vec<u8>) -> usize {
     thread_local! {
         static LAST: RefCell<(Vec<u8>, usize)> = RefCell::default();
     }
@@ -220,7 +221,8 @@ impl Wire for MemberlistPacket {
         Sizes { payload: body.payload + header_bytes, compressed: body.compressed + header_bytes }
     }
 
-    /// Reads only messages with default names and without a ring. Simulated nodes exchange their messages without encoding them, so only tests need this.
+    /// Reads only messages with default names and without a ring.
+    /// Simulated nodes exchange their messages without encoding them, so only tests need this.
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let seal = match bytes {
             [kind::ENCRYPTED, 0, ..] => SEAL_BYTES,

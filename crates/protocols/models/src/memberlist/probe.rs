@@ -78,7 +78,7 @@ impl Prober {
     }
 
     /// The time at which the oldest ping for another node ends.
-    pub(super) fn ends(&self) -> Option<Time> {
+    pub(super) fn next_relay_timeout(&self) -> Option<Time> {
         self.relays.front().map(|relay| relay.until)
     }
 
@@ -172,12 +172,12 @@ impl Memberlist {
             return self.send_with_news(address, Cause::Probe, ping);
         }
         // The target gets the suspicion immediately, so that it can refute it.
-        let verdict = Accusation { incarnation: member.incarnation(), node: target, from: me };
+        let accusation = Accusation { incarnation: member.incarnation(), node: target, from: me };
         self.send(
             address,
             PacketTransport::CheckedDatagram,
             Cause::Probe,
-            vec![ping, MemberlistMessage::Suspect(verdict)],
+            vec![ping, MemberlistMessage::Suspect(accusation)],
         );
     }
 

@@ -29,8 +29,8 @@ const ANSWERED_MAX: Duration = Duration::from_secs(10);
 #[derive(Debug, Default)]
 pub(super) struct Exchanges {
     push_pull_at: Time,
-    /// Whether `push_pull_at` only begins the first interval, without a push/pull. memberlist first waits for a random time. Then it
-    /// computes the interval from the size of the cluster.
+    /// Whether `push_pull_at` only begins the first interval, without a push/pull.
+    /// memberlist first waits for a random time. Then it computes the interval from the size of the cluster.
     skips_next: bool,
     /// `None` without attempts to reconnect.
     reconnect_at: Option<Time>,
@@ -38,8 +38,9 @@ pub(super) struct Exchanges {
     rejoin_at: Option<Time>,
     /// The peers that have not answered.
     open: BTreeMap<Endpoint, PushPullPurpose>,
-    /// The peers that this node has answered, with the time and the peer's generation. If two nodes ask each other at the same time, each
-    /// takes the question of the other for the answer. Without this list, they would then answer each other's answers forever.
+    /// The peers that this node has answered, with the time and the peer's generation.
+    /// If two nodes start a push/pull with each other at the same time, each takes the other's request for the answer.
+    /// Without this list, they would then answer each other's answers forever.
     answered: BTreeMap<NodeId, (Time, Option<u32>)>,
     /// The seeds through which this node joins, and those that it has not asked.
     seeds: Vec<Address>,
@@ -67,9 +68,8 @@ impl Exchanges {
         random: &mut Random,
     ) {
         self.push_pull_at = push_pull_at;
-        let mut first = |every: Duration| (!every.is_zero()).then(|| now + every.mul_f64(random.random()));
-        self.reconnect_at = first(config.reconnect_interval);
-        self.rejoin_at = first(config.rejoin_interval);
+        self.reconnect_at = first_tick(now, config.reconnect_interval, random);
+        self.rejoin_at = first_tick(now, config.rejoin_interval, random);
     }
 
     /// Sets the seeds of a node that is a member from the start.
@@ -87,6 +87,14 @@ impl Exchanges {
         let others = [self.reconnect_at, self.rejoin_at, self.join_again_at];
         others.into_iter().flatten().chain([self.push_pull_at]).min()
     }
+}
+
+/// Draws a time within the first interval of a timer. `None` for an interval of zero, which switches the timer off.
+fn first_tick(now: Time, interval: Duration, random: &mut Random) -> Option<Time> {
+    if interval.is_zero() {
+        return None;
+    }
+    Some(now + interval.mul_f64(random.random()))
 }
 
 impl Memberlist {
@@ -162,8 +170,9 @@ impl Memberlist {
         }
     }
 
-    /// Tries to reconnect. Alertmanager tries each member that failed or left, and Docker Swarm one after the other. Serf tries a random
-    /// failed member, with a probability such that all nodes together try each failed member about once per interval.
+    /// Tries to reconnect. Alertmanager tries each member that failed or left, and Docker Swarm one after the other.
+    /// Serf tries a random failed member, with a probability such that all nodes together try each failed member
+    /// about once per interval.
     fn reconnect(&mut self) {
         let is_swarm = self.config.services != Services::None;
         if is_swarm && self.exchanges.open.values().any(|purpose| *purpose == PushPullPurpose::Reconnect) {
@@ -219,7 +228,7 @@ impl Memberlist {
         self.send(peer, PacketTransport::Stream, cause, vec![MemberlistMessage::PushPull(Arc::new(state))]);
     }
 
-    /// Handles a peer that did not answer. If exchanges with several of its addresses are open, it is the one with the oldest address.
+    /// Handles a peer that did not answer. Among several open exchanges with it, the one with the oldest address ends.
     pub(super) fn handle_failed_exchange(&mut self, now: Time, peer: NodeId) {
         let open = &mut self.exchanges.open;
         let oldest = open.range((peer, 0)..=(peer, u16::MAX)).next().map(|(endpoint, _)| *endpoint);
@@ -233,8 +242,10 @@ impl Memberlist {
         let own_records = state.members.iter().filter(|record| renaming.node(record.id()) == from);
         let sender = own_records.max_by_key(|record| record.id());
         // This node may not know the new name of the sender yet.
-        let address =
-            sender.filter(|_| renaming.is_on()).map_or(self.table.address(from), |sender| sender.address);
+        let address = match sender {
+            Some(sender) if renaming.is_on() => sender.address,
+            _ => self.table.address(from),
+        };
         let purpose = self.exchanges.open.remove(&renaming.endpoint(address));
         let interval = self.config.push_pull_every(self.table.listed());
         let answered_for = (interval / 2).clamp(ANSWERED_MIN, ANSWERED_MAX);

@@ -51,7 +51,7 @@ impl Queue {
     pub(super) fn announces_leave(&self, member: NodeId) -> bool {
         self.waiting.values().any(|message| match message {
             MemberlistMessage::Leave { node, .. } => *node == member,
-            MemberlistMessage::Dead(verdict) => verdict.node == member,
+            MemberlistMessage::Dead(accusation) => accusation.node == member,
             _ => false,
         })
     }
@@ -85,7 +85,8 @@ impl Queue {
             let range_start = Priority { sent, bytes: longest, serial: Reverse(u32::MAX) };
             let Some((&priority, _)) = self.waiting.range(range_start..).next() else { break };
             if priority.sent > sent {
-                // The search has reached messages with more transmissions, longest first. If this one does not fit, search again among them.
+                // The search has reached messages with more transmissions, longest first.
+                // If this one does not fit, search again among them.
                 sent = priority.sent;
                 if priority.bytes < longest {
                     continue;
@@ -100,7 +101,9 @@ impl Queue {
             let about = message_subject(&message).filter(|about| self.named.get(about) == Some(&priority));
             let next = Priority { sent: priority.sent + 1, ..priority };
             if usize::from(next.sent) >= transmissions {
-                about.and_then(|about| self.named.remove(&about));
+                if let Some(about) = about {
+                    self.named.remove(&about);
+                }
                 continue;
             }
             if let Some(about) = about {
@@ -116,7 +119,7 @@ impl Queue {
 const fn message_subject(message: &MemberlistMessage) -> Option<NodeId> {
     match message {
         MemberlistMessage::Alive { node, .. } => Some(node.id()),
-        MemberlistMessage::Suspect(verdict) | MemberlistMessage::Dead(verdict) => Some(verdict.node),
+        MemberlistMessage::Suspect(accusation) | MemberlistMessage::Dead(accusation) => Some(accusation.node),
         MemberlistMessage::Heartbeat(entry) => Some(entry.node),
         _ => None,
     }

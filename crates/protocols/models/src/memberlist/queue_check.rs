@@ -28,7 +28,8 @@ struct Limits {
 }
 
 impl Limits {
-    /// Nomad has the limits of Serf. Consul switches the warnings off, and its second limit grows with the cluster (`lib/serf.go`).
+    /// Nomad has the limits of Serf.
+    /// Consul switches the warnings off, and its maximum depth grows with the cluster (`lib/serf.go`).
     fn for_cluster(tags: Tags, members: usize) -> Self {
         match tags {
             Tags::None | Tags::Nomad | Tags::Dskit => Self { warning: 128, depth_max: 4_096 },

@@ -1,7 +1,7 @@
 //! Programs that draw a new name at each start. For memberlist, a restarted node is then a new member, and the old name fails.
 //!
-//! A member has the number of its node, plus the number of all nodes for each restart. The backend and the metrics know only nodes, so a
-//! node has the status of its latest member.
+//! A member has the number of its node, plus the number of all nodes for each restart.
+//! The backend and the metrics know only nodes, so a node has the status of its latest member.
 
 use rumormill_protocol::{Event, NodeId};
 
@@ -35,9 +35,10 @@ impl Renaming {
         NodeId(node.0 + generation.min(MAX_MEMBERS as u32 / nodes - 1) * nodes)
     }
 
-    /// The other end of a connection to this address. A node that keeps its name has one address at a time, so its port does not count.
+    /// The other end of a connection to this address.
+    /// A node that keeps its name has one address at a time, so its port does not count.
     pub(super) fn endpoint(self, address: Address) -> Endpoint {
-        (self.node(address.id()), self.nodes.map_or(0, |_| address.port()))
+        (self.node(address.id()), if self.is_on() { address.port() } else { 0 })
     }
 
     pub(super) const fn is_on(self) -> bool {

@@ -1,7 +1,8 @@
 //! The ring of ingesters in Grafana's dskit (`ring/lifecycler.go`, `ring/model.go` and `kv/memberlist`).
 //!
-//! Each node gossips its whole entry at each heartbeat, with all its tokens. A node passes on each entry that is newer than its own copy. A
-//! push/pull has all entries. The entries only cause traffic here: no node looks at their age.
+//! Each node gossips its whole entry at each heartbeat, with all its tokens. A node passes on each entry
+//! that is newer than its own copy. A push/pull has all entries.
+//! The entries only cause traffic here: no node looks at their age.
 
 use std::{sync::LazyLock, time::Duration};
 
@@ -120,7 +121,7 @@ impl Memberlist {
     }
 
     /// Makes a heartbeat if one is due.
-    pub(super) fn beat(&mut self, now: Time) {
+    pub(super) fn send_ring_heartbeat(&mut self, now: Time) {
         if self.ring.next_heartbeat.is_some_and(|at| at <= now) {
             // dskit refuses a second heartbeat within the same second.
             self.ring.next_heartbeat =

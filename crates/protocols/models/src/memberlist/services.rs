@@ -1,6 +1,7 @@
-//! The services of members in Docker Swarm before moby/moby#53142. A node deletes the services of a member that it declares dead. If the
-//! member is alive again, the node first needs the member's networks, which come with a push/pull. The services follow with the next exchange
-//! of tables. Each node starts one per `push_pull_interval`, with a random member.
+//! The services of members in Docker Swarm before moby/moby#53142. A node deletes the services of a member that
+//! it declares dead. If the member is alive again, the node first needs the member's networks, which come
+//! with a push/pull. The services follow with the next exchange of tables.
+//! Each node starts one per `push_pull_interval`, with a random member.
 
 use std::collections::BTreeMap;
 
@@ -9,8 +10,8 @@ use rumormill_protocol::{Event, NodeId, Time};
 
 use super::{Memberlist, Services, member::State, state::PushPull};
 
-/// The members whose services a node has deleted, each with the time at which they return. `None` until the node knows the member's
-/// networks again.
+/// The members whose services a node has deleted, each with the time at which they return.
+/// `None` until the node knows the member's networks again.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct MissingServices(BTreeMap<NodeId, Option<Time>>);
 
@@ -51,11 +52,11 @@ impl Memberlist {
                 self.missing_services.0.insert(member, Some(at));
             }
         }
-        self.find_services(now);
+        self.restore_services(now);
     }
 
     /// Reports the members whose services are back.
-    pub(super) fn find_services(&mut self, now: Time) {
+    pub(super) fn restore_services(&mut self, now: Time) {
         while let Some((&member, _)) =
             self.missing_services.0.iter().find(|(_, at)| at.is_some_and(|at| at <= now))
         {

@@ -2,6 +2,9 @@ use std::time::Duration;
 
 use rumormill_protocol::{NodeId, Time};
 
+/// With `judge_only_when_connected`, a node without acks waits for up to this many times the longest suspicion.
+const CUT_OFF_TIMEOUT_MULT: u32 = 3;
+
 /// A suspicion of one member. The more nodes confirm it, the earlier it ends.
 #[derive(Debug)]
 pub(super) struct Suspicion {
@@ -76,9 +79,9 @@ impl Suspicion {
         self.since + self.timeouts.timeout_after(self.from.len() - 1)
     }
 
-    /// The latest verdict of a node that waits because nobody answers it.
+    /// The latest time at which a node that gets no acks declares the suspect dead.
     pub(super) fn waits_until(&self) -> Time {
-        self.since + 3 * self.timeouts.max
+        self.since + CUT_OFF_TIMEOUT_MULT * self.timeouts.max
     }
 }
 

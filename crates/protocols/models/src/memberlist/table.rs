@@ -12,6 +12,9 @@ use super::{
 };
 use crate::roster::MAX_MEMBERS;
 
+/// A random choice gives up after this many draws for each listed member ([`MemberChoice::Draws`]).
+const DRAWS_PER_MEMBER: usize = 3;
+
 /// All members that a node knows, and the order in which it probes them. A member needs 12 bytes.
 #[derive(Debug, Default)]
 pub(super) struct MemberlistTable {
@@ -21,7 +24,7 @@ pub(super) struct MemberlistTable {
     /// The members that nodes became with new names, by node and member.
     renamed: BTreeMap<(NodeId, NodeId), Member>,
     /// The members that memberlist lists, including this node, in the order of probes.
-    ring: Vec<NodeId>,
+    probe_order: Vec<NodeId>,
     next: usize,
     /// The number of members that are alive or suspected.
     up_count: usize,
@@ -42,10 +45,10 @@ impl MemberlistTable {
     pub(super) fn load(&mut self, count: usize, random: &mut Random) {
         let joined = 1..=count.min(MAX_MEMBERS) as u32;
         self.members = joined.map(|time| Member::new(State::Alive, 1, 0, time)).collect();
-        self.ring = (0..self.members.len() as u32).map(NodeId).collect();
-        self.ring.shuffle(random);
-        self.up_count = self.ring.len();
-        self.known_count = self.ring.len();
+        self.probe_order = (0..self.members.len() as u32).map(NodeId).collect();
+        self.probe_order.shuffle(random);
+        self.up_count = self.probe_order.len();
+        self.known_count = self.probe_order.len();
     }
 
     pub(super) fn member(&self, id: NodeId) -> Member {
@@ -109,10 +112,10 @@ impl MemberlistTable {
             self.gone.insert(id, now);
         }
         if state.is_listed() && !before.is_listed() {
-            let index = random.random_range(0..=self.ring.len());
-            self.ring.push(id);
-            let last = self.ring.len() - 1;
-            self.ring.swap(index, last);
+            let index = random.random_range(0..=self.probe_order.len());
+            self.probe_order.push(id);
+            let last = self.probe_order.len() - 1;
+            self.probe_order.swap(index, last);
         }
     }
 
@@ -128,12 +131,12 @@ impl MemberlistTable {
 
     /// The number of members that memberlist lists. memberlist uses it as the size of the cluster.
     pub(super) const fn listed(&self) -> usize {
-        self.ring.len()
+        self.probe_order.len()
     }
 
     /// The members that memberlist lists, in the order of probes.
     pub(super) fn listed_members(&self) -> impl Iterator<Item = NodeId> {
-        self.ring.iter().copied()
+        self.probe_order.iter().copied()
     }
 
     pub(super) const fn up_count(&self) -> usize {
@@ -170,15 +173,15 @@ impl MemberlistTable {
         random: &mut Random,
     ) -> Option<NodeId> {
         let mut considered = 0;
-        while considered < self.ring.len() {
-            if self.next >= self.ring.len() {
+        while considered < self.probe_order.len() {
+            if self.next >= self.probe_order.len() {
                 self.forget_gone(now, remembered);
-                self.ring.shuffle(random);
+                self.probe_order.shuffle(random);
                 self.next = 0;
                 considered += 1;
                 continue;
             }
-            let id = self.ring[self.next];
+            let id = self.probe_order[self.next];
             self.next += 1;
             if id != me && self.member(id).state().is_up() {
                 return Some(id);
@@ -192,8 +195,8 @@ impl MemberlistTable {
         if self.gone.is_empty() {
             return;
         }
-        let mut ring = std::mem::take(&mut self.ring);
-        ring.retain(|id| {
+        let mut probe_order = std::mem::take(&mut self.probe_order);
+        probe_order.retain(|id| {
             let is_forgotten = self.gone.get(id).is_some_and(|&since| now.since(since) > remembered);
             if is_forgotten {
                 let member = self.member_mut(*id);
@@ -201,7 +204,7 @@ impl MemberlistTable {
             }
             !is_forgotten
         });
-        self.ring = ring;
+        self.probe_order = probe_order;
     }
 
     /// Chooses up to `count` random members that fulfil the condition.
@@ -210,22 +213,22 @@ impl MemberlistTable {
         choice: MemberChoice,
         count: usize,
         random: &mut Random,
-        may: impl Fn(NodeId, State) -> bool,
+        is_eligible: impl Fn(NodeId, State) -> bool,
     ) -> Vec<NodeId> {
-        if choice == MemberChoice::Exhaustive && self.ring.len() < 3 * count {
-            let mut all = self.ring.clone();
-            all.retain(|&id| may(id, self.member(id).state()));
+        if choice == MemberChoice::Exhaustive && self.probe_order.len() < 3 * count {
+            let mut all = self.probe_order.clone();
+            all.retain(|&id| is_eligible(id, self.member(id).state()));
             all.shuffle(random);
             all.truncate(count);
             return all;
         }
         let mut chosen = Vec::with_capacity(count);
-        for _ in 0..3 * self.ring.len() {
+        for _ in 0..DRAWS_PER_MEMBER * self.probe_order.len() {
             if chosen.len() >= count {
                 break;
             }
-            let id = self.ring[random.random_range(0..self.ring.len())];
-            if may(id, self.member(id).state()) && !chosen.contains(&id) {
+            let id = self.probe_order[random.random_range(0..self.probe_order.len())];
+            if is_eligible(id, self.member(id).state()) && !chosen.contains(&id) {
                 chosen.push(id);
             }
         }
@@ -235,7 +238,7 @@ impl MemberlistTable {
     /// All members in the form of a push/pull.
     pub(super) fn list(&self) -> Vec<ListedMember> {
         let forgotten = self.gone.keys().copied().filter(|&id| self.member(id).state() == State::Forgotten);
-        let all = self.ring.iter().copied().chain(forgotten);
+        let all = self.probe_order.iter().copied().chain(forgotten);
         all.map(|id| ListedMember { address: self.address(id), member: self.member(id) }).collect()
     }
 }

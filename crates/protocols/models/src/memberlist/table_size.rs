@@ -1,7 +1,8 @@
 //! The compressed size of a complete table.
 //!
-//! LZW would take half of the time of a simulation. So it compresses only a few members of each table. A typical table of the same
-//! size shows how much better the whole table can be compressed. It is compressed only once.
+//! LZW would take half of the time of a simulation. So it compresses only a few members of each table.
+//! A typical table of the same size shows how much better the whole table can be compressed.
+//! It is compressed only once.
 
 use std::{collections::BTreeMap, sync::Mutex};
 
@@ -15,8 +16,8 @@ use super::{
     table::MemberlistTable,
 };
 
-/// The number of members of each table that are compressed. They show how much the members differ. With longer tags, fewer members are
-/// enough.
+/// The number of members of each table that are compressed. They show how much the members differ.
+/// With longer tags, fewer members are enough.
 const fn sample_members(tags: Tags) -> usize {
     match tags {
         Tags::None | Tags::Dskit => 256,

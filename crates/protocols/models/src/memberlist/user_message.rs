@@ -1,5 +1,5 @@
-//! Writes without Serf. A program such as Alertmanager sends them as user messages. It also stores them, and sends its state with each
-//! push/pull.
+//! Writes without Serf. A program such as Alertmanager sends them as user messages.
+//! It also stores them, and sends its state with each push/pull.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -26,8 +26,8 @@ const RECENT_BYTES_MAX: usize = 16 << 20;
 /// The longest message that Alertmanager gossips, which is half of a packet (`OversizedMessage`).
 const GOSSIPED_BYTES_MAX: usize = 700;
 
-/// The bytes that all entries of silences share: the numbers of the fields, and most digits of the four times. LZW compresses them if a
-/// message has several entries.
+/// The bytes that all entries of silences share: the numbers of the fields, and most digits of the four times.
+/// LZW compresses them if a message has several entries.
 const SHARED_BYTES: u8 = 60;
 
 /// The fields of Alertmanager's protobuf message `Part`, both with a length: the key and the data.
@@ -75,8 +75,8 @@ fn read_field<'a>(reader: &mut Reader<'a>, field: u8) -> Result<&'a [u8], Decode
     }
 }
 
-/// Makes a binary value as compressible as the entry of a silence with this length. The part that is not shared is random text. A text stays
-/// as it is.
+/// Makes a binary value as compressible as the entry of a silence with this length.
+/// The part that is not shared is random text. A text stays as it is.
 fn to_silence(value: Value) -> Value {
     if str::from_utf8(&value).is_ok() {
         return value;
@@ -105,8 +105,9 @@ pub(super) fn read_state(mut reader: Reader<'_>) -> Result<Vec<Arc<UserMessage>>
     Ok(messages)
 }
 
-/// Maximum length of a written value. The rest of a packet is for the type of the message (1 byte), the numbers of both fields (2), and the
-/// key with its length. The length of the value has 2 bytes, or 4 in a long packet.
+/// Maximum length of a written value. The rest of a packet is for the type of the message (1 byte),
+/// the numbers of both fields (2), and the key with its length.
+/// The length of the value has 2 bytes, or 4 in a long packet.
 pub(super) const fn write_bytes_max(config: &MemberlistSettings) -> usize {
     let length_bytes = if matches!(config.packets, Packets::Tcp) { 4 } else { 2 };
     message_bytes_max(config) - (1 + 2 + 1 + KEY_BYTES_MAX + length_bytes)
@@ -199,8 +200,9 @@ mod tests {
     use super::*;
     use crate::{memberlist::identity::Encoding, writes::written_before};
 
-    /// memberlist sends packets of up to 1,400 bytes (`UDPBufferSize`), and dskit of up to 10 MiB. It reserves 2 bytes for the header of a compound message, 2 for
-    /// the length of the part, and 1 for the type (`gossip` in state.go, `getBroadcasts` in broadcast.go).
+    /// memberlist sends packets of up to 1,400 bytes (`UDPBufferSize`), and dskit of up to 10 MiB.
+    /// It reserves 2 bytes for the header of a compound message, 2 for the length of the part, and 1 for the type
+    /// (`gossip` in state.go, `getBroadcasts` in broadcast.go).
     #[test]
     fn the_longest_write_fills_a_packet() {
         let writer = NodeId(MAX_MEMBERS as u32 - 1);

@@ -73,28 +73,28 @@ impl Memberlist {
     pub(super) fn choose_peers(
         &mut self,
         count: usize,
-        may: impl Fn(&MemberlistTable, NodeId, State) -> bool,
+        is_eligible: impl Fn(&MemberlistTable, NodeId, State) -> bool,
     ) -> Vec<NodeId> {
         let me = self.me;
         let table = &self.table;
-        let may = |id, state| id != me && may(table, id, state);
+        let is_eligible = |id, state| id != me && is_eligible(table, id, state);
         let routing = self.config.zone_routing;
         let choice = self.config.member_choice;
         let Some(zones) = self.zones.as_deref().filter(|zones| routing.applies(zones, table)) else {
-            return table.choose(choice, count, &mut self.random, may);
+            return table.choose(choice, count, &mut self.random, is_eligible);
         };
         let own_zone = zones.zone(self.start.me);
         let is_bridge = zones.is_bridge(self.start.me);
         let mut chosen = Vec::with_capacity(count);
         if is_bridge {
             let bridges = zones.bridges_outside(own_zone).map(|node| table.latest(node));
-            let bridges = bridges.filter(|&id| may(id, table.member(id).state()));
+            let bridges = bridges.filter(|&id| is_eligible(id, table.member(id).state()));
             chosen.extend(bridges.collect::<Vec<_>>().choose(&mut self.random));
         }
         let others = table.choose(choice, count - chosen.len(), &mut self.random, |id, state| {
             let node = table.renaming.node(id);
             let is_near = zones.zone(node) == own_zone || is_bridge && zones.is_bridge(node);
-            is_near && may(id, state) && !chosen.contains(&id)
+            is_near && is_eligible(id, state) && !chosen.contains(&id)
         });
         chosen.extend(others);
         chosen

@@ -10,12 +10,13 @@ use super::{
 };
 
 /// The interval in which a primary pings its replicas (`repl-ping-replica-period`).
-const REPLICATION_PING: i64 = 10_000;
-/// The longest delay before an election, and the shortest time for one.
-const DELAY_MAX: i64 = 500;
-const ELECTION_MIN: i64 = 2_000;
-/// How long a node needs to save its new epoch on disk before it asks for votes. Busy servers needed 5 to 40 ms. Elections that begin within
-/// this time share the votes.
+const REPLICATION_PING_MS: i64 = 10_000;
+/// The longest delay before an election.
+const DELAY_MS_MAX: i64 = 500;
+/// The shortest timeout of an election.
+const ELECTION_MS_MIN: i64 = 2_000;
+/// How long a node needs to save its new epoch on disk before it asks for votes. Busy servers needed 5 to 40 ms.
+/// Elections that begin within this time share the votes.
 const EPOCH_SAVE_TIME: Millis = 15;
 
 /// The election that a replica plans, holds or has held.
@@ -36,7 +37,10 @@ impl Valkey {
     /// Carries an election forward, if this node is a replica whose primary fails.
     pub(super) fn hold_election(&mut self, now: Millis) {
         let settings = &self.config.settings;
-        let Some(shard) = self.shard.filter(|_| !settings.replica_no_failover) else { return };
+        if settings.replica_no_failover {
+            return;
+        }
+        let Some(shard) = self.shard else { return };
         let primary = &self.members[self.table[shard as usize].primary.index()];
         if self.is_primary() || primary.health != Health::Failed {
             return;
@@ -45,15 +49,15 @@ impl Valkey {
         let timeout = i64::from(self.timeout);
         let silent_for = now_ms - i64::from(primary.heard_at) - timeout;
         let factor = settings.replica_validity_factor as i64;
-        if factor > 0 && silent_for > REPLICATION_PING + timeout * factor {
+        if factor > 0 && silent_for > REPLICATION_PING_MS + timeout * factor {
             return;
         }
         let is_ranked = settings.ranks_failovers;
-        let delay = if is_ranked { (timeout / 30).clamp(1, DELAY_MAX) } else { DELAY_MAX };
-        let lasts = (2 * timeout).max(ELECTION_MIN);
+        let delay = if is_ranked { (timeout / 30).clamp(1, DELAY_MS_MAX) } else { DELAY_MS_MAX };
+        let election_timeout = (2 * timeout).max(ELECTION_MS_MIN);
         let (replica_rank, primary_rank) =
             if is_ranked { (self.replica_rank(shard), self.primary_rank(shard, now)) } else { (0, 0) };
-        if self.election.at == 0 || now_ms - self.election.at > 2 * lasts {
+        if self.election.at == 0 || now_ms - self.election.at > 2 * election_timeout {
             let at = now_ms
                 + delay
                 + self.random.random_range(0..delay)
@@ -73,7 +77,7 @@ impl Valkey {
                 election.at = election.at.min(now_ms);
             }
         }
-        if now_ms < election.at || now_ms - election.at > lasts {
+        if now_ms < election.at || now_ms - election.at > election_timeout {
             return;
         }
         if !election.has_asked {
@@ -107,7 +111,7 @@ impl Valkey {
         let factor = self.config.settings.replica_validity_factor as u32;
         let earlier = self.table[..shard as usize].iter().map(|shard| &self.members[shard.primary.index()]);
         let failed = earlier.filter(|member| {
-            let is_recent = factor == 0 || now - member.failed <= self.timeout.saturating_mul(factor);
+            let is_recent = factor == 0 || now - member.failed_at <= self.timeout.saturating_mul(factor);
             member.health == Health::Failed && is_recent
         });
         failed.count() as i64
@@ -115,7 +119,10 @@ impl Valkey {
 
     /// A replica asks for the vote of this node (`clusterSendFailoverAuthIfNeeded`).
     pub(super) fn handle_vote_request(&mut self, from: NodeId, sender: Sender) {
-        let Some(shard) = self.config.shards.shard(from).filter(|_| self.is_primary()) else { return };
+        if !self.is_primary() {
+            return;
+        }
+        let Some(shard) = self.config.shards.shard(from) else { return };
         let known = self.table[shard as usize];
         let has_voted = self.voted_in == self.epoch;
         // The best replica asks before all primaries know of the failure, and gets their votes too (`CLUSTERMSG_FLAG0_FORCEACK`).

@@ -11,6 +11,10 @@ use super::{
 
 /// A heartbeat has a tenth of all members, and at least this many.
 const ENTRIES_MIN: usize = 3;
+/// A node stops filling a gossip section after this many draws for each wanted entry.
+const DRAWS_PER_ENTRY: usize = 3;
+/// A failure report is valid for this many times `node_timeout`.
+const REPORT_VALIDITY_MULT: u32 = 2;
 /// The clock of another node can be this much ahead.
 const AHEAD_MAX: Millis = 500;
 
@@ -21,7 +25,7 @@ impl Valkey {
         let mut entries = Vec::with_capacity(wanted + self.silent.len());
         self.gossiped.clone_from(&self.excluded_from_gossip);
         self.gossiped.insert(to);
-        for _ in 0..3 * wanted {
+        for _ in 0..DRAWS_PER_ENTRY * wanted {
             if entries.len() == wanted {
                 break;
             }
@@ -66,15 +70,17 @@ impl Valkey {
         let shard =
             self.config.shards.shard(from).filter(|shard| self.table[*shard as usize].primary == from);
         let Some(shard) = shard else { return };
-        let valid = 2 * self.timeout;
+        let valid_for = REPORT_VALIDITY_MULT * self.timeout;
         if !entry.fails() {
             if let Some(reports) = &mut member.reports {
                 reports.remove(shard);
-                member.reports.take_if(|reports| reports.expire_and_count(now, valid) == 0);
+                if reports.expire_and_count(now, valid_for) == 0 {
+                    member.reports = None;
+                }
             }
         } else if member.health != Health::Failed {
-            let new = || Box::new(Reports::new(self.table.len(), now, valid));
-            member.reports.get_or_insert_with(new).add(shard, now, valid);
+            let new = || Box::new(Reports::new(self.table.len(), now, valid_for));
+            member.reports.get_or_insert_with(new).add(shard, now, valid_for);
             if member.health == Health::Silent {
                 self.mark_failed_if_needed(now, entry.node);
             }
@@ -85,7 +91,8 @@ impl Valkey {
     /// Declares a silent member failed if most primaries get no answer from it (`markNodeAsFailingIfNeeded`).
     pub(super) fn mark_failed_if_needed(&mut self, now: Millis, node: NodeId) {
         let reports = self.members[node.index()].reports.as_mut();
-        let reported = reports.map_or(0, |reports| reports.expire_and_count(now, 2 * self.timeout));
+        let reported =
+            reports.map_or(0, |reports| reports.expire_and_count(now, REPORT_VALIDITY_MULT * self.timeout));
         if reported + usize::from(self.is_primary()) >= self.quorum() {
             self.fail(now, node);
             self.broadcast(&BusBody::Fail(node));
@@ -98,14 +105,14 @@ impl Valkey {
         if !member.is_known || member.health == Health::Failed {
             return;
         }
-        member.failed = now;
+        member.failed_at = now;
         member.reports = None;
         self.set_health(node, Health::Failed);
         self.silent.retain(|silent| *silent != node);
         self.alive -= 1;
         self.refresh_member(node);
         self.out.emit(Event::DeclaredDead(node));
-        // Redis waits for its regular work.
+        // Redis begins an election only in its next `clusterCron`.
         self.may_failover |= self.config.settings.ranks_failovers;
     }
 }

@@ -20,7 +20,7 @@ pub(super) struct Member {
     /// When anything arrived from the member.
     pub(super) heard_at: Millis,
     /// When this node learned that the member fails.
-    pub(super) failed: Millis,
+    pub(super) failed_at: Millis,
     /// The primaries that think that the member fails. `None` if there are none, or if it is clear already.
     pub(super) reports: Option<Box<Reports>>,
 }
@@ -51,8 +51,8 @@ impl Member {
     }
 }
 
-/// When a member last answered a ping of this node, or of another one. The lowest bit says whether this node has doubts about the member. So
-/// the frequent case of gossip reads only 4 bytes per member.
+/// When a member last answered a ping of this node, or of another one. The lowest bit says whether this node
+/// has doubts about the member. So the frequent case of gossip reads only 4 bytes per member.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Answered(u32);
 

@@ -16,7 +16,8 @@ const PUBLISH_BYTES: usize = 8;
 
 /// A message on the cluster bus.
 ///
-/// The encoding has the length of a real message, but not its layout. Names, addresses and bitmaps are left out, and zeros fill the rest.
+/// The encoding has the length of a real message, but not its layout.
+/// Names, addresses and bitmaps are left out, and zeros fill the rest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BusMessage {
     /// The state of the sender.
@@ -203,8 +204,8 @@ fn gossip(reader: &mut Reader<'_>) -> Result<Box<[GossipEntry]>, DecodeError> {
 mod tests {
     use super::*;
 
-    /// The first message of Valkey 9.0.3 to a new node of six has 2,568 bytes. It lacks the extension, because the node does not know yet that
-    /// the other one understands it.
+    /// The first message of Valkey 9.0.3 to a new node of six has 2,568 bytes. It lacks the extension,
+    /// because the node does not know yet that the other one understands it.
     #[test]
     fn the_length_is_that_of_a_real_message() {
         let sender = Sender { generation: 0, epoch: 3, config_epoch: 1, primary: NodeId(0) };

@@ -1,7 +1,8 @@
 use super::member::Millis;
 
-/// A report is valid for a time of this many ticks. The last of all codes is larger.
+/// The lifetime of a report in ticks. It must be below [`CODES`].
 const VALID_TICKS: u32 = 100;
+/// A report stores its tick modulo this number, so it fits into one byte.
 const CODES: u32 = 255;
 
 /// The primaries that think that a member fails. Each report becomes invalid after some time.
@@ -11,24 +12,24 @@ pub(super) struct Reports {
     codes: Box<[u8]>,
     count: usize,
     /// A tick before which no report becomes invalid.
-    checked_at: u32,
+    next_check_tick: u32,
 }
 
 impl Reports {
-    pub(super) fn new(shards: usize, now: Millis, valid: Millis) -> Self {
-        Self { codes: vec![0; shards].into(), count: 0, checked_at: tick(now, valid) + VALID_TICKS }
+    pub(super) fn new(shards: usize, now: Millis, valid_for: Millis) -> Self {
+        Self { codes: vec![0; shards].into(), count: 0, next_check_tick: tick(now, valid_for) + VALID_TICKS }
     }
 
     /// The primary of a shard thinks that the member fails.
-    pub(super) fn add(&mut self, shard: u32, now: Millis, valid: Millis) {
+    pub(super) fn add(&mut self, shard: u32, now: Millis, valid_for: Millis) {
         let code = &mut self.codes[shard as usize];
         if *code == 0 {
             self.count += 1;
         }
-        *code = (tick(now, valid) % CODES) as u8 + 1;
+        *code = (tick(now, valid_for) % CODES) as u8 + 1;
     }
 
-    /// The primary of a shard does not think so any more.
+    /// Removes the report of this shard's primary.
     pub(super) fn remove(&mut self, shard: u32) {
         let code = &mut self.codes[shard as usize];
         if *code != 0 {
@@ -38,9 +39,9 @@ impl Reports {
     }
 
     /// Removes expired reports, and returns the number of the others.
-    pub(super) fn expire_and_count(&mut self, now: Millis, valid: Millis) -> usize {
-        let tick = tick(now, valid);
-        if tick > self.checked_at {
+    pub(super) fn expire_and_count(&mut self, now: Millis, valid_for: Millis) -> usize {
+        let tick = tick(now, valid_for);
+        if tick > self.next_check_tick {
             let mut oldest = 0;
             for code in self.codes.iter_mut().filter(|code| **code != 0) {
                 let age = (tick % CODES + CODES - (u32::from(*code) - 1)) % CODES;
@@ -51,14 +52,14 @@ impl Reports {
                     oldest = oldest.max(age);
                 }
             }
-            self.checked_at = tick + VALID_TICKS - oldest;
+            self.next_check_tick = tick + VALID_TICKS - oldest;
         }
         self.count
     }
 }
 
-const fn tick(now: Millis, valid: Millis) -> u32 {
-    now / (valid / VALID_TICKS + 1)
+const fn tick(now: Millis, valid_for: Millis) -> u32 {
+    now / (valid_for / VALID_TICKS + 1)
 }
 
 #[cfg(test)]

@@ -10,8 +10,8 @@ pub struct ShardLayout {
 }
 
 impl ShardLayout {
-    /// Divides nodes into shards with this number of replicas. The nodes with the lowest numbers are the primaries. `zones` has the zone of each
-    /// node. The nodes of a shard are in different zones, as far as possible.
+    /// Divides nodes into shards with this number of replicas. The nodes with the lowest numbers are the primaries.
+    /// `zones` has the zone of each node. The nodes of a shard are in different zones, as far as possible.
     pub fn new(zones: &[u8], replicas: usize) -> Self {
         let nodes = zones.len();
         let count = (zones.len() / (replicas + 1)).max(1);

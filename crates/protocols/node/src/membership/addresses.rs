@@ -53,7 +53,8 @@ impl Addresses {
 
 fn lookup<const N: usize>(list: &[Packed<N>], number: u32) -> Option<([u8; N], u16)> {
     let &(ip, port) = list.get(number as usize)?;
-    Some((ip, u16::from_be_bytes(port))).filter(|&(_, port)| port != 0)
+    let port = u16::from_be_bytes(port);
+    if port == 0 { None } else { Some((ip, port)) }
 }
 
 fn put<const N: usize>(list: &mut Vec<Packed<N>>, number: u32, packed: Packed<N>)

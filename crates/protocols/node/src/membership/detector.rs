@@ -13,6 +13,6 @@ pub(super) use self::{
     health::Health, isolation::Isolation, probe::Prober, suspicion::Suspicions, swim::suspicion_timeouts,
 };
 
-/// While all partners answer, a node probes once in this many protocol periods. Its partners do the same, so the node takes part in one
-/// probe in each period.
+/// While all partners answer, a node probes once in this many protocol periods.
+/// Its partners do the same, so the node takes part in one probe in each period.
 pub(crate) const PERIODS_PER_PROBE: u32 = 2;

@@ -1,8 +1,9 @@
 //! The expiry of members that have left.
 //!
-//! A goodbye carries its age, so all nodes drop the member's name and keys at about the same time. After that, no message or hash has them.
-//! Each node keeps only the member's last state, as a dormant death certificate (Demers and others, PODC 1987, section 2.1). The node sends
-//! the certificate to a peer that still has the member, such as after an outage.
+//! A goodbye carries its age, so all nodes drop the member's name and keys at about the same time. After that,
+//! no message or hash has them. Each node keeps only the member's last state, as a dormant death certificate
+//! (Demers and others, PODC 1987, section 2.1). The node sends the certificate to a peer that still has
+//! the member, such as after an outage.
 
 use std::time::Duration;
 

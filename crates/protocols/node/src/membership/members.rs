@@ -13,7 +13,8 @@ use crate::{
     util::{limits::MAX_MEMBERS, mix2},
 };
 
-/// The states of all members, as this node knows them. A known member is *listed* until its goodbye expires. Hashes have only listed members.
+/// The states of all members, as this node knows them.
+/// A known member is *listed* until its goodbye expires. Hashes have only listed members.
 #[derive(Debug, Default)]
 pub(crate) struct Members {
     table: MemberTable,

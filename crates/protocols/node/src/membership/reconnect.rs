@@ -5,8 +5,9 @@ use rumormill_protocol::{NodeId, Random, Time};
 
 use super::Members;
 
-/// The average time between two attempts of the whole cluster to reach a dead member. If the member was only cut off, the cluster finds
-/// it within seconds of its return. A member that is gone costs one dial in this time, whatever the size of the cluster.
+/// The average time between two attempts of the whole cluster to reach a dead member.
+/// If the member was only cut off, the cluster finds it within seconds of its return.
+/// A member that is gone costs one dial in this time, whatever the size of the cluster.
 const RETRY_EVERY: Duration = Duration::from_secs(10);
 
 /// The time after a member's death at which the cluster stops trying to reach it, unless it is a seed node.
@@ -54,7 +55,8 @@ impl Reconnect {
         }
     }
 
-    /// The dead member that this node contacts in the present period, if any. Each of the `members` nodes calls this once in a `period`.
+    /// The dead member that this node contacts in the present period, if any.
+    /// Each of the `members` nodes calls this once in a `period`.
     pub(in crate::membership) fn next_target(
         &mut self,
         now: Time,
@@ -74,7 +76,8 @@ impl Reconnect {
         Some(self.since[index].0)
     }
 
-    /// The seed node that this node contacts in the present period, if any. It has left, is unknown, or has been dead for [`RETRY_FOR`].
+    /// The seed node that this node contacts in the present period, if any.
+    /// It has left, is unknown, or has been dead for [`RETRY_FOR`].
     /// Such a node may belong to another part of the cluster, or wait alone after a restart.
     pub(in crate::membership) fn next_seed(
         &self,

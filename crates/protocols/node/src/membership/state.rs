@@ -4,9 +4,10 @@ use crate::util::mix2;
 
 /// The incarnation and the status of a member in one number.
 ///
-/// The order of these numbers is SWIM's order of precedence (DSN 2002, section 4.2): a higher incarnation wins. Within one incarnation,
-/// left wins over dead, dead over suspect, and suspect over alive. So merging two states means taking the larger one, and the order of
-/// merges does not matter. The number 0 means that the member is unknown.
+/// The order of these numbers is SWIM's order of precedence (DSN 2002, section 4.2): a higher incarnation wins.
+/// Within one incarnation, left wins over dead, dead over suspect, and suspect over alive.
+/// So merging two states means taking the larger one, and the order of merges does not matter.
+/// The number 0 means that the member is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct MemberState(u32);
 
@@ -19,11 +20,11 @@ impl MemberState {
     /// The member is unknown.
     pub const UNKNOWN: Self = Self(0);
 
-    /// The state that a node sends to a member that the node does not know: suspected before the first incarnation. The member refutes
-    /// this with its present incarnation, and so becomes known.
+    /// The state that a node sends to a member that the node does not know: suspected before the first incarnation.
+    /// The member refutes this with its present incarnation, and so becomes known.
     pub const UNHEARD: Self = Self(1);
 
-    /// Alive in an incarnation, counted from 1. After the last incarnation (30 bits) it stays the last. Only a forged state gets there.
+    /// Alive in an incarnation, counted from 1. The incarnation saturates at 30 bits, which only a forged state reaches.
     pub const fn alive(incarnation: u32) -> Self {
         Self(if incarnation > LAST_INCARNATION { LAST_INCARNATION } else { incarnation } << 2)
     }

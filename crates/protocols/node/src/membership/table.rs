@@ -10,7 +10,8 @@ use crate::util::extend_to;
 pub(crate) enum MemberTable {
     /// One state for each member number. A state takes 4 bytes.
     Dense(Vec<MemberState>),
-    /// All members of the roster are alive in the first incarnation, except for those in `exceptions`. They ascend, and take 8 bytes each.
+    /// All members of the roster are alive in the first incarnation, except for those in `exceptions`.
+    /// The exceptions ascend by member, and take 8 bytes each.
     Sparse { roster: u32, exceptions: Vec<(NodeId, MemberState)> },
 }
 

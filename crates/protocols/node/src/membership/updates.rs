@@ -13,10 +13,15 @@ use crate::{
     wire::{Body, Update},
 };
 
+/// The number of updates that fit into a datagram with short names and without addresses.
+const SHORT_UPDATES_PER_MESSAGE: usize = 160;
+/// The number of updates that fit into a datagram with full names and addresses.
+const FULL_UPDATES_PER_MESSAGE: usize = 40;
+
 /// The number of updates that fit into a datagram to a peer. Full names and addresses take more space.
 fn updates_per_message(cx: &Context, to: NodeId) -> usize {
     let needs_no_addresses = cx.links.common_roster(to) > 0 && cx.members.moved_members().next().is_none();
-    if needs_no_addresses { 160 } else { 40 }
+    if needs_no_addresses { SHORT_UPDATES_PER_MESSAGE } else { FULL_UPDATES_PER_MESSAGE }
 }
 
 impl Membership {
@@ -30,7 +35,8 @@ impl Membership {
         self.link_queue.forget(link);
     }
 
-    /// Takes the updates that ride on a message to a uniform peer. Partners receive theirs in [`send_updates`](Self::send_updates).
+    /// Takes the updates to piggyback on a message to a uniform peer.
+    /// Partners receive their updates in [`send_updates`](Self::send_updates).
     pub(crate) fn take_piggyback(&mut self, cx: &mut Context, to: NodeId) -> Vec<Update> {
         let mut updates = Vec::new();
         if !cx.config.is_sticky() {
@@ -53,7 +59,8 @@ impl Membership {
         updates
     }
 
-    /// Sends a connected partner all updates that it has not received. The stream delivers them reliably. Returns whether there were any.
+    /// Sends a connected partner all updates that it has not received. The stream delivers them reliably.
+    /// Returns whether there were any.
     pub(crate) fn send_updates(&mut self, cx: &mut Context, to: NodeId) -> bool {
         // Without a bit, the node cannot remember what it sent, and would never finish.
         if self.link_queue.is_empty() || cx.links.bit(to) == 0 {

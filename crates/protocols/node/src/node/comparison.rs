@@ -1,7 +1,8 @@
 //! Finds differences between nodes that gossip did not repair.
 //!
-//! Nodes send each update a limited number of times, so some updates get lost. Each probe therefore carries a short hash of what its
-//! sender holds. If two nodes still differ after gossip has had time to spread, they compare everything.
+//! Nodes send each update a limited number of times, so some updates get lost.
+//! Each probe therefore carries a short hash of what its sender holds.
+//! If two nodes still differ after gossip has had time to spread, they compare everything.
 
 use std::time::Duration;
 
@@ -17,19 +18,21 @@ use crate::{
 const QUIET_INTERVALS: u32 = 10;
 
 /// Without any agreement for this long, nodes compare their member tables although updates are under way.
-const TABLE_EVERY: Duration = Duration::from_secs(10);
+const TABLE_COMPARISON_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Without any agreement for this long, uniform peers compare their states although writes are under way, as in memberlist's push-pull. The
-/// time is at least four times as long as a write spreads.
+/// Without any agreement for this long, uniform peers compare their states although writes are under way,
+/// as in memberlist's push-pull. The time is at least four times as long as a write spreads.
 const STATE_EVERY: Duration = Duration::from_secs(30);
 
-/// Without any agreement for this long, sticky peers compare their states. The time is shorter, because writes spread faster among them. If
-/// the only differences are writes under way, the next comparison waits twice as long. This doubles four times at most.
+/// Without any agreement for this long, sticky peers compare their states.
+/// The time is shorter, because writes spread faster among them.
+/// If the only differences are writes under way, the next comparison waits twice as long.
 const STATE_EVERY_STICKY: Duration = Duration::from_secs(5);
+/// The maximum number of times that this wait doubles.
 const DOUBLINGS_MAX: u32 = 4;
 
 impl Node {
-    /// Compares a peer's check with this node's own. If gossip does not repair the difference, both exchange Hellos again.
+    /// Compares a peer's checksum with this node's. If gossip does not repair a difference, both exchange Hellos again.
     pub(super) fn compare(&mut self, from: NodeId, salt: u16, theirs: StateChecksum) {
         let cx = &mut self.cx;
         let mine = cx.checksum(salt);
@@ -57,7 +60,7 @@ impl Node {
         let members_differ = members_differ && self.record_members_mismatch();
         // Ignore a different state while writes are still on their way to the peer.
         let state_differs =
-            state_differs && self.replication.is_even(&self.cx, from) && self.record_state_mismatch();
+            state_differs && self.replication.is_caught_up(&self.cx, from) && self.record_state_mismatch();
         if state_differs {
             self.quorum.send_chosen(&mut self.cx, from);
         }
@@ -82,8 +85,9 @@ impl Node {
         }
     }
 
-    /// Decides whether to send the member table to a peer whose table differs, and records the decision. A joining or reconnecting peer
-    /// always gets it, because we cannot know what it missed. For other peers, updates under way explain most differences.
+    /// Decides whether to send the member table to a peer whose table differs, and records the decision.
+    /// A joining or reconnecting peer always gets it, because we cannot know what it missed.
+    /// For other peers, updates under way explain most differences.
     pub(super) fn decide_table_transfer(&mut self, peer: NodeId, joins: bool) -> bool {
         let was_apart = self.cx.members.status(peer) != Status::Alive;
         let sends = joins || was_apart || self.record_members_mismatch();
@@ -93,8 +97,10 @@ impl Node {
         sends
     }
 
-    /// Whether a peer with an unknown state receives recent writes only. Uniform peers meet new nodes all the time, and each write is
-    /// under way to all of them. If writes are announced, a new partner receives the announcements too. Can record a mismatch of states.
+    /// Whether a peer with an unknown state receives recent writes only. Uniform peers meet new nodes
+    /// all the time, and each write is under way to all of them.
+    /// If writes are announced, a new partner receives the announcements too.
+    /// Can record a mismatch of states.
     pub(super) fn decide_recent_only(&mut self, peer: NodeId, theirs: u64, joins: bool) -> bool {
         let was_apart = self.cx.members.status(peer) != Status::Alive;
         let allows_recent_only = !self.cx.config.is_sticky() || self.cx.config.dissemination.announces();
@@ -110,7 +116,7 @@ impl Node {
     fn record_members_mismatch(&mut self) -> bool {
         let quiet = if self.membership.has_updates() { Duration::MAX } else { quiet_period(&self.cx) };
         self.cx.members_divergence.record_mismatch(self.cx.now);
-        self.cx.members_divergence.needs_repair(self.cx.now, quiet, TABLE_EVERY)
+        self.cx.members_divergence.needs_repair(self.cx.now, quiet, TABLE_COMPARISON_INTERVAL)
     }
 
     /// Records that a peer's state differs. Returns whether gossip will not repair that.

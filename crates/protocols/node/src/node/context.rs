@@ -100,7 +100,8 @@ pub(crate) enum Stage {
     Gone,
 }
 
-/// Hashes that a node compares with its peers, besides that of the member table. `replication` and `quorum` each write their fields.
+/// Hashes that a node compares with its peers, besides that of the member table.
+/// `replication` and `quorum` each write their fields.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct StateSummary {
     /// Hash of all writes. 0 if this node does not send deltas.
@@ -194,7 +195,7 @@ impl Context {
         self.send(to, Channel::Stream, Cause::Meet, Body::Hello(hello));
     }
 
-    /// A short hash of what this node knows. Nodes that know different things can have the same hash by chance, but not with each salt.
+    /// A short hash of the member table and the state. Different data can collide with one salt, but not with every salt.
     pub(crate) fn checksum(&self, salt: u16) -> StateChecksum {
         let state = self.summary.state.wrapping_add(self.summary.settled);
         let salt = u64::from(salt);

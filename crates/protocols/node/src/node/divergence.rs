@@ -39,7 +39,8 @@ impl Divergence {
         self.requests = self.requests.saturating_add(1);
     }
 
-    /// Whether gossip will not repair the difference: it has lasted for `quiet`, or this node has not agreed with anyone for `every`.
+    /// Whether gossip will not repair the difference:
+    /// it has lasted for `quiet`, or this node has not agreed with anyone for `every`.
     pub(super) fn needs_repair(&self, now: Time, quiet: Duration, every: Duration) -> bool {
         let has_lasted = self.differs_since.is_some_and(|since| now.since(since) >= quiet);
         now.since(self.changed_at) >= quiet && has_lasted || self.is_alone(now, every)

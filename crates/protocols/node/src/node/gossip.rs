@@ -30,7 +30,8 @@ impl Node {
         self.cx.stall.record_gossip_round();
     }
 
-    /// Sends partners the membership updates that they lack. Announcements ride along, so a tree that lost a node is repaired soon.
+    /// Sends partners the membership updates that they lack.
+    /// Announcements ride along, so a tree that lost a node is repaired soon.
     pub(super) fn flood(&mut self) {
         self.claim_bits();
         for peer in self.membership.start_flood(&mut self.cx) {
@@ -103,7 +104,7 @@ impl Node {
         self.cx.stall.record_gossip_round();
     }
 
-    /// Answers a peer that asks for updates. Equal checks need no answer.
+    /// Answers a peer that asks for updates. Equal checksums need no answer.
     pub(super) fn answer_pull(&mut self, from: NodeId, salt: u16, theirs: StateChecksum) {
         if self.cx.checksum(salt) == theirs {
             return;

@@ -114,8 +114,8 @@ impl Node {
         }
     }
 
-    /// The last part of a peer's member table has arrived. The peer sent it because gossip does not repair the difference, so this
-    /// node answers with its own table.
+    /// The last part of a peer's member table has arrived.
+    /// The peer sent it because gossip does not repair the difference, so this node answers with its own table.
     pub(super) fn finish_members(&mut self, from: NodeId) {
         if self.cx.links.take_table_hash(from).is_some_and(|theirs| theirs != self.cx.members.hash()) {
             self.send_members(from);
@@ -125,8 +125,8 @@ impl Node {
         }
     }
 
-    /// Starts a join. A new node dials one random seed first, so that the seeds share the work. A restarted node dials all of them,
-    /// because some may have restarted with it and know nothing.
+    /// Starts a join. A new node dials one random seed first, so that the seeds share the work.
+    /// A restarted node dials all of them, because some may have restarted with it and know nothing.
     pub(super) fn join(&mut self, seeds: &[Contact]) {
         self.begin(Stage::Joining);
         let cx = &mut self.cx;
@@ -159,7 +159,7 @@ impl Node {
         }
         self.seeds_due = Some(self.cx.now + SEED_GRACE);
         if self.cx.has_partners() {
-            self.cx.partners.read_soon(self.cx.now);
+            self.cx.partners.recompute_soon(self.cx.now);
         }
     }
 

@@ -181,7 +181,8 @@ impl PeerLinks {
         self.links.get(peer).is_some_and(|link| link.pending_hello.is_none())
     }
 
-    /// Whether a connection is up, and no Hello has arrived over it. The peer wrote the messages until then before it had this connection.
+    /// Whether a connection is up, and no Hello has arrived over it.
+    /// The peer wrote any message that arrives before the Hello while it did not have this connection yet.
     pub(in crate::node) fn awaits_first_hello(&self, peer: NodeId) -> bool {
         self.links.get(peer).is_some_and(|link| link.awaits_first_hello)
     }
@@ -193,8 +194,8 @@ impl PeerLinks {
         }
     }
 
-    /// Takes in a peer's Hello. Returns this node's own Hello and the length of its log at that time. Returns `None` if this node has not
-    /// sent one.
+    /// Takes in a peer's Hello. Returns this node's own Hello and the length of its log at that time.
+    /// Returns `None` if this node has not sent one.
     pub(in crate::node) fn accept_hello(
         &mut self,
         peer: NodeId,

@@ -1,7 +1,7 @@
 //! Short names for members that are in no common roster, because they joined or because one of both ends did.
 //!
-//! If two nodes know the same set of members, a member's rank in this set is its name. One end offers the hash of its set, and the other
-//! one answers if its own hash is equal. Offers ride with messages that leave anyway.
+//! If two nodes know the same set of members, a member's rank in this set is its name. One end offers the
+//! hash of its set, and the other one answers if its own hash is equal. Offers ride with messages that leave anyway.
 
 use rumormill_protocol::{Cause, Channel, NodeId};
 

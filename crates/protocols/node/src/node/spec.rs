@@ -1,5 +1,5 @@
-//! Describes the node to the benchmark: its configuration, its connections, and estimates of its resources. docs/design/method.md lists the
-//! constants.
+//! Describes the node to the benchmark: its configuration, its connections, and estimates of its resources.
+//! docs/design/method.md lists the constants.
 
 use std::{sync::Arc, time::Duration};
 
@@ -36,8 +36,9 @@ impl ProtocolSpec for Node {
     type Settings = NodeSettings;
 
     fn config(node: &NodeSettings, cluster: &ClusterShape) -> Arc<Config> {
-        let prefers = node.zone_aware && node.kind_of_peers() == Peers::Sticky && !cluster.zones.is_empty();
-        let zones = prefers.then(|| cluster.zones.as_slice().into());
+        let prefers_own_zone =
+            node.zone_aware && node.kind_of_peers() == Peers::Sticky && !cluster.zones.is_empty();
+        let zones = prefers_own_zone.then(|| cluster.zones.as_slice().into());
         // A scenario that stops each node at some time has no fixed seed nodes.
         let seed_nodes =
             if cluster.seed_nodes.is_empty() { vec![NodeId(0)] } else { cluster.seed_nodes.clone() };
@@ -116,8 +117,8 @@ fn state_exchange(node: &NodeSettings, cluster: &ClusterShape) -> Option<StateEx
             interval_key,
             bytes_per_interval: 2.0 * (nodes as f64).powi(2) * node_bytes,
             calculation: format!(
-                "node.state is full, so each of {nodes} nodes exchanges the state of all with a peer, 2 × {nodes} × {node_bytes:.0} bytes of \
-                 keys and values"
+                "node.state is full, so each of {nodes} nodes exchanges the state of all with a peer, \
+                 2 × {nodes} × {node_bytes:.0} bytes of keys and values"
             ),
         }),
         StateMode::Digest => Some(StateExchange {
@@ -126,8 +127,8 @@ fn state_exchange(node: &NodeSettings, cluster: &ClusterShape) -> Option<StateEx
             interval_key,
             bytes_per_interval: nodes as f64 * (EXCHANGE_BYTES + 2.0 * nodes as f64 * VERSION_BYTES),
             calculation: format!(
-                "node.state is digest, so each of {nodes} nodes exchanges the versions of all with a peer, 2 × {nodes} × {VERSION_BYTES} bytes \
-                 plus {EXCHANGE_BYTES} for the packets"
+                "node.state is digest, so each of {nodes} nodes exchanges the versions of all with a peer, \
+                 2 × {nodes} × {VERSION_BYTES} bytes plus {EXCHANGE_BYTES} for the packets"
             ),
         }),
     }

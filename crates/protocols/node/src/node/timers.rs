@@ -154,7 +154,7 @@ impl Node {
         for peer in cx.partners.take_overdue_dials(cx.now) {
             cx.output(Output::Connect(peer));
         }
-        if cx.partners.reading_due(cx.now) {
+        if cx.partners.is_recompute_due(cx.now) {
             self.choose_partners();
         }
     }

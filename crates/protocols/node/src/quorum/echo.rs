@@ -13,9 +13,10 @@ pub(crate) trait Tally: Clone + Default + PartialEq {
 /// This node's part in a wave and its echo (Chang's echo algorithm, IEEE TSE 8(4), 1982; Segall's propagation of information with
 /// feedback, IEEE IT 29(1), 1983).
 ///
-/// A node passes the wave on to all peers except the first sender, its parent. When they have answered, it answers its parent with the sum.
-/// So the wave finds a tree, along which the answers of the whole cluster are added, and each node counts once. If a peer does not answer in
-/// time, the node reports without it, and again when it knows more. A later report replaces the earlier one, so nothing counts twice.
+/// A node passes the wave on to all peers except the first sender, its parent. When they have answered,
+/// it answers its parent with the sum. So the wave finds a tree, along which the answers of the whole
+/// cluster are added, and each node counts once. If a peer does not answer in time, the node reports without it,
+/// and again when it knows more. A later report replaces the earlier one, so nothing counts twice.
 #[derive(Debug)]
 pub(crate) struct Echo<T> {
     /// The first sender of the wave. `None` at the node that started the wave.
@@ -47,8 +48,8 @@ impl<T: Tally> Echo<T> {
         Self { parent, own, answers, reported: None, report_at: Some(report_at) }
     }
 
-    /// A peer received the wave from another node and counts there. Returns false if this node did not send it the wave. The peer may then
-    /// wait for an answer.
+    /// A peer received the wave from another node and counts there.
+    /// Returns false if this node did not send it the wave. The peer may then wait for an answer.
     pub(crate) fn record_duplicate(&mut self, peer: NodeId) -> bool {
         match self.answers.get_mut(peer) {
             Some(Answer::Given(_)) => true,

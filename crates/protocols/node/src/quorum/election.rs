@@ -1,18 +1,20 @@
 //! The election of a leader by majority, for a lease at a time.
 //!
-//! A node without a leader for a lease stands for election. It sends a wave that asks all others for their votes, and the echo counts
-//! them ([`Echo`]). A node with the votes of a majority of all members leads, and renews the votes by another wave at each quarter of the
-//! lease. A voter promises to vote for nobody else for some time. The leader counts this time from the start of the wave. So it stops
-//! leading before any voter may vote for another node (leases as in PaxosLease: Trencséni, Gazsó, Reinhardt, 2012). Any two majorities have a
-//! member in common. So there are never two leaders, as long as the clocks of the nodes run equally fast, and for a fixed set of members.
-//! Nothing is written to disk. A restarted node votes only after all promises that it may have given have run out.
+//! A node without a leader for a lease stands for election. It sends a wave that asks all others for their votes,
+//! and the echo counts them ([`Echo`]). A node with the votes of a majority of all members leads, and renews
+//! the votes by another wave at each quarter of the lease. A voter promises to vote for nobody else for
+//! some time. The leader counts this time from the start of the wave. So it stops leading before any
+//! voter may vote for another node (leases as in PaxosLease: Trencséni, Gazsó, Reinhardt, 2012).
+//! Any two majorities have a member in common. So there are never two leaders, as long as the clocks of
+//! the nodes run equally fast, and for a fixed set of members. Nothing is written to disk.
+//! A restarted node votes only after all promises that it may have given have run out.
 //!
-//! A candidate without a majority polls next: it asks who would vote for it, which binds nobody. It stands again as soon as a majority
-//! would. So no votes are blocked while the cluster is cut in two, and the first poll after the cut succeeds. Nodes also send each poll to
-//! some dead members, which connects both sides again.
+//! A candidate without a majority polls next: it asks who would vote for it, which binds nobody. It stands again
+//! as soon as a majority would. So no votes are blocked while the cluster is cut in two, and the first poll after
+//! the cut succeeds. Nodes also send each poll to some dead members, which connects both sides again.
 //!
-//! All nodes know the order in which they stand ([`rank`]), so usually one stands at a time. Terms show other nodes which leader is the
-//! latest. Safety does not depend on them.
+//! All nodes know the order in which they stand ([`rank`]), so usually one stands at a time.
+//! Terms show other nodes which leader is the latest. Safety does not depend on them.
 
 use std::time::Duration;
 
@@ -39,6 +41,10 @@ const DOUBLINGS_MAX: u32 = 2;
 
 /// The average number of dead members that all nodes together poll.
 const DEAD_MEMBERS_POLLED: f64 = 8.0;
+/// A node waits for silent peers for the lease divided by this number.
+const ECHO_TIMEOUT_DIVISOR: u32 = 20;
+/// Late answers within the lease divided by this number are reported together.
+const REPORT_DELAY_DIVISOR: u32 = 80;
 
 /// The state of one node in the elections.
 #[derive(Debug, Default)]
@@ -47,11 +53,12 @@ pub(super) struct ElectionState {
     promise: Option<VotePromise>,
     /// The node does not vote before this time, because it may have given a promise before its restart.
     votes_from: Time,
-    /// The greatest term in which this node voted, and the greatest that it heard of.
-    voted: u64,
-    heard: u64,
+    /// The greatest term in which this node voted.
+    voted_term: u64,
+    /// The greatest term that this node has received.
+    seen_term: u64,
     /// Term and epoch of the latest wave of a leader that this node granted.
-    reign: (u64, u64),
+    last_leader_wave: (u64, u64),
     leader: Option<(NodeId, u64)>,
     /// The previous leader. Other nodes do not wait for its turn to stand for election.
     previous_leader: Option<NodeId>,
@@ -78,7 +85,7 @@ struct OwnTerm {
     term: u64,
     epoch: u64,
     /// The start of the latest wave.
-    sent: Time,
+    sent_at: Time,
     /// The end of the attempt or of the time as leader, if no further votes arrive.
     until: Time,
     next_wave: Time,
@@ -100,12 +107,12 @@ impl ElectionState {
     }
 
     /// The longest time of an attempt.
-    fn attempt(&self) -> Duration {
+    fn attempt_timeout(&self) -> Duration {
         self.lease / 2
     }
 
     /// The time between the turns of two successive nodes to stand for election.
-    fn step(&self) -> Duration {
+    fn turn_interval(&self) -> Duration {
         self.lease / 8
     }
 
@@ -124,17 +131,19 @@ impl ElectionState {
         self.promise = Some(longer.unwrap_or(VotePromise { to, until }));
     }
 
-    /// An answer without a vote, but with the term that a candidate must exceed or a leader must reach. If most nodes have restarted, a
-    /// new leader can have the term of an earlier one. Nodes that remember the earlier leader then demand a later term.
+    /// An answer without a vote, but with the term that a candidate must exceed or a leader must reach.
+    /// If most nodes have restarted, a new leader can have the term of an earlier one.
+    /// Nodes that remember the earlier leader then demand a later term.
     fn refusal(&self, candidacy: Candidacy) -> Votes {
         let is_candidate = candidacy.epoch == 0 || candidacy.is_poll();
-        let is_outdated = (candidacy.term, candidacy.epoch) < self.reign;
-        let term_min = self.reign.0.saturating_add(u64::from(is_outdated));
-        Votes { count: 0, term: if is_candidate { self.heard.max(self.voted) } else { term_min } }
+        let is_outdated = (candidacy.term, candidacy.epoch) < self.last_leader_wave;
+        let term_min = self.last_leader_wave.0.saturating_add(u64::from(is_outdated));
+        Votes { count: 0, term: if is_candidate { self.seen_term.max(self.voted_term) } else { term_min } }
     }
 
-    /// Whether this node votes for a wave and passes it on. `electorate` is the number of voters that its sender knows, and `known` the
-    /// number that this node knows. A candidate that does not know all members would take too few votes for a majority.
+    /// Whether this node votes for a wave and passes it on.
+    /// `electorate` is the number of voters that its sender knows, and `known` the number that this node knows.
+    /// A candidate that does not know all members would take too few votes for a majority.
     fn grants(&self, now: Time, candidacy: Candidacy, electorate: usize, known: usize) -> bool {
         if candidacy.is_poll() {
             let newer = Some((candidacy.epoch, candidacy.by)) > self.poll;
@@ -144,9 +153,11 @@ impl ElectionState {
                 && electorate >= known;
         }
         if candidacy.epoch == 0 {
-            return self.is_free(now, candidacy.by) && candidacy.term > self.voted && electorate >= known;
+            return self.is_free(now, candidacy.by)
+                && candidacy.term > self.voted_term
+                && electorate >= known;
         }
-        let newer = (candidacy.term, candidacy.epoch) > self.reign;
+        let newer = (candidacy.term, candidacy.epoch) > self.last_leader_wave;
         let outranks_own = self.own_term.is_some_and(|own| own.epoch == 0 || candidacy.term > own.term);
         newer && (self.is_free(now, candidacy.by) || outranks_own)
     }
@@ -162,10 +173,12 @@ impl ElectionState {
         }
         // A node that joins usually finds a leader.
         let wait = if joins { self.lease } else { Duration::ZERO };
-        self.stand_at = Some(cx.now + wait + self.step() * (position + 1) + self.step().mul_f64(phase));
+        self.stand_at =
+            Some(cx.now + wait + self.turn_interval() * (position + 1) + self.turn_interval().mul_f64(phase));
     }
 
-    /// The number of members that stand before this node. The previous leader stands one place later, and the others do not wait for it.
+    /// The number of members that stand before this node.
+    /// The previous leader stands one place later, and the others do not wait for it.
     fn position(&self, cx: &Context) -> u32 {
         let me = cx.start.me;
         let before = cx.members.known().filter(|(member, state)| {
@@ -223,11 +236,11 @@ impl ElectionState {
     }
 
     fn wait_for_turn(&mut self, cx: &mut Context) {
-        let mut wait = self.step() * (self.position(cx) + 1);
+        let mut wait = self.turn_interval() * (self.position(cx) + 1);
         if self.failures > 0 {
             let doublings = self.failures.min(DOUBLINGS_MAX);
             wait += self
-                .step()
+                .turn_interval()
                 .mul_f64(cx.random[NodePart::Quorum].random_range(0.0..f64::from(1u32 << doublings)));
         }
         self.stand_at = Some(cx.now + wait);
@@ -246,18 +259,22 @@ impl ElectionState {
 
     /// Asks for votes.
     fn stand(&mut self, cx: &mut Context) {
-        let term = self.heard.max(self.voted).checked_add(1);
+        let term = self.seen_term.max(self.voted_term).checked_add(1);
         let may_stand = cx.stage == Stage::Running && cx.now >= self.votes_from;
-        let Some(term) = term.filter(|_| may_stand) else {
-            self.stand_at = term.map(|_| cx.now + self.lease);
+        let Some(term) = term else {
+            self.stand_at = None;
             return;
         };
+        if !may_stand {
+            self.stand_at = Some(cx.now + self.lease);
+            return;
+        }
         self.stand_at = None;
-        let until = cx.now + self.attempt();
-        self.voted = term;
+        let until = cx.now + self.attempt_timeout();
+        self.voted_term = term;
         self.promise(cx.start.me, until);
         self.own_term =
-            Some(OwnTerm { term, epoch: 0, sent: cx.now, until, next_wave: until, next_term: term });
+            Some(OwnTerm { term, epoch: 0, sent_at: cx.now, until, next_wave: until, next_term: term });
         self.begin_wave(cx, None, Candidacy { term, epoch: 0, by: cx.start.me });
         self.tally_votes(cx);
     }
@@ -267,13 +284,13 @@ impl ElectionState {
         let me = cx.start.me;
         let Some(own) = &mut self.own_term else { return };
         own.epoch += 1;
-        own.sent = cx.now;
+        own.sent_at = cx.now;
         own.next_wave = cx.now + self.lease / 2;
         let has_new_term = own.next_term > own.term;
         own.term = own.next_term;
         let candidacy = Candidacy { term: own.term, epoch: own.epoch, by: me };
-        self.reign = (candidacy.term, candidacy.epoch);
-        self.voted = self.voted.max(candidacy.term);
+        self.last_leader_wave = (candidacy.term, candidacy.epoch);
+        self.voted_term = self.voted_term.max(candidacy.term);
         if has_new_term {
             self.leader = Some((me, candidacy.term));
             cx.emit(Event::LeaderChosen { leader: me, term: candidacy.term });
@@ -295,8 +312,7 @@ impl ElectionState {
             );
         }
         let own_vote = Votes { count: u32::from(cx.now >= self.votes_from), ..self.refusal(candidacy) };
-        // The node waits this long for silent peers.
-        let report_at = cx.now + self.lease / 20;
+        let report_at = cx.now + self.lease / ECHO_TIMEOUT_DIVISOR;
         self.wave = Some((candidacy, Echo::new(parent, own_vote, &peers, report_at)));
         let electorate = electorate(cx);
         for (peer, _) in peers {
@@ -305,11 +321,12 @@ impl ElectionState {
     }
 
     pub(super) fn handle(&mut self, cx: &mut Context, from: NodeId, election: ElectionMessage) {
-        // If this node is a leader that was paused, its lease may have ended. It must stop leading before it learns of another leader.
+        // If this node is a leader that was paused, its lease may have ended.
+        // It must stop leading before it learns of another leader.
         self.run(cx);
         let ElectionMessage { candidacy, content } = election;
         match content {
-            ElectionBody::Wave { .. } if candidacy.term > self.heard.saturating_add(TERM_STEP_MAX) => {}
+            ElectionBody::Wave { .. } if candidacy.term > self.seen_term.saturating_add(TERM_STEP_MAX) => {}
             ElectionBody::Wave { .. }
                 if candidacy.is_poll() && candidacy.epoch > self.polls().saturating_add(TERM_STEP_MAX) => {}
             ElectionBody::Wave { electorate } => {
@@ -327,12 +344,11 @@ impl ElectionState {
                 }
             }
             ElectionBody::Echo(votes) => {
-                // Late answers within this time are reported together.
-                let collecting = self.lease / 80;
+                let report_delay = self.lease / REPORT_DELAY_DIVISOR;
                 if let Some((present, echo)) = &mut self.wave
                     && *present == candidacy
                 {
-                    echo.record_answer(cx.now, from, votes, collecting);
+                    echo.record_answer(cx.now, from, votes, report_delay);
                     self.send_due_report(cx);
                     self.tally_votes(cx);
                 }
@@ -345,17 +361,17 @@ impl ElectionState {
         if candidacy.is_poll() {
             self.poll = Some((candidacy.epoch, candidacy.by));
             // This node waits, so that there is one poll at a time.
-            let next = cx.now + self.step();
+            let next = cx.now + self.turn_interval();
             self.stand_at = self.stand_at.map(|at| at.max(next));
         } else {
             self.own_term = None;
             self.stand_at = None;
-            self.heard = self.heard.max(candidacy.term);
-            self.voted = self.voted.max(candidacy.term);
+            self.seen_term = self.seen_term.max(candidacy.term);
+            self.voted_term = self.voted_term.max(candidacy.term);
             let leads = candidacy.epoch > 0;
-            self.promise(candidacy.by, cx.now + if leads { self.lease } else { self.attempt() });
+            self.promise(candidacy.by, cx.now + if leads { self.lease } else { self.attempt_timeout() });
             if leads {
-                self.reign = (candidacy.term, candidacy.epoch);
+                self.last_leader_wave = (candidacy.term, candidacy.epoch);
                 self.failures = 0;
                 let leader = (candidacy.by, candidacy.term);
                 if self.leader.replace(leader) != Some(leader) {
@@ -386,9 +402,9 @@ impl ElectionState {
         let candidacy = *candidacy;
         let votes = echo.total();
         let is_majority = votes.count as usize * 2 > electorate;
-        let plausible = votes.term <= self.heard.saturating_add(TERM_STEP_MAX);
+        let plausible = votes.term <= self.seen_term.saturating_add(TERM_STEP_MAX);
         if plausible {
-            self.heard = self.heard.max(votes.term);
+            self.seen_term = self.seen_term.max(votes.term);
         }
         if candidacy.is_poll() {
             if is_majority && self.is_free(cx.now, me) {
@@ -411,8 +427,8 @@ impl ElectionState {
         }
         let elected = own.epoch == 0;
         let lasts = if elected { self.lease / 2 } else { self.lease };
-        own.until = own.until.max(own.sent + lasts);
-        let renew_at = (own.sent + self.lease / 4).max(cx.now);
+        own.until = own.until.max(own.sent_at + lasts);
+        let renew_at = (own.sent_at + self.lease / 4).max(cx.now);
         own.next_wave = if elected { cx.now } else { own.next_wave.min(renew_at) };
         let OwnTerm { term, until, .. } = *own;
         self.promise(me, until);

@@ -1,16 +1,17 @@
 //! Agreement on one of several proposed values, for each slot: Paxos (Lamport, "Paxos made simple", 2001).
 //!
-//! Requests are waves, and the echo sums up the answers ([`Echo`]): how many nodes promise or accept, and the latest value that any of them
-//! accepted. So a ballot takes as many messages as there are connections, and each node hears only from its peers, whatever the size of the
-//! cluster.
+//! Requests are waves, and the echo sums up the answers ([`Echo`]): how many nodes promise or accept,
+//! and the latest value that any of them accepted. So a ballot takes as many messages as there are connections,
+//! and each node hears only from its peers, whatever the size of the cluster.
 //!
-//! Two values are never agreed on, whatever messages are lost. Each takes a majority of all members, including dead ones, and any two
-//! majorities have a member in common. That holds for a fixed set of members. Nothing is written to disk, so a restarted node does not know
-//! its promises. It learns from a majority which slots there were, and votes in later ones only ([`recall`](super::recall)).
+//! Two values are never agreed on, whatever messages are lost. Each takes a majority of all members, including
+//! dead ones, and any two majorities have a member in common. That holds for a fixed set of members.
+//! Nothing is written to disk, so a restarted node does not know its promises.
+//! It learns from a majority which slots there were, and votes in later ones only ([`recall`](super::recall)).
 //!
-//! A proposer without a majority tries again after a random time, which grows with each attempt. If it dies, nodes that accepted its value
-//! continue with it. All these times follow from the time that waves take. Agreed values go over every new connection, and to peers whose
-//! check differs.
+//! A proposer without a majority tries again after a random backoff, which grows with each attempt. If the proposer
+//! dies, nodes that accepted its value continue with this value. All timeouts follow from the time that waves take.
+//! Agreed values go over every new connection, and to peers whose checksum differs.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -34,21 +35,23 @@ use crate::{
     wire::Body,
 };
 
-/// Slots that a node remembers. If there are more, it forgets the first one with a chosen value, and ignores all slots as old as that. If
-/// none has one, it ignores new ones.
+/// The number of slots that a node remembers. Beyond it, the node forgets all slots up to the first one with a chosen
+/// value, and ignores them from then on. If no slot has a chosen value, the node ignores new slots.
 const MAX_SLOTS: usize = 512;
 
 /// The most by which the number of a ballot may exceed all known ones. A forged number could otherwise use up the numbers.
 const BALLOT_STEP_MAX: u64 = 1 << 32;
 
-/// Times in gossip intervals. After `WAVE_INTERVALS` without a further answer, an attempt has failed. The proposer then backs off for at least
-/// `BACKOFF_INTERVALS`. A node that accepted a value waits at least `TAKEOVER_INTERVALS` before it proposes the value itself.
+/// The number of gossip intervals without a further answer after which an attempt has failed.
 const WAVE_INTERVALS: u32 = 10;
+/// The shortest backoff after a failed attempt, in gossip intervals.
 const BACKOFF_INTERVALS: u32 = 5;
+/// The shortest wait before a node proposes a value that it has accepted, in gossip intervals.
 const TAKEOVER_INTERVALS: u32 = 25;
 
-/// How often the backoff between two attempts doubles at most, and how often the wait for an answer does.
+/// The maximum number of times that the backoff between two attempts doubles.
 const BACKOFF_DOUBLINGS_MAX: u32 = 4;
+/// The maximum number of times that the wait for an answer doubles.
 const TIMEOUT_DOUBLINGS_MAX: u32 = 8;
 
 /// The latest slots with a chosen value, which nodes compare. All nodes still remember them.
@@ -107,8 +110,9 @@ enum WaveArrival {
     NeedsAnswer,
 }
 
-/// A hash of the generations of all members at the start of a ballot. Nodes with another hash take no part in the ballot. So a vote from before
-/// a restart never counts beside the vote of a node that helped the restarted one to recall.
+/// A hash of the generations of all members at the start of a ballot.
+/// Nodes with another hash take no part in the ballot. So a vote from before a restart never counts beside
+/// the vote of a node that helped the restarted one to recall.
 type Generations = u32;
 
 /// This node's own attempts to get a value chosen in a slot.
@@ -237,7 +241,8 @@ impl Consensus {
         let interval = cx.config.gossip_interval;
         let has_recalled = is_recall(slot_id) && self.votes_in(slot_id);
         let Some(slot) = self.open_slot_mut(slot_id) else { return };
-        // Only a backoff uses this factor. Drawing it later would shift all further random numbers, and change the results of a seed.
+        // Only a backoff uses this factor.
+        // Drawing it later would shift all further random numbers, and change the results of a seed.
         let backoff_factor = match slot.proposer.as_ref().map_or(0, |proposer| proposer.attempts) {
             0 => 0.0,
             attempts => cx.random[NodePart::Quorum]
@@ -291,7 +296,7 @@ impl Consensus {
         let own_promise = Promises {
             count: u32::from(votes),
             number: slot.promised.number,
-            accepted: recalled.or_else(|| slot.accepted.clone()).filter(|_| !wave.accept),
+            accepted: if wave.accept { None } else { recalled.or_else(|| slot.accepted.clone()) },
         };
         let report_at = cx.now + cx.config.gossip_interval;
         slot.wave = Some((wave, Echo::new(parent, own_promise, &peers, report_at)));
@@ -418,8 +423,8 @@ impl Consensus {
         }
     }
 
-    /// Counts the promises for this node's own ballot. After the promises of a majority it asks to accept a value, and a value that a majority
-    /// accepted is chosen.
+    /// Counts the answers to this node's own ballot. After the promises of a majority, the node asks all to accept
+    /// a value. A value that a majority has accepted is chosen.
     fn tally_promises(&mut self, cx: &mut Context, slot_id: u64) {
         let electorate = cx.members.electorate();
         let generations = cx.members.generations();
@@ -428,8 +433,8 @@ impl Consensus {
         let Some((wave, echo)) = &slot.wave else { return };
         let wave = *wave;
         let promises = echo.total();
-        let enough = if slot_id == ROLL_CALL { electorate } else { electorate / 2 + 1 };
-        if proposer.wave != Some(wave) || (promises.count as usize) < enough {
+        let quorum = if slot_id == ROLL_CALL { electorate } else { electorate / 2 + 1 };
+        if proposer.wave != Some(wave) || (promises.count as usize) < quorum {
             return;
         }
         if wave.accept {
@@ -439,7 +444,8 @@ impl Consensus {
             return;
         }
         if proposer.generations != generations {
-            // A member has restarted since the ballot began. Votes count only for the generations of that time, so the ballot must fail.
+            // A member has restarted since the ballot began.
+            // Votes count only for the generations of that time, so the ballot must fail.
             return;
         }
         // A value that any node accepted may be chosen already.
@@ -484,8 +490,8 @@ impl Consensus {
     }
 }
 
-/// Another node's ballot is under way, so this node waits for its end. If the proposer dies, this node continues with the value that it
-/// accepted. `round` is the time of a wave and its echo, if it is known.
+/// Another node's ballot is under way, so this node waits for its end. If the proposer dies, this node continues
+/// with the value that it accepted. `round` is the time of a wave and its echo, if it is known.
 fn give_way(cx: &mut Context, slot: &mut Slot, round: Duration) {
     let timeout = (cx.config.gossip_interval * TAKEOVER_INTERVALS).max(2 * round);
     let until = cx.now + timeout + timeout.mul_f64(cx.random[NodePart::Quorum].random_range(0.0..1.0));

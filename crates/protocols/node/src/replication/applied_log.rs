@@ -10,7 +10,8 @@ const CAPACITY: usize = 8192;
 /// How many of the last writes are searched for one that arrives again.
 const LOOK_BACK: usize = 256;
 
-/// The writes that this node applied, in order, with the connections over which each was sent or received. Positions count from 0.
+/// The writes that this node applied, in order, with the connections over which each was sent or received.
+/// Positions count from 0.
 #[derive(Debug, Default)]
 pub(crate) struct AppliedLog {
     writes: VecDeque<(Dot, LinkSet)>,

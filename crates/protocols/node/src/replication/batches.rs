@@ -5,6 +5,11 @@ use rumormill_protocol::{Entry, NodeId};
 use super::store::{NodeStore, VersionList};
 use crate::{util::limits::DIGEST_WRITERS, wire::Digest};
 
+/// The approximate length of a write on the wire without its key, value and context.
+const ENTRY_OVERHEAD_BYTES: usize = 24;
+/// The approximate length of one dot of a context on the wire.
+const CONTEXT_DOT_BYTES: usize = 24;
+
 /// This node's digest, in parts that together cover all writers.
 pub(super) fn digests(store: &NodeStore) -> Vec<Digest> {
     let versions: Vec<(NodeId, u64)> = store.versions().collect();
@@ -36,5 +41,5 @@ pub(super) fn shared_digests(store: &NodeStore) -> Vec<Digest> {
 
 /// The approximate length of a write on the wire.
 pub(super) fn weight(entry: &Entry) -> usize {
-    entry.key.len() + entry.value.len() + 24 + 24 * entry.tag.context().len()
+    entry.key.len() + entry.value.len() + ENTRY_OVERHEAD_BYTES + CONTEXT_DOT_BYTES * entry.tag.context().len()
 }

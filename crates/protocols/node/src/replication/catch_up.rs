@@ -1,5 +1,5 @@
-//! How a node finds out which writes a peer lacks if it does not know the peer's position in its log. One of the two nodes sends its
-//! digest: one version per writer.
+//! How a node finds out which writes a peer lacks if it does not know the peer's position in its log.
+//! One of the two nodes sends its digest: one version per writer.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -64,7 +64,10 @@ impl Replication {
     /// The time to ask the next peer, although the present one has not finished.
     #[inline]
     pub(crate) fn next_source(&self) -> Option<Time> {
-        self.catch_up.source.filter(|_| !self.catch_up.waiting.is_empty()).map(|(_, until)| until)
+        if self.catch_up.waiting.is_empty() {
+            return None;
+        }
+        self.catch_up.source.map(|(_, until)| until)
     }
 
     /// A peer asks for this node's digest, to send what this node lacks.
@@ -94,7 +97,9 @@ impl Replication {
             self.send_closed_hash(cx, from);
         }
         self.catch_up.last = self.log.end();
-        if let Some(cursor) = self.cursors.get_mut(from).filter(|_| self.store.hash() != hash_before) {
+        if let Some(cursor) = self.cursors.get_mut(from)
+            && self.store.hash() != hash_before
+        {
             cursor.repaired_at = Some(cx.now);
         }
         if complete {

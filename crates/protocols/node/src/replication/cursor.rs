@@ -1,8 +1,8 @@
 //! The position of each peer in this node's log, and the messages with the writes after it.
 //!
-//! After both ends of a connection have sent a Hello, the cursor of the peer has a position. If both states are equal, it is the end of the
-//! log at that time. Otherwise the peer sends a digest, or it receives only recent writes. From then on the peer receives all writes after
-//! its cursor that did not come from it.
+//! After both ends of a connection have sent a Hello, the cursor of the peer has a position. If both states are equal,
+//! it is the end of the log at that time. Otherwise the peer sends a digest, or it receives only recent writes.
+//! From then on the peer receives all writes after its cursor that did not come from it.
 
 use std::{cmp::Reverse, time::Duration};
 
@@ -18,8 +18,8 @@ use crate::{
 /// The greatest number of peers without a connection that a node remembers, to send them writes after the next Hello.
 const MAX_OWED: usize = 64;
 
-/// With this number of writes or more, an announcement is a separate message. Outside the tree, smaller announcements wait for a probe or
-/// an ack.
+/// With this number of writes or more, an announcement is a separate message.
+/// Outside the tree, smaller announcements wait for a probe or an ack.
 const ANNOUNCE_BATCH: u64 = 64;
 
 /// The position of a peer in this node's log of applied writes.
@@ -31,8 +31,8 @@ pub(super) struct Cursor {
     answered_from: u64,
     /// The peer lacks writes before the cursor, so only its digest helps.
     doubted: bool,
-    /// Whether this node requests missing writes when the peer's digest arrives. This is necessary if the peer does not ask for this node's
-    /// digest.
+    /// Whether this node requests missing writes when the peer's digest arrives.
+    /// This is necessary if the peer does not ask for this node's digest.
     requests: bool,
     /// The last time that the peer sent writes that this node lacked.
     pub(super) repaired_at: Option<Time>,
@@ -54,8 +54,9 @@ impl Cursor {
 }
 
 impl Replication {
-    /// Both ends of a connection have sent their Hellos. If the states are equal, `equal_at` is the length of the log at that time. A
-    /// peer with another state receives the recent writes, or sends its digest.
+    /// Both ends of a connection have sent their Hellos.
+    /// If the states are equal, `equal_at` is the length of the log at that time.
+    /// A peer with another state receives the recent writes, or sends its digest.
     pub(crate) fn greet(&mut self, cx: &mut Context, peer: NodeId, equal_at: Option<u64>, recent_only: bool) {
         let recent = recent_only
             .then(|| self.recent.begin(recent_since(cx), self.log.end()).max(self.log.earliest_start()));
@@ -64,12 +65,12 @@ impl Replication {
             // A later Hello leaves the cursor where it is. An unknown position waits for the next exchange.
             cursor.position = cursor.position.or(equal_at);
             if self.peers_awaiting_writes.remove(&peer) {
-                self.tell(cx, peer);
+                self.send_exchange(cx, peer);
             }
             return;
         }
         let doubted = std::mem::take(&mut cursor.doubted);
-        cursor.position = equal_at.or_else(|| recent.filter(|_| !doubted));
+        cursor.position = if doubted { equal_at } else { equal_at.or(recent) };
         if cursor.position.is_none() {
             cx.send(peer, Channel::Stream, Cause::Digest, Body::AskDigest);
         }
@@ -92,8 +93,8 @@ impl Replication {
         }
     }
 
-    /// The peer lacks writes before its cursor. At the next Hello it sends its digest. With `requests` this node also requests what it
-    /// lacks itself.
+    /// The peer lacks writes before its cursor. At the next Hello it sends its digest.
+    /// With `requests` this node also requests what it lacks itself.
     pub(crate) fn doubt(&mut self, peer: NodeId, requests: bool) {
         if let Some(cursor) = self.cursors.get_mut(peer) {
             cursor.doubted = true;
@@ -103,7 +104,8 @@ impl Replication {
 
     /// The position of a peer. Unknown while a Hello is under way.
     fn position(&self, cx: &Context, peer: NodeId) -> Option<u64> {
-        self.cursors.get(peer)?.position.filter(|_| cx.links.has_greeted(peer))
+        let position = self.cursors.get(peer)?.position?;
+        if cx.links.has_greeted(peer) { Some(position) } else { None }
     }
 
     /// The number of writes in the log that the peer may lack.
@@ -114,7 +116,7 @@ impl Replication {
     }
 
     /// Whether the peer has received the whole log.
-    pub(crate) fn is_even(&self, cx: &Context, peer: NodeId) -> bool {
+    pub(crate) fn is_caught_up(&self, cx: &Context, peer: NodeId) -> bool {
         self.position(cx, peer) == Some(self.log.end())
     }
 
@@ -123,8 +125,8 @@ impl Replication {
         self.position(cx, peer).is_some_and(|position| !self.log.reaches(position))
     }
 
-    /// Whether a partner receives writes in a separate message. Announcements beside the tree wait for a message that the partner gets
-    /// anyway, unless there are many.
+    /// Whether a partner receives writes in a separate message.
+    /// Announcements beside the tree wait for a message that the partner gets anyway, unless there are many.
     pub(crate) fn has_writes_for(&self, cx: &Context, peer: NodeId) -> bool {
         if cx.config.has_exchanges() {
             return false;
@@ -191,10 +193,10 @@ impl Replication {
             return cx.send_hello(to, false);
         }
         // Nodes that catch up at the same time would send each other the same old writes. So this node only announces them.
-        let many = end - position >= ANNOUNCE_BATCH && self.catch_up.is_before_last(position);
+        let has_many_old_writes = end - position >= ANNOUNCE_BATCH && self.catch_up.is_before_last(position);
         match form(cx, to) {
             Form::Have => self.announce_up_to(cx, to, end),
-            Form::Values if many && cx.config.has_tree() => self.announce_up_to(cx, to, end),
+            Form::Values if has_many_old_writes && cx.config.has_tree() => self.announce_up_to(cx, to, end),
             Form::Values => {
                 self.advance(cx, to, end);
                 self.queue_pushes(cx, to, position, end);
@@ -217,8 +219,8 @@ impl Replication {
         }
     }
 
-    /// Moves the cursor of a peer to `end`. Returns the writes on the way that the peer may lack, ascending. The last write of a writer
-    /// stands for its earlier ones.
+    /// Moves the cursor of a peer to `end`. Returns the writes on the way that the peer may lack, ascending.
+    /// The last write of a writer stands for its earlier ones.
     pub(super) fn take_unannounced(&mut self, cx: &Context, to: NodeId, end: u64) -> Vec<Dot> {
         let Some(start) = self.advance(cx, to, end) else { return Vec::new() };
         let link = cx.links.bit(to);
@@ -229,8 +231,9 @@ impl Replication {
         dots
     }
 
-    /// A part of the peer's digest arrived. The last part moves the peer's cursor to the end that the log had at the first part. Returns
-    /// whether this node requests the missing writes that the digest names, or `None` without a connection.
+    /// A part of the peer's digest arrived.
+    /// The last part moves the peer's cursor to the end that the log had at the first part.
+    /// Returns whether this node requests the missing writes that the digest names, or `None` without a connection.
     pub(super) fn record_digest_part(&mut self, peer: NodeId, is_first: bool, is_last: bool) -> Option<bool> {
         let cursor = self.cursors.get_mut(peer)?;
         if is_first {
@@ -243,8 +246,8 @@ impl Replication {
         Some(cursor.requests)
     }
 
-    /// The peer asks for this node's digest, and will then send what is missing. So this node requests nothing when the peer's digest arrives.
-    /// Returns whether the peer has a cursor.
+    /// The peer asks for this node's digest, and will then send what is missing.
+    /// So this node requests nothing when the peer's digest arrives. Returns whether the peer has a cursor.
     pub(super) fn cancel_request(&mut self, peer: NodeId) -> bool {
         let Some(cursor) = self.cursors.get_mut(peer) else { return false };
         cursor.requests = false;
@@ -262,8 +265,8 @@ fn form(cx: &Context, to: NodeId) -> Form {
     }
 }
 
-/// Whether writes travel over a link immediately. Before the first wave they go to all partners. After it any connection may belong to the
-/// tree: if partners change, one end learns of it before the other.
+/// Whether writes travel over a link immediately. Before the first wave they go to all partners. After that wave,
+/// any connection may belong to the tree: if partners change, one end learns of the change before the other.
 pub(super) fn is_eager(cx: &Context, peer: NodeId) -> bool {
     match cx.links.role(peer) {
         LinkRole::Undecided => cx.partners.contains(peer),

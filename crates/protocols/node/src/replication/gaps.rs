@@ -1,10 +1,11 @@
 //! Finds and fills the gaps in a writer's log, which versions do not show.
 //!
-//! A backlog skips a write that a later one has replaced. While the writer runs, the later write arrives and closes the gap. If the writer
-//! ends first, nodes have different values under the same version. A restarted writer that writes too early has such gaps in its own log.
+//! A backlog skips a write that a later one has replaced. While the writer runs, the later write arrives and
+//! closes the gap. If the writer ends first, nodes have different values under the same version.
+//! A restarted writer that writes too early has such gaps in its own log.
 //!
-//! So nodes compare the *closed* writes: those of generations that have ended. One node sends their hash. If the peer's hash differs, both
-//! list their closed writes, and send each other those that the list lacks.
+//! So nodes compare the *closed* writes: those of generations that have ended. One node sends their hash.
+//! If the peer's hash differs, both list their closed writes, and send each other those that the list lacks.
 
 use std::time::Duration;
 
@@ -47,7 +48,8 @@ impl Replication {
         }
     }
 
-    /// A peer lists its closed writes. It gets about [`CHUNK_BYTES`] of those that it lacks, and compares again if they fill a gap.
+    /// A peer lists its closed writes.
+    /// It gets about [`CHUNK_BYTES`] of those that it lacks, and compares again if they fill a gap.
     pub(crate) fn handle_inventory(
         &mut self,
         cx: &mut Context,
@@ -75,8 +77,8 @@ impl Replication {
         }
     }
 
-    /// Takes the writes of a run that fill gaps. Returns whether there were any. They do not enter the log of applied writes, because
-    /// announcements and backlogs know only versions.
+    /// Takes the writes of a run that fill gaps. Returns whether there were any.
+    /// They do not enter the log of applied writes, because announcements and backlogs know only versions.
     pub(super) fn fill_gaps(&mut self, cx: &mut Context, run: &[Entry]) -> bool {
         // Full state also repairs the logs of running writers, because a connection can end between two pages of one log.
         let checked =
@@ -92,8 +94,8 @@ impl Replication {
 
     /// The closed writes that are not in a peer's list of one writer. The list ends with the peer's version.
     ///
-    /// The writes after this version come first. The others follow from the newest on, because the peer may have replaced older ones.
-    /// So each comparison gives at least one of both nodes a new write.
+    /// The writes after this version come first. The others follow from the newest on, because the peer may have
+    /// replaced older writes. So each comparison gives at least one of both nodes a new write.
     fn lacking_writes(&self, cx: &Context, held: &[Dot]) -> impl Iterator<Item = &Entry> {
         let last = held[held.len() - 1];
         let closed = closed_part(cx, self.store.log(last.writer));

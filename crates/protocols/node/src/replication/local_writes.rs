@@ -1,8 +1,8 @@
 //! The writes and deletes of this node.
 //!
-//! A restarted node has forgotten its earlier writes, but other nodes have not. Writes to shared keys depend on them, so new
-//! writes wait until a peer has sent them. After [`RECALL`], the node writes without them. No key is lost then: the earlier writes are
-//! [gaps](super::gaps) in its log, which peers fill later.
+//! A restarted node has forgotten its earlier writes, but other nodes have not. Writes to shared keys
+//! depend on them, so new writes wait until a peer has sent them. After [`RECALL_TIMEOUT`], the node writes
+//! without them. No key is lost then: the earlier writes are [gaps](super::gaps) in its log, which peers fill later.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -12,7 +12,7 @@ use super::{Replication, store::sweep};
 use crate::{node::Context, util::limits::COUNTER_BITS};
 
 /// The longest time that the writes of a restarted node wait for the earlier ones.
-const RECALL: Duration = Duration::from_secs(10);
+const RECALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Waiting writes. The node refuses further ones.
 const MAX_WAITING: usize = 1024;
@@ -21,7 +21,7 @@ const MAX_WAITING: usize = 1024;
 #[derive(Debug, Default)]
 pub(super) struct LocalWrites {
     /// The time at which the node stops waiting for its earlier writes. `None` if it does not wait.
-    recalls: Option<Time>,
+    recall_until: Option<Time>,
     waiting: VecDeque<LocalWrite>,
     /// Whether a sweep of the earlier generations waits too.
     owes_sweep: bool,
@@ -42,18 +42,19 @@ pub(crate) struct LocalWrite {
 impl Replication {
     /// A restarted node waits for its earlier writes.
     pub(crate) fn begin(&mut self, cx: &Context) {
-        self.local.recalls = (cx.start.generation > 0).then(|| cx.now + RECALL);
+        self.local.recall_until = (cx.start.generation > 0).then(|| cx.now + RECALL_TIMEOUT);
     }
 
     /// The end of the wait, if any writes wait.
     #[inline]
     pub(crate) fn next_recall(&self) -> Option<Time> {
-        self.local.recalls.filter(|_| self.local.owes_sweep || !self.local.waiting.is_empty())
+        let until = self.local.recall_until?;
+        if self.local.owes_sweep || !self.local.waiting.is_empty() { Some(until) } else { None }
     }
 
     /// Makes a write, now or when the node knows its earlier ones.
     pub(crate) fn write(&mut self, cx: &mut Context, write: LocalWrite) {
-        if self.local.recalls.is_none_or(|until| until <= cx.now) {
+        if self.local.recall_until.is_none_or(|until| until <= cx.now) {
             self.end_recall(cx);
             self.write_now(cx, write);
         } else if self.local.waiting.len() < MAX_WAITING {
@@ -63,10 +64,10 @@ impl Replication {
         }
     }
 
-    /// This node returns after its keys have expired. A sweep makes that final. Otherwise a peer that missed the goodbye would spread its
-    /// old values again.
+    /// This node returns after its keys have expired. A sweep makes that final.
+    /// Otherwise a peer that missed the goodbye would spread its old values again.
     pub(crate) fn confirm_expiry(&mut self, cx: &mut Context) {
-        if self.local.recalls.is_some_and(|until| until > cx.now) {
+        if self.local.recall_until.is_some_and(|until| until > cx.now) {
             self.local.owes_sweep = true;
         } else {
             self.sweep(cx);
@@ -82,7 +83,7 @@ impl Replication {
 
     /// Ends the wait for earlier writes.
     pub(crate) fn end_recall(&mut self, cx: &mut Context) {
-        if self.local.recalls.take().is_some() {
+        if self.local.recall_until.take().is_some() {
             if std::mem::take(&mut self.local.owes_sweep) {
                 self.sweep(cx);
             }

@@ -76,8 +76,8 @@ pub(crate) struct Patience {
 }
 
 impl Missing {
-    /// A peer has a writer's writes up to `last`, which this node lacks. The node requests them after `delay`, unless they arrive before.
-    /// Returns whether there was room to remember them.
+    /// A peer has a writer's writes up to `last`, which this node lacks. The node requests them after `delay`,
+    /// unless they arrive before. Returns whether there was room to remember them.
     pub(crate) fn add_announced(&mut self, now: Time, delay: Duration, last: Dot, peer: NodeId) -> bool {
         let Some(writes) = self.entry(now, now + delay.min(LATENESS_HALF_LIFE), last.writer) else {
             return false;
@@ -98,7 +98,8 @@ impl Missing {
         self.by_writer.contains_key(&writer)
     }
 
-    /// A peer sent writes up to `last`, but this node lacks earlier ones. The node requests all of them from this peer immediately.
+    /// A peer sent writes up to `last`, but this node lacks earlier ones.
+    /// The node requests all of them from this peer immediately.
     pub(crate) fn add_overtaken(&mut self, now: Time, last: Dot, peer: NodeId) {
         let Some(writes) = self.entry(now, now, last.writer) else { return };
         writes.counter = writes.counter.max(last.counter);
@@ -120,7 +121,9 @@ impl Missing {
         writes.sources.retain(|source| source.counter > last.counter);
         if last.counter >= writes.counter {
             self.by_writer.remove(&last.writer);
-            self.next.take_if(|_| self.by_writer.is_empty());
+            if self.by_writer.is_empty() {
+                self.next = None;
+            }
         } else if matches!(writes.stage, Stage::Requested(source) if source.counter <= last.counter) {
             writes.stage = Stage::Announced;
             writes.check_at = now;
@@ -138,7 +141,7 @@ impl Missing {
         }
     }
 
-    /// How long announced writes took at most to arrive by themselves, in the last seconds. It grows with the backlog of the tree.
+    /// The longest recent delay from an announcement to the unrequested write. It grows with the backlog of the tree.
     pub(crate) fn lateness(&self, now: Time) -> Duration {
         let halvings = now.since(self.lateness_at).as_nanos() / LATENESS_HALF_LIFE.as_nanos();
         self.lateness / (1 << halvings.min(31))

@@ -1,7 +1,7 @@
 //! Flow control for all values that a node sends.
 //!
-//! Writes and pages of full state wait for each peer. They leave in batches, as far as the peer's window allows. So an overloaded cluster falls
-//! behind, but sends each value once, and its probes still arrive in time.
+//! Writes and pages of full state wait for each peer. They leave in batches, as far as the peer's window allows.
+//! So an overloaded cluster falls behind, but sends each value once, and its probes still arrive in time.
 
 mod backlog;
 mod window;
@@ -81,7 +81,8 @@ impl Replication {
         self.send_backlog(cx, to);
     }
 
-    /// Queues the writes of these writers that are newer than these versions. With `completes`, the peer then has all that this node has.
+    /// Queues the writes of these writers that are newer than these versions.
+    /// With `completes`, the peer then has all that this node has.
     pub(super) fn queue_repairs(
         &mut self,
         cx: &mut Context,
@@ -103,7 +104,8 @@ impl Replication {
         self.send_backlog(cx, to);
     }
 
-    /// Measures the delay of a new connection before an exchange fills its queue. A later first receipt would take the queue for the path.
+    /// Measures the delay of a new connection before an exchange fills its queue.
+    /// A later measurement would mistake the queueing delay for the delay of the path.
     pub(crate) fn measure_path(&mut self, cx: &mut Context, peer: NodeId) {
         if cx.config.has_exchanges() {
             ask_for_receipt(cx, peer, &mut self.outbox(peer).window);
@@ -153,8 +155,8 @@ impl Replication {
         late.nth(1).is_some()
     }
 
-    /// The link with a peer has become lazy. The peer gets the writes that waited for it over other links, so this node only announces them.
-    /// Its own writes still leave, because no other node may have them.
+    /// The link with a peer has become lazy. The peer gets the writes that waited for it over other links,
+    /// so this node only announces them. Its own writes still leave, because no other node may have them.
     pub(super) fn announce_backlog(&mut self, cx: &mut Context, to: NodeId) {
         let Some(outbox) = self.outboxes.get_mut(to) else { return };
         let last_write = |writer| Dot { writer, counter: self.store.version(writer) };

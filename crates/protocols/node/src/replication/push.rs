@@ -20,8 +20,8 @@ impl Replication {
         }
     }
 
-    /// Writes arrived that a peer passes on to everyone. Each is applied only if the earlier ones of its writer are known, because one
-    /// version per writer could not describe a gap.
+    /// Applies rumors: writes that a peer passes on to everyone. A write is applied only if the earlier writes of its
+    /// writer are known, because one version per writer could not describe a gap.
     pub(crate) fn handle_rumors(&mut self, cx: &mut Context, from: NodeId, entries: &[Entry]) {
         self.apply_pushed(cx, from, entries, |mut version, run| {
             let follows = |entry: &&Entry| {
@@ -38,8 +38,8 @@ impl Replication {
         self.apply_pushed(cx, from, entries, |version, run| if version >= after { run.len() } else { 0 });
     }
 
-    /// Applies writes that this node has not requested. `usable` tells how many writes of a run can follow a version. The sender has the
-    /// writes that the others need first, so this node requests them.
+    /// Applies writes that this node has not requested. `usable` tells how many writes of a run can follow a version.
+    /// The rest of the run needs earlier writes first, so this node requests those from the sender.
     fn apply_pushed(
         &mut self,
         cx: &mut Context,

@@ -5,8 +5,8 @@ use rumormill_protocol::Time;
 /// The number of parts of the time window, with one mark each. The node can stop passing on a write up to one part too early.
 const PARTS: u32 = 32;
 
-/// The writes that a node passes on to everyone: those that it applied recently (rumor mongering; Demers and others, PODC 1987, section
-/// 1.4, blind and counting).
+/// The writes that a node passes on to everyone: those that it applied recently
+/// (rumor mongering; Demers and others, PODC 1987, section 1.4, blind and counting).
 #[derive(Debug, Default)]
 pub(crate) struct RumorWindow {
     /// Ascending times and the length of the log then. At most one for each part of the window, and one more.

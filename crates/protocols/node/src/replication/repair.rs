@@ -1,9 +1,11 @@
 //! Requests announced writes that do not arrive, and answers such requests.
 //!
-//! Under load, an announcement overtakes its write, because the write waits in the backlogs of the tree. A request would then send the
-//! value twice, and add to the load. So a node waits twice as long as other announced writes took. Without load, it waits one gossip interval.
+//! In a congested tree, an announcement overtakes its write, because the write waits in the backlogs. A request would
+//! then send the value twice, and add to the congestion. So a node waits twice as long as other announced writes took.
+//! Without congestion, it waits one gossip interval.
 //!
-//! Without a tree, values come only on request, so a node asks immediately. It asks one peer at a time for the writes of a writer.
+//! Without a tree, values come only on request, so a node asks immediately.
+//! It asks one peer at a time for the writes of a writer.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -77,8 +79,8 @@ impl Replication {
         self.missing.next_deadline()
     }
 
-    /// Requests announced writes that did not arrive in time. The link over which they should have come is gone, so the requested peer
-    /// replaces it in the tree.
+    /// Requests announced writes that did not arrive in time.
+    /// The link over which they should have come is gone, so the requested peer replaces it in the tree.
     pub(crate) fn request_missing(&mut self, cx: &mut Context) {
         if cx.config.uses_tree() && self.catch_up.is_running(cx.now) {
             // The source probably sends the same writes.
@@ -91,7 +93,7 @@ impl Replication {
             Some(_) => SourceState::Idle,
         };
         for (peer, writers) in self.missing.take_due_requests(cx.now, patience, state_of) {
-            // In a congested tree, late writes are more likely than a lost link. Another link would add to the load.
+            // In a congested tree, late writes are more likely than a lost link. Another link would add traffic.
             let eager = cx.config.uses_tree() && !self.missing.is_congested(cx.now);
             if eager {
                 self.add_backup(cx, peer);

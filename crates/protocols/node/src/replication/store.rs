@@ -40,8 +40,8 @@ const SHARED_STEPS_MAX: usize = 8;
 /// The writes to a log of this length go into a journal. The pool holds shorter logs, so only one node copies them.
 const JOURNAL_FROM: usize = 128;
 
-/// The state of a node. All nodes of a process use one copy of the logs of a warm boot. A node has its own copy of a log only after a
-/// change. With a pool, nodes with the same changed log use one copy too.
+/// The state of a node. All nodes of a process use one copy of the logs of a warm boot. A node has its own copy
+/// of a log only after a change. With a pool, nodes with the same changed log use one copy too.
 #[derive(Debug, Default)]
 pub(crate) struct NodeStore {
     state: Snapshot,
@@ -60,9 +60,9 @@ impl NodeStore {
 
     pub(crate) fn load(&mut self, base: Arc<BootState>) {
         self.hash = base.state_hash;
-        let shares = base.shares;
+        let has_shared_keys = base.has_shared_keys;
         self.state = Snapshot::from_boot(base);
-        if shares {
+        if has_shared_keys {
             self.shared.load(&self.state);
         }
     }
@@ -149,8 +149,9 @@ impl NodeStore {
         new
     }
 
-    /// Adds the writes of one writer that this node has skipped: they are older than its version, but the newest ones of their keys.
-    /// Returns them, ascending. Nodes that repeat this with each other end with equal logs.
+    /// Adds the writes of one writer that this node has skipped: they are older than its version,
+    /// but the newest ones of their keys. Returns them, ascending.
+    /// Nodes that repeat this with each other end with equal logs.
     pub(crate) fn fill_gaps(&mut self, writer: NodeId, run: &[Entry]) -> Vec<Dot> {
         let held = self.log(writer);
         let is_skipped = |entry: &&Entry| {
@@ -195,8 +196,8 @@ impl NodeStore {
         self.has_expired_writes
     }
 
-    /// Applies one writer's log from another node that began with the same warm boot. `run` is the part of the log in one message. Returns
-    /// the new writes.
+    /// Applies one writer's log from another node that began with the same warm boot.
+    /// `run` is the part of the log in one message. Returns the new writes.
     pub(crate) fn merge(&mut self, log: &Arc<WriterLog>, run: &[Entry]) -> Vec<Dot> {
         let Some(last) = run.last() else { return Vec::new() };
         let before = self.version(last.dot.writer);
@@ -211,8 +212,8 @@ impl NodeStore {
         run.iter().zip(applied).filter(|(_, new)| *new).map(|(entry, _)| entry.dot).collect()
     }
 
-    /// Writes a value. The counter of the write is the next of `writer`, and above `floor`. Returns `None` if the writer has too many keys,
-    /// or if a forged write has used up the counters.
+    /// Writes a value. The counter of the write is the next of `writer`, and above `floor`.
+    /// Returns `None` if the writer has too many keys, or if a forged write has used up the counters.
     pub(crate) fn write(&mut self, writer: NodeId, floor: u64, key: Key, value: Value) -> Option<Entry> {
         self.append(writer, floor, key, value, false)
     }
@@ -222,7 +223,8 @@ impl NodeStore {
         self.append(writer, floor, key, Arc::from([]), true)
     }
 
-    /// Writes a sweep, which keeps the keys that have got a value above the counter `floor`. Returns `None` if the list would be too long.
+    /// Writes a sweep, which keeps the keys that have got a value above the counter `floor`.
+    /// Returns `None` if the list would be too long.
     pub(crate) fn sweep(&mut self, writer: NodeId, floor: u64) -> Option<Entry> {
         let value = sweep::value(self.writes_after(writer, floor))?;
         self.append(writer, floor, Arc::from(sweep::KEY), value, false)
@@ -258,11 +260,14 @@ impl NodeStore {
             return self.resolve_write(dot);
         }
         let entry = self.state.entry(dot)?;
-        is_shared(&entry.key).then(|| self.shared.handle_local_write(entry, &self.state))
+        if !is_shared(&entry.key) {
+            return None;
+        }
+        Some(self.shared.handle_local_write(entry, &self.state))
     }
 
-    /// Updates the shared keys after a new write. Returns `None` if it does not affect any. The caller passes each new write, in the order
-    /// in which they were applied.
+    /// Updates the shared keys after a new write. Returns `None` if it does not affect any.
+    /// The caller passes each new write, in the order in which they were applied.
     pub(crate) fn resolve_write(&mut self, dot: Dot) -> Option<ApplyResult> {
         let lost_context = self.lost_contexts.extract_if(.., |lost| *lost == dot).count() > 0;
         let entry = self.state.entry(dot).filter(|entry| is_shared(&entry.key))?;
@@ -428,7 +433,9 @@ mod tests {
     proptest! {
         /// Two nodes with one pool each miss some writes. A plain list drops the earlier write of a key, and appends the new one.
         #[test]
-        fn logs_with_a_journal_equal_plain_lists(writes in proptest::collection::vec((0u64..170, 0usize..30, 0u64..300), 1..150)) {
+        fn logs_with_a_journal_equal_plain_lists(
+            writes in proptest::collection::vec((0u64..170, 0usize..30, 0u64..300), 1..150),
+        ) {
             let writer = NodeId(1);
             let pool = Arc::new(Pool::default());
             let first: Vec<_> = (1..=127).map(|key| entry(1, key, &key.to_string())).collect();
@@ -442,9 +449,13 @@ mod tests {
                     plain.push(write);
                     let log = store.state.changed_log(writer).expect("it has changed");
                     let [_, later] = log.view().split_at(counter);
-                    prop_assert!(later.eq(plain.iter().filter(|entry| entry.dot.counter >= counter)) && store.log(writer) == plain);
-                    prop_assert_eq!(store.entry(Dot { writer, counter }), plain.iter().find(|entry| entry.dot.counter == counter));
-                    prop_assert_eq!((log.len(), log.bytes(), store.hash()), (plain.len(), writer_log::run_bytes(plain), writes_hash(plain)));
+                    prop_assert!(later.eq(plain.iter().filter(|entry| entry.dot.counter >= counter)));
+                    prop_assert!(store.log(writer) == plain);
+                    let expected = plain.iter().find(|entry| entry.dot.counter == counter);
+                    prop_assert_eq!(store.entry(Dot { writer, counter }), expected);
+                    prop_assert_eq!(log.len(), plain.len());
+                    prop_assert_eq!(log.bytes(), writer_log::run_bytes(plain));
+                    prop_assert_eq!(store.hash(), writes_hash(plain));
                 }
             }
         }

@@ -4,11 +4,13 @@ use rumormill_protocol::{NodeId, Time};
 
 use crate::util::{PeerMap, earliest};
 
-/// A new wave starts after this time and this number of writes. A wave takes one small message over each link.
+/// The shortest time between two regular waves. A wave takes one small message over each link.
 const WAVE_INTERVAL: Duration = Duration::from_secs(30);
+/// The smallest number of writes between two regular waves.
 const WRITES_PER_WAVE: u64 = 64;
 
-/// The time between two waves while writes are late. The backlogs of the old tree and the requests in the new one would send values twice.
+/// The time between two waves while writes are late.
+/// The backlogs of the old tree and the requests in the new one would send values twice.
 const CONGESTED_WAVE_INTERVAL: Duration = Duration::from_secs(120);
 
 /// The first member starts the waves. Each of the next members waits this much longer, and starts one if none came.
@@ -20,9 +22,9 @@ const ORPHAN_TIMEOUT: Duration = Duration::from_secs(5);
 /// The number of members, from the first one on, that start a wave when it is due.
 pub(crate) const ROOT_CANDIDATES: usize = 8;
 
-/// A message that builds the tree. A member sends it over all its links, and each node passes it on once it has a parent. A node offers
-/// only some of its partners to become its children, and each node takes the first offer. So the tree has short paths to the root, as
-/// in 802.1D, but no node sends a write more than a few times.
+/// A message that builds the tree. A member sends it over all its links, and each node passes it on once it has
+/// a parent. A node offers only some of its partners to become its children, and each node takes the first offer.
+/// So the tree has short paths to the root, as in 802.1D, but no node sends a write more than a few times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wave {
     /// Counts the waves. It stays at the greatest number, which only a forged wave reaches.
@@ -69,8 +71,8 @@ pub(crate) struct Tree {
     children: Vec<NodeId>,
     /// Peers for which this node keeps room, until they take it or show that they have another parent.
     offered: Vec<NodeId>,
-    /// Peers from which this node requested a missing write, and peers that requested one from this node. Their links replace one that is
-    /// gone.
+    /// Peers from which this node requested a missing write, and peers that requested one from this node.
+    /// Their links replace one that is gone.
     backups: Vec<NodeId>,
     /// The distances of connected peers from the root, as far as they are known.
     distances: PeerMap<u32>,
@@ -91,7 +93,8 @@ impl Tree {
         self.wave
     }
 
-    /// Whether the member with this rank must start a wave. `writes` is the present number of writes. The first call starts the timer.
+    /// Whether the member with this rank must start a wave. `writes` is the present number of writes.
+    /// The first call starts the timer.
     pub(crate) fn poll_wave_due(&mut self, now: Time, writes: u64, rank: usize, is_congested: bool) -> bool {
         let since = *self.since.get_or_insert(now);
         if self.next.is_some() {
@@ -108,19 +111,19 @@ impl Tree {
 
     /// Whether this node has had no safe parent for so long that it must start a wave, whatever its rank.
     pub(crate) fn needs_wave(&self, now: Time) -> bool {
-        (self.is_adrift() || self.may_have_cycle)
+        (self.is_orphan() || self.may_have_cycle)
             && self.next.is_none()
             && self.since.is_some_and(|since| now >= since + ORPHAN_TIMEOUT)
     }
 
     /// Starts a wave, which builds a new tree with this node as its root. `writes` is the present number of writes.
-    pub(crate) fn begin(&mut self, now: Time, settles: Duration, writes: u64, me: NodeId) {
+    pub(crate) fn begin(&mut self, now: Time, settle_time: Duration, writes: u64, me: NodeId) {
         let epoch = self.wave.map_or(0, |last| last.epoch.saturating_add(1));
-        self.enter(now, settles, writes, Wave { epoch, root: me, distance: 0, offers: false }, None);
+        self.enter(now, settle_time, writes, Wave { epoch, root: me, distance: 0, offers: false }, None);
     }
 
-    /// A wave arrived from a peer. If it is new, this node waits for an offer for at most `patience`. Returns whether the peer has
-    /// declined this node's own offer.
+    /// A wave arrived from a peer. If it is new, this node waits for an offer for at most `patience`.
+    /// Returns whether the peer has declined this node's own offer.
     pub(crate) fn receive(&mut self, now: Time, patience: Duration, from: NodeId, theirs: Wave) -> bool {
         if self.wave.is_some_and(|mine| mine.is_same(&theirs)) {
             self.distances.insert(from, theirs.distance);
@@ -146,18 +149,19 @@ impl Tree {
     }
 
     /// Enters the tree of a new wave, if there is an offer or the wait for one has ended. Returns the parent.
-    pub(crate) fn poll_parent(&mut self, now: Time, settles: Duration, writes: u64) -> Option<NodeId> {
+    pub(crate) fn poll_parent(&mut self, now: Time, settle_time: Duration, writes: u64) -> Option<NodeId> {
         let next = self.next.take_if(|next| next.due_at <= now)?;
         let senders = next.distances.iter();
         let (parent, distance) =
             senders.min_by_key(|(peer, distance)| (Some(*peer) != next.offered_by, **distance))?;
         let wave = Wave { distance: distance.saturating_add(1), offers: false, ..next.wave };
-        self.enter(now, settles, writes, wave, Some(parent));
+        self.enter(now, settle_time, writes, wave, Some(parent));
         self.distances = next.distances;
         Some(parent)
     }
 
-    /// Keeps room for a peer, if it may still need a parent and this node has fewer than `children_max` children. Returns whether it does.
+    /// Keeps room for a peer, if it may still need a parent and this node has fewer than `children_max` children.
+    /// Returns whether it does.
     pub(crate) fn try_offer(&mut self, peer: NodeId, children_max: usize) -> bool {
         let is_root = self.wave.is_some_and(|wave| wave.distance == 0);
         let has_room = self.children.len() + self.offered.len() < children_max + usize::from(is_root);
@@ -171,15 +175,16 @@ impl Tree {
 
     /// Returns whether there was an offer to this peer.
     fn withdraw_offer(&mut self, peer: NodeId) -> bool {
-        let index = self.offered.iter().position(|offered| *offered == peer);
-        index.map(|index| self.offered.swap_remove(index)).is_some()
+        let Some(index) = self.offered.iter().position(|offered| *offered == peer) else { return false };
+        self.offered.swap_remove(index);
+        true
     }
 
-    fn enter(&mut self, now: Time, settles: Duration, writes: u64, wave: Wave, parent: Option<NodeId>) {
+    fn enter(&mut self, now: Time, settle_time: Duration, writes: u64, wave: Wave, parent: Option<NodeId>) {
         *self = Self {
             wave: Some(wave),
             parent,
-            settles_at: Some(now + settles),
+            settles_at: Some(now + settle_time),
             since: Some(now),
             writes,
             ..Self::default()
@@ -216,7 +221,8 @@ impl Tree {
         self.parent == Some(peer) || self.children.contains(&peer) || self.backups.contains(&peer)
     }
 
-    /// A peer becomes a child of this node. If both chose each other as parent, the one with the greater distance keeps its parent.
+    /// A peer becomes a child of this node.
+    /// If both chose each other as parent, the one with the greater distance keeps its parent.
     pub(crate) fn adopt(&mut self, me: NodeId, peer: NodeId) {
         let mine = self.wave.map(|wave| wave.distance);
         if self.parent == Some(peer) && (mine, me) < (self.distances.get(peer).copied(), peer) {
@@ -236,15 +242,15 @@ impl Tree {
         }
     }
 
-    /// A peer sent mostly known writes. Returns whether to prune its link. If so, no other link is pruned for the time `settles`: one write
-    /// may be late over the first link, and another write over the second.
-    pub(crate) fn try_prune(&mut self, now: Time, settles: Duration, peer: NodeId) -> bool {
+    /// A peer sent mostly known writes. Returns whether to prune its link. If so, no other link is pruned for
+    /// `settle_time`: one write may be late over the first link, and another write over the second.
+    pub(crate) fn try_prune(&mut self, now: Time, settle_time: Duration, peer: NodeId) -> bool {
         let is_link = self.parent == Some(peer) || self.children.contains(&peer);
-        let is_settled = self.wave.is_some() && self.settles_at.is_none() && !self.is_adrift();
+        let is_settled = self.wave.is_some() && self.settles_at.is_none() && !self.is_orphan();
         if is_link || !is_settled || self.keeps_until.is_some_and(|until| now < until) {
             return false;
         }
-        self.keeps_until = Some(now + settles);
+        self.keeps_until = Some(now + settle_time);
         true
     }
 
@@ -270,7 +276,7 @@ impl Tree {
     }
 
     /// Whether the node has no parent and is not the root.
-    pub(crate) fn is_adrift(&self) -> bool {
+    pub(crate) fn is_orphan(&self) -> bool {
         self.parent.is_none() && self.wave.is_some_and(|wave| wave.distance > 0)
     }
 
@@ -350,8 +356,8 @@ mod tests {
             receive(&mut tree, peer, wave(0, 0, distance));
         }
         tree.adopt(NodeId(9), NodeId(3));
-        assert!(!tree.lose_parent(NodeId(2)) && !tree.is_adrift());
-        assert!(tree.lose_parent(NodeId(1)) && tree.is_adrift());
+        assert!(!tree.lose_parent(NodeId(2)) && !tree.is_orphan());
+        assert!(tree.lose_parent(NodeId(1)) && tree.is_orphan());
         assert_eq!(tree.choose_parent(|peer| peer != NodeId(4)), Some(NodeId(1)), "3 is a child");
         tree.forget(NodeId(1));
         assert_eq!(tree.choose_parent(|peer| peer != NodeId(4)), Some(NodeId(2)));
@@ -368,7 +374,7 @@ mod tests {
         );
         tree.begin(at(1000), SETTLES, 1, NodeId(7));
         assert_eq!(tree.wave(), Some(wave(0, 7, 0)));
-        assert!(!tree.is_adrift() && !tree.poll_settled(at(1249)) && tree.poll_settled(at(1250)));
+        assert!(!tree.is_orphan() && !tree.poll_settled(at(1249)) && tree.poll_settled(at(1250)));
         let next = at(1000) + WAVE_INTERVAL;
         assert!(
             !tree.poll_wave_due(at(1250), 100, 0, false)
@@ -397,7 +403,7 @@ mod tests {
         }
         first.adopt(NodeId(1), NodeId(2));
         second.adopt(NodeId(2), NodeId(1));
-        assert!(first.is_adrift() && !second.is_adrift());
+        assert!(first.is_orphan() && !second.is_orphan());
         assert!(!first.needs_wave(at(4999)) && first.needs_wave(at(5000)));
     }
 

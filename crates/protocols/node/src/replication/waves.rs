@@ -140,7 +140,7 @@ impl Replication {
             return;
         }
         self.find_parent(cx);
-        if self.tree.as_ref().is_some_and(|tree| !tree.is_adrift()) {
+        if self.tree.as_ref().is_some_and(|tree| !tree.is_orphan()) {
             self.prune(cx, peer);
         }
     }
@@ -154,7 +154,7 @@ impl Replication {
 
     /// If this node has no parent, it chooses one among its partners.
     fn find_parent(&mut self, cx: &mut Context) {
-        let Some(tree) = self.tree.as_mut().filter(|tree| tree.is_adrift()) else { return };
+        let Some(tree) = self.tree.as_mut().filter(|tree| tree.is_orphan()) else { return };
         if let Some(peer) = tree.choose_parent(|peer| cx.partners.contains(peer) && cx.links.is_up(peer)) {
             self.graft(cx, peer);
             self.push(cx);
@@ -177,8 +177,8 @@ impl Replication {
         }
     }
 
-    /// Makes a link eager. The peer probably has the older ones of the writes that it did not receive over this link. So this node only
-    /// announces them. After a wave that holds for all of them, because the previous tree still carries them.
+    /// Makes a link eager. The peer has probably received the older unsent writes over other links, so this node only
+    /// announces them. After a wave it announces all unsent writes, because the previous tree still carries them.
     fn make_eager(&mut self, cx: &mut Context, peer: NodeId) {
         if cx.links.role(peer) == LinkRole::Lazy && !self.is_lost(cx, peer) {
             let mut end = self.log.end();
@@ -198,8 +198,8 @@ fn shuffled_partners(cx: &mut Context) -> Vec<NodeId> {
     partners
 }
 
-/// The time from a wave until the links outside its tree become lazy. Children answer within one round trip. Writes under way arrive in the
-/// second one.
+/// The time from a wave until the links outside its tree become lazy.
+/// Children answer within one round trip. Writes under way arrive in the second one.
 pub(super) fn settle_time(cx: &Context) -> Duration {
     (2 * cx.round_trip).max(SETTLE_TIME_MIN)
 }

@@ -1,7 +1,7 @@
 use rumormill_protocol::NodeId;
 
-/// A map from members to values. It has few entries most of the time, and sometimes one for each member. The values lie apart from the
-/// keys, so that a search reads only the value that it finds.
+/// A map from members to values. It has few entries most of the time, and sometimes one for each member.
+/// Keys and values are in separate vectors, so that a search reads only the value that it finds.
 #[derive(Debug)]
 pub(crate) struct MemberMap<T> {
     /// The position of each member's value, ascending by member.

@@ -1,6 +1,10 @@
 use rumormill_protocol::NodeId;
 
-/// A map from peers to values, ascending by peer, for few entries. Peers and values lie apart, so that a search reads few cache lines.
+/// The number of entries by which a full map grows. It bounds the unused capacity, which doubling would not.
+const GROWTH_STEP: usize = 4;
+
+/// A map from peers to values, ascending by peer, for few entries.
+/// Peers and values are in separate vectors, so that a search reads few cache lines.
 #[derive(Debug)]
 pub(crate) struct PeerMap<T> {
     peers: Vec<NodeId>,
@@ -29,8 +33,8 @@ impl<T> PeerMap<T> {
             Ok(index) => self.values[index] = value,
             Err(index) => {
                 if self.peers.len() == self.peers.capacity() {
-                    self.peers.reserve_exact(4);
-                    self.values.reserve_exact(4);
+                    self.peers.reserve_exact(GROWTH_STEP);
+                    self.values.reserve_exact(GROWTH_STEP);
                 }
                 self.peers.insert(index, peer);
                 self.values.insert(index, value);

@@ -1,7 +1,7 @@
 //! The wire format, version 1. docs/design/wire.md describes all fields.
 //!
-//! A message consists of one header byte `vvkkkkkc` (version, kind, compressed) and the body. A compressed body consists of its length as a
-//! varint and one zstd frame.
+//! A message consists of one header byte `vvkkkkkc` (version, kind, compressed) and the body.
+//! A compressed body consists of its length as a varint and one zstd frame.
 
 mod entropy;
 #[cfg(test)]
@@ -31,6 +31,8 @@ const VERSION_SHIFT: u32 = 6;
 
 /// Shorter messages are not compressed, because a zstd frame itself takes about 10 bytes.
 const COMPRESS_FROM_BYTES: usize = 64;
+/// The five bits of the message kind, after a shift past the compression flag.
+const KIND_MASK: u8 = 0x1f;
 
 impl Wire for Message {
     fn encode(&self, out: &mut Vec<u8>) -> Sizes {
@@ -60,7 +62,7 @@ impl Wire for Message {
         if header >> VERSION_SHIFT != VERSION {
             return Err(DecodeError::Version(header >> VERSION_SHIFT));
         }
-        let kind = (header >> 1) & 0x1f;
+        let kind = (header >> 1) & KIND_MASK;
         let body = if header & 1 == 0 {
             read::body(kind, reader)?
         } else {

@@ -57,7 +57,7 @@ pub enum Body {
     },
     /// Asks for updates. The answer contains all that the sender lacks, if anything.
     Pull {
-        /// The salt of the check.
+        /// The salt of the checksum.
         salt: u16,
         /// A hash of what the sender holds.
         checksum: StateChecksum,

@@ -39,8 +39,9 @@ pub(crate) fn key_field(entry: &Entry) -> u64 {
     entry.key.len() as u64 | ((deletes | has_context) << KEY_LENGTH_BITS)
 }
 
-/// The numbers that name the writers of a digest, which ascend from `first`. Each range of consecutive writers has twice the number of
-/// writers skipped before it. A range of several writers adds 1 to that, and its length follows.
+/// The numbers that name the writers of a digest, which ascend from `first`.
+/// A range of consecutive writers is encoded as twice the number of writers skipped before it.
+/// A range of several writers adds 1 to that number, and its length follows.
 pub(crate) fn writer_numbers(first: u32, versions: &[(NodeId, u64)]) -> impl Iterator<Item = u64> {
     let mut next = u64::from(first);
     versions.chunk_by(|(previous, _), (writer, _)| previous.0 + 1 == writer.0).flat_map(move |range| {

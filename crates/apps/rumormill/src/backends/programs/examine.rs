@@ -40,7 +40,7 @@ pub(crate) fn examine(program: &str, wanted: Option<u64>, json: bool) -> Result<
     }
 }
 
-fn table(name: &str, rooms: &[Room], least: &Room) -> String {
+fn table(name: &str, rooms: &[Room], tightest: &Room) -> String {
     let mut text = format!(
         "{name} on this machine, measured with a few idle nodes\n\n  {:16}  {:>9}  {:>9}  {:>9}\n",
         "resource", "each node", "there", "enough for"
@@ -50,7 +50,7 @@ fn table(name: &str, rooms: &[Room], least: &Room) -> String {
     }
     text + &format!(
         "\nAbout {} idle nodes fit. The limit comes from: {}. Writes and faults need more.\n",
-        units::count(least.nodes),
-        least.resource
+        units::count(tightest.nodes),
+        tightest.resource
     )
 }

@@ -13,10 +13,10 @@ use crate::{
 };
 
 /// The node that is down for 20 s.
-const LONG_RESTART: u32 = 3;
+const LONG_RESTART_NODE: u32 = 3;
 
 /// The node that is down for 1 s. The others may not notice that it was down.
-const SHORT_RESTART: u32 = 2;
+const SHORT_RESTART_NODE: u32 = 2;
 
 /// Writes and faults of the test.
 const SETTINGS: [&str; 7] = [
@@ -26,7 +26,11 @@ const SETTINGS: [&str; 7] = [
     "phases.measure=3m",
     "phases.cool_down=1m",
     r#"write=[{at = "1s", node = 0}]"#,
-    r#"fault=[{at = "10s", kind = "crash", nodes = [4]}, {at = "60s", kind = "restart", nodes = [3], for = "20s"}, {at = "120s", kind = "restart", nodes = [2], for = "1s"}]"#,
+    concat!(
+        r#"fault=[{at = "10s", kind = "crash", nodes = [4]}, "#,
+        r#"{at = "60s", kind = "restart", nodes = [3], for = "20s"}, "#,
+        r#"{at = "120s", kind = "restart", nodes = [2], for = "1s"}]"#
+    ),
 ];
 
 /// One thing that a library should do.
@@ -102,10 +106,10 @@ fn steps(command: &str, run: &VariantResult, repeated: &VariantResult) -> Vec<Ch
             ),
             CheckStep::new(run.detection.false_deaths == 0, "live nodes are not declared dead"),
             CheckStep::new(
-                is_known_after_restart(run, LONG_RESTART),
+                is_known_after_restart(run, LONG_RESTART_NODE),
                 "all nodes know a node again that was down for 20 s, in its new generation (alive)",
             ),
-            CheckStep::new(is_known_after_restart(run, SHORT_RESTART), "the same after 1 s"),
+            CheckStep::new(is_known_after_restart(run, SHORT_RESTART_NODE), "the same after 1 s"),
         ]);
     }
     steps.push(CheckStep::new(

@@ -11,26 +11,26 @@ name = \"compare\"
 phases = { warm_up = \"1s\", cool_down = \"1m\" }
 workload.writes_per_second = 10.0";
 
-/// The limits of the first phase. Its intervals need several times the convergence of a write.
+/// The range of the length of the first phase. Confidence intervals need several times the convergence time.
 const SECONDS_MIN: f64 = 30.0;
 const SECONDS_MAX: f64 = 100.0;
 
-/// Large clusters get this much time for all nodes together, and at least [`LARGE_SECONDS_MIN`].
+/// Limit for nodes × measured seconds. It shortens the phase of a large cluster, down to [`LARGE_SECONDS_MIN`].
 const NODE_SECONDS_MAX: f64 = 30_000.0;
 const LARGE_SECONDS_MIN: f64 = 10.0;
 
-/// Sets the length of both phases, unless the user has set them. All cells of a sweep have the same length. They have crashes only
-/// if a limit needs them.
+/// Sets the length of both phases, unless the user has set them. All cells of a sweep have the same length.
+/// The cells have crashes only if a limit needs them.
 pub(super) fn fit_phases(builder: &mut ScenarioBuilder, limits: &[Limit]) -> Result<(), Error> {
     let cells = builder.clone().into_matrix()?.cells;
     let first = &cells[0];
-    let is_open = |key| builder.get(key).is_none() && first.values.iter().all(|(other, _)| other != key);
+    let is_unset = |key| builder.get(key).is_none() && first.values.iter().all(|(other, _)| other != key);
     let is_calm = cells.iter().all(|cell| cell.scenario.is_calm() && cell.scenario.epidemic.is_none());
     let has_rounds = is_calm
-        && is_open("phases.crash_rounds")
+        && is_unset("phases.crash_rounds")
         && (first.values.is_empty() || limits.iter().any(|limit| limit.metric().family == Family::Detection));
     // The times of faults, stages and fixed writes were checked against the usual length.
-    if is_calm && ["phases.measure", "stage", "write"].into_iter().all(is_open) {
+    if is_calm && ["phases.measure", "stage", "write"].into_iter().all(is_unset) {
         let seconds = cells.iter().map(|cell| measured_seconds(&cell.scenario)).fold(SECONDS_MAX, f64::min);
         builder.set(&format!("phases.measure={seconds}s"))?;
     }

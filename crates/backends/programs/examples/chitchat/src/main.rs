@@ -2,11 +2,11 @@
 //!
 //! usage: chitchat-node NAME ADDRESS [SEED_ADDRESS]
 //!
-//! A line on TCP port 7001 has a key and a value that the node sets. The node logs each key that it sets or receives (`value`), and each
-//! member that it considers alive or dead (`alive`, `dead`).
+//! A line on TCP port 7001 has a key and a value that the node sets. The node logs each key that it sets
+//! or receives (`value`), and each member that it considers alive or dead (`alive`, `dead`).
 //!
-//! The settings are the defaults of the library. The library has no default for the interval of gossip. 1 s is the value in its tests, and
-//! also that of Quickwit.
+//! The settings are the defaults of the library. The library has no default for the interval of gossip.
+//! 1 s is the value in its tests, and also that of Quickwit.
 
 use std::{
     collections::BTreeSet,

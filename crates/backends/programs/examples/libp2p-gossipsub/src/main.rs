@@ -4,10 +4,12 @@
 //!
 //! With `--quic`, connections use QUIC instead of TCP.
 //!
-//! The node keeps connections to these peers, and subscribes to one topic. A line on TCP port 7001 is a message, and its first word is the
-//! name of the message. The node logs each message (`value`), and each copy that it receives (`copy`).
+//! The node keeps connections to these peers, and subscribes to one topic.
+//! A line on TCP port 7001 is a message, and its first word is the name of the message.
+//! The node logs each message (`value`), and each copy that it receives (`copy`).
 //!
-//! The settings of gossipsub are the defaults of the library, with two exceptions. Messages have up to 10 MiB, and no author, as in Ethereum.
+//! The settings of gossipsub are the defaults of the library, with two exceptions.
+//! Messages have up to 10 MiB, and no author, as in Ethereum.
 
 use std::{env, error::Error, io, net::Ipv4Addr, time::Duration};
 
@@ -96,7 +98,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
                 for &peer in &peers {
                     let id = key(peer).public().to_peer_id();
                     if !swarm.is_connected(&id) {
-                        // With a new port. From the port on which a node listens, two nodes that dial each other at the same time would fail.
+                        // Dial from a new port. From their listening ports, two nodes that dial each other
+                        // at the same time would fail.
                         let dial = DialOpts::peer_id(id).addresses(vec![address(peer)]).allocate_new_port();
                         // This fails if the node already dials the peer.
                         let _ = swarm.dial(dial.build());

@@ -14,13 +14,16 @@ fn stormed() -> Recorder {
 fn a_join_storm_heals_when_old_and_new_nodes_know_each_other() {
     let mut recorder = stormed();
     assert!(!recorder.settled());
-    feed(&mut recorder, &[knows(2_100, 2, 0), knows(2_200, 2, 1), knows(2_300, 3, 0), knows(2_400, 3, 1)]);
-    feed(&mut recorder, &[knows(2_500, 0, 2), knows(2_600, 0, 3), knows(2_700, 1, 3)]);
+    feed(
+        &mut recorder,
+        &[sees_alive(2_100, 2, 0), sees_alive(2_200, 2, 1), sees_alive(2_300, 3, 0), sees_alive(2_400, 3, 1)],
+    );
+    feed(&mut recorder, &[sees_alive(2_500, 0, 2), sees_alive(2_600, 0, 3), sees_alive(2_700, 1, 3)]);
     assert_eq!(result(&recorder).faults[0].healed_us, None);
-    fetch(&mut recorder, 2_800, 2, 2);
-    fetch(&mut recorder, 2_900, 3, 2);
+    apply_initial_writes(&mut recorder, 2_800, 2, 2);
+    apply_initial_writes(&mut recorder, 2_900, 3, 2);
     // New nodes need not know each other.
-    feed(&mut recorder, &[knows(3_000, 1, 2)]);
+    feed(&mut recorder, &[sees_alive(3_000, 1, 2)]);
     assert!(recorder.settled());
     let report = &result(&recorder).faults[0];
     assert_eq!((report.kind.name(), report.nodes, report.at_us), ("join_storm", 2, 1_000_000));
@@ -36,7 +39,7 @@ fn a_join_storm_heals_when_old_and_new_nodes_know_each_other() {
         &mut recorder,
         &[(4_000, 1, Event::Suspected(NodeId(2))), (4_500, 3, Event::DeclaredDead(NodeId(0)))],
     );
-    let detection = detected(&recorder);
+    let detection = detection_of(&recorder);
     assert_eq!((detection.false_suspicions, detection.false_deaths), (1, 1));
     // A join storm is no harmful fault, so members and observers count as healthy.
     assert_eq!((detection.false_deaths_of_healthy, detection.false_deaths_of_healthy_at_healthy), (1, 1));
@@ -45,10 +48,10 @@ fn a_join_storm_heals_when_old_and_new_nodes_know_each_other() {
 #[test]
 fn a_leave_must_become_known_and_crashed_nodes_are_not_awaited() {
     let mut recorder = stormed();
-    feed(&mut recorder, &[knows(2_100, 2, 0), knows(2_200, 0, 2), knows(2_300, 0, 3)]);
+    feed(&mut recorder, &[sees_alive(2_100, 2, 0), sees_alive(2_200, 0, 2), sees_alive(2_300, 0, 3)]);
     recorder.left(NodeId(1), ms(3_000));
     assert!(!recorder.settled());
-    fetch(&mut recorder, 3_000, 2, 2);
+    apply_initial_writes(&mut recorder, 3_000, 2, 2);
     // Node 2 and all remaining nodes knew each other when node 1 left.
     feed(&mut recorder, &[(3_400, 0, Event::Left(NodeId(1))), (3_500, 2, Event::DeclaredDead(NodeId(1)))]);
     assert!(!recorder.settled(), "the other knows nobody yet");
@@ -61,14 +64,14 @@ fn a_leave_must_become_known_and_crashed_nodes_are_not_awaited() {
     assert!(near(churn.known_us.max, 1_000_000) && near(churn.knows_us.max, 1_000_000));
     assert!(near(churn.missed_us.min, 400_000) && near(churn.missed_us.max, 600_000));
     assert_eq!(recorder.truth.generations.seconds(&(ms(1_000)..END)), [10.0, 2.0, 9.0, 2.0]);
-    let detection = detected(&recorder);
+    let detection = detection_of(&recorder);
     assert_eq!((detection.failures, detection.false_deaths), (0, 0));
 }
 
 #[test]
 fn a_leave_is_not_awaited_at_nodes_that_never_knew_the_member() {
     let mut recorder = stormed();
-    feed(&mut recorder, &[knows(2_100, 0, 2)]);
+    feed(&mut recorder, &[sees_alive(2_100, 0, 2)]);
     recorder.left(NodeId(2), ms(2_200));
     feed(&mut recorder, &[(2_500, 0, Event::Left(NodeId(2)))]);
     let missed = result(&recorder).churn.missed_us;
@@ -85,22 +88,22 @@ fn a_new_node_must_get_all_writes_and_its_initial_ones_do_not_count() {
             (1_900, 0, wrote(1, dot(0, 1))),
             (2_000, 2, wrote(INITIAL_WRITE, Dot { writer: NodeId(2), counter: 1 })),
             (2_000, 1, Event::Applied(dot(0, 1))),
-            knows(2_100, 2, 0),
-            knows(2_100, 2, 1),
-            knows(2_100, 3, 0),
-            knows(2_100, 3, 1),
-            knows(2_200, 0, 2),
-            knows(2_200, 0, 3),
-            knows(2_200, 1, 2),
-            knows(2_200, 1, 3),
+            sees_alive(2_100, 2, 0),
+            sees_alive(2_100, 2, 1),
+            sees_alive(2_100, 3, 0),
+            sees_alive(2_100, 3, 1),
+            sees_alive(2_200, 0, 2),
+            sees_alive(2_200, 0, 3),
+            sees_alive(2_200, 1, 2),
+            sees_alive(2_200, 1, 3),
             (2_300, 2, Event::Applied(dot(0, 1))),
         ],
     );
-    [2, 3].into_iter().for_each(|node| fetch(&mut recorder, 2_300, node, 2));
+    [2, 3].into_iter().for_each(|node| apply_initial_writes(&mut recorder, 2_300, node, 2));
     assert!(!recorder.settled(), "one of them lacks a write");
     feed(&mut recorder, &[(2_900, 3, Event::Applied(dot(0, 1)))]);
     assert!(recorder.settled());
-    let convergence = converged(&recorder);
+    let convergence = convergence_of(&recorder);
     assert_eq!((convergence.writes, convergence.awaited_pairs, convergence.pairs_us.count), (1, 1, 1));
     assert!(near(convergence.pairs_us.max, 100_000));
 }
@@ -108,7 +111,7 @@ fn a_new_node_must_get_all_writes_and_its_initial_ones_do_not_count() {
 #[test]
 fn writes_that_a_new_node_never_gets_count_from_its_join() {
     let mut recorder = stormed();
-    assert_eq!(converged(&recorder).missed_by_new_nodes, Some(0));
+    assert_eq!(convergence_of(&recorder).missed_by_new_nodes, Some(0));
     for (number, at) in [(1, 1_900), (2, 3_000), (3, 4_000)] {
         recorder.intend(NodeId(0), ms(at), &"k0".into(), Some(128));
         feed(&mut recorder, &[(at, 0, wrote(number, dot(0, number)))]);
@@ -116,8 +119,8 @@ fn writes_that_a_new_node_never_gets_count_from_its_join() {
         feed(&mut recorder, &[(at, 1, Event::Received(dot(0, number)))]);
     }
     feed(&mut recorder, &[(4_100, 2, Event::Received(dot(0, 3)))]);
-    let convergence = converged(&recorder);
+    let convergence = convergence_of(&recorder);
     // The first write came before the joins. Node 2 missed one of the others, and node 3 both.
     assert_eq!((convergence.unconverged_writes, convergence.missed_by_new_nodes), (0, Some(3)));
-    assert_eq!(converged(&super::recorder(&[])).missed_by_new_nodes, None);
+    assert_eq!(convergence_of(&super::recorder(&[])).missed_by_new_nodes, None);
 }

@@ -9,7 +9,7 @@ fn a_crash_is_detected_by_one_node_and_then_by_all() {
     assert!(!recorder.settled());
     feed(&mut recorder, &[(8_000, 0, Event::DeclaredDead(NodeId(2)))]);
     assert!(recorder.settled());
-    let detection = detected(&recorder);
+    let detection = detection_of(&recorder);
     assert_eq!((detection.failures, detection.pairs_us.count), (1, 2));
     assert!(near(detection.first_suspect_us.max, 1_000_000));
     assert!(near(detection.first_dead_us.max, 2_000_000));
@@ -28,7 +28,7 @@ fn a_dead_node_is_missed_unless_all_nodes_consider_it_dead_or_have_forgotten_it(
         feed(&mut recorder, &[(6_000, 0, Event::DeclaredDead(NodeId(2)))]);
         feed(&mut recorder, &[(6_000, 1, Event::DeclaredDead(NodeId(2)))]);
         inspect(&mut recorder, 0, [Status::Alive, Status::Alive, at_end], 0);
-        let detection = detected(&recorder);
+        let detection = detection_of(&recorder);
         (detection.undetected, detection.all_dead_us.at_least.map_or(0, |all| all.missing))
     };
     for (at_end, expected) in [
@@ -54,7 +54,7 @@ fn a_refuted_suspicion_and_a_false_death_count_separately() {
         (5_000, 0, Event::Alive(NodeId(1))),
     ]);
     inspect(&mut recorder, 2, [Status::Alive, Status::Dead, Status::Alive], 0);
-    let detection = detected(&recorder);
+    let detection = detection_of(&recorder);
     assert_eq!((detection.failures, detection.undetected), (0, 0));
     assert_eq!((detection.false_suspicions, detection.false_deaths), (2, 1));
     assert_eq!(detection.false_deaths_of_healthy, 2, "each observer counts");
@@ -71,7 +71,7 @@ fn a_false_death_after_the_measured_phase_counts_too() {
         feed(&mut recorder, &late);
         let held = if until.is_some() { Status::Alive } else { Status::Dead };
         inspect(&mut recorder, 0, [Status::Alive, held, Status::Alive], 0);
-        let detection = detected(&recorder);
+        let detection = detection_of(&recorder);
         // The sentence, the table and `explain` have the same cases.
         let anomalies = result(&recorder)
             .anomalies
@@ -110,7 +110,7 @@ fn a_leave_is_no_failure_and_causes_no_false_alarm() {
     inspect(&mut recorder, 1, [Status::Alive, Status::Alive, Status::Dead], 0);
     // The view of the node that left does not count.
     inspect(&mut recorder, 2, [Status::Dead; 3], 0);
-    let detection = detected(&recorder);
+    let detection = detection_of(&recorder);
     assert_eq!((detection.failures, detection.undetected), (0, 0));
     assert_eq!((detection.false_suspicions, detection.false_deaths), (1, 0));
     let membership = result(&recorder).membership;
@@ -137,7 +137,7 @@ fn a_false_alarm_that_began_before_the_measured_phase_counts_if_it_exists_in_it(
         if let Some(at) = until.filter(|&at| at >= 1_000) {
             feed(&mut recorder, &end(at));
         }
-        let detection = detected(&recorder);
+        let detection = detection_of(&recorder);
         assert_eq!(detection.false_deaths_of_healthy, detection.false_deaths);
         [detection.false_suspicions, detection.false_deaths]
     };
@@ -148,9 +148,9 @@ fn a_false_alarm_that_began_before_the_measured_phase_counts_if_it_exists_in_it(
 fn a_false_death_says_whether_several_nodes_believed_it() {
     let dead = |at, observer| (at, observer, Event::DeclaredDead(NodeId(1)));
     let detection =
-        detected(&recorder(&[dead(2_000, 0), (3_000, 0, Event::Alive(NodeId(1))), dead(4_000, 2)]));
+        detection_of(&recorder(&[dead(2_000, 0), (3_000, 0, Event::Alive(NodeId(1))), dead(4_000, 2)]));
     assert_eq!((detection.false_deaths, detection.false_deaths_by_several), (1, 0), "not at the same time");
-    let detection = detected(&recorder(&[dead(2_000, 0), dead(3_000, 2)]));
+    let detection = detection_of(&recorder(&[dead(2_000, 0), dead(3_000, 2)]));
     assert_eq!((detection.false_deaths, detection.false_deaths_by_several), (1, 1));
 }
 
@@ -160,7 +160,7 @@ fn half_of_the_nodes_know_of_a_failure_before_all_do() {
     recorder.begin(0, ms(2_000));
     let dead = Event::DeclaredDead(NodeId(2));
     feed(&mut recorder, &[(3_000, 1, dead), (5_000, 0, dead)]);
-    let detection = detected(&recorder);
+    let detection = detection_of(&recorder);
     let times =
         [detection.half_dead_us, detection.most_dead_us, detection.all_dead_us].map(|times| times.p50);
     assert!(near(times[0], 1_000_000) && near(times[1], 3_000_000) && near(times[2], 3_000_000), "{times:?}");

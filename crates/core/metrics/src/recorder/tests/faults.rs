@@ -84,7 +84,7 @@ fn false_deaths_of_healthy_members_exclude_nodes_hit_by_a_fault() {
         &mut recorder,
         &[dead(2_000, 0, 2), dead(3_000, 2, 0), alive(3_500, 2, 0), dead(4_000, 2, 0), dead(5_000, 1, 0)],
     );
-    let detection = detected(&recorder);
+    let detection = detection_of(&recorder);
     // All declarations count, but the one by the blocked node is not at a healthy observer.
     let counted = [detection.false_deaths_of_healthy, detection.false_deaths_of_healthy_at_healthy];
     assert_eq!(counted, [3, 1]);
@@ -101,7 +101,7 @@ fn a_fault_between_two_groups_hits_their_nodes_only_in_the_view_of_the_other_gro
             (4_000, observer, Event::Alive(NodeId(member))),
         ];
         feed(&mut recorder, &events);
-        let detection = detected(&recorder);
+        let detection = detection_of(&recorder);
         [
             detection.false_deaths,
             detection.false_deaths_of_healthy,
@@ -159,7 +159,7 @@ fn a_death_after_a_cut_is_one_in_reach_and_delays_the_recovery() {
         ],
     );
     assert_eq!(
-        detected(&recorder).deaths_in_reach.map(|deaths| deaths.nodes),
+        detection_of(&recorder).deaths_in_reach.map(|deaths| deaths.nodes),
         Some(0),
         "the cut explains these"
     );
@@ -188,7 +188,7 @@ fn a_death_after_a_cut_is_one_in_reach_and_delays_the_recovery() {
         shortest_us: 1_000_000,
         longest_us: 1_000_000,
     };
-    assert_eq!(detected(&recorder).deaths_in_reach, Some(expected));
+    assert_eq!(detection_of(&recorder).deaths_in_reach, Some(expected));
     assert_eq!(result(&recorder).faults[0].no_false_death_us, Some(4_000_000));
 }
 
@@ -208,7 +208,7 @@ fn nodes_that_others_still_consider_dead_at_the_end_count_as_false_deaths() {
         }
         inspect(&mut recorder, 0, [Status::Alive, status, Status::Alive], 0);
         inspect(&mut recorder, 1, [status, Status::Alive, Status::Alive], 0);
-        let detection = detected(&recorder);
+        let detection = detection_of(&recorder);
         (detection.false_deaths, detection.deaths_in_reach.map(|deaths| deaths.lasting))
     };
     assert_eq!([true, false].map(deaths), [(0, Some(0)), (2, Some(2))]);

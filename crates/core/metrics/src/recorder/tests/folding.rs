@@ -3,8 +3,8 @@ use rumormill_protocol::generator;
 
 use super::*;
 
-/// Nodes 0 and 1 write for 10 s. Writes need up to 2 s, and some are overwritten on their way. Node 2 is paused for a second, and node 3
-/// crashes. With `folds`, the recorder folds after each event.
+/// Nodes 0 and 1 write for 10 s. Writes need up to 2 s, and some are overwritten on their way.
+/// Node 2 is paused for a second, and node 3 crashes. With `folds`, the recorder folds after each event.
 fn random_run(seed: u64, is_ordered: bool, folds: bool) -> Recorder {
     let mut random = generator(seed);
     let mut recorder = cluster(4, 0, vec![planned(FaultKind::Pause, &[2]), planned(FaultKind::Crash, &[3])]);
@@ -77,7 +77,7 @@ fn a_long_run_has_few_open_writes_even_if_nodes_miss_some() {
         }
         assert!(recorder.truth.writes.count_open() < 2_500);
     }
-    let convergence = converged(&recorder);
+    let convergence = convergence_of(&recorder);
     assert_eq!((convergence.writes, convergence.unconverged_writes), (20_000, 10_000));
     assert_eq!((convergence.awaited_pairs, convergence.pairs_us.count), (40_000, 30_000));
 }

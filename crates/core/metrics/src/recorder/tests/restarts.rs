@@ -1,4 +1,5 @@
 use super::*;
+use crate::time::{micros, micros_between};
 
 #[test]
 fn late_news_of_an_earlier_life_is_no_false_alarm() {
@@ -8,22 +9,27 @@ fn late_news_of_an_earlier_life_is_no_false_alarm() {
     recorder.end(0, ms(5_000));
     feed(&mut recorder, &[(5_100, 0, Event::Alive(NodeId(2))), (5_500, 1, Event::Suspected(NodeId(2)))]);
     feed(&mut recorder, &[(6_000, 1, Event::DeclaredDead(NodeId(2))), (6_500, 2, Event::Alive(NodeId(0)))]);
-    fetch(&mut recorder, 6_500, 2, 3);
+    apply_initial_writes(&mut recorder, 6_500, 2, 3);
     assert!(!recorder.settled());
     assert_eq!(result(&recorder).faults[0].healed_us, None);
     feed(&mut recorder, &[(7_000, 1, Event::Alive(NodeId(2)))]);
     assert!(recorder.settled());
     assert_eq!(result(&recorder).faults[0].healed_us, Some(2_000_000));
-    assert_eq!(result(&recorder).faults[0].until_us, Some(4_000_000));
-    let before = detected(&recorder);
+    assert_eq!(
+        result(&recorder).faults[0].until_us,
+        Some(micros_between(recorder.truth.measured.start, ms(5_000)))
+    );
+    let before = detection_of(&recorder);
     assert_eq!((before.failures, before.false_suspicions, before.false_deaths), (0, 0, 0));
+
     // From now on the observer knows the new life, so its suspicion is false.
     feed(&mut recorder, &[(8_000, 1, Event::Suspected(NodeId(2))), (8_100, 2, Event::Suspected(NodeId(1)))]);
-    assert_eq!(detected(&recorder).false_suspicions, 2);
+    assert_eq!(detection_of(&recorder).false_suspicions, 2);
     assert_eq!(recorder.truth.generations.seconds(&(ms(1_000)..END)), [10.0, 10.0, 9.0]);
-    inspect_lives(&mut recorder, 0, [Status::Alive; 3], [0, 0, 1], 0);
-    inspect_lives(&mut recorder, 1, [Status::Alive, Status::Alive, Status::Suspect], [0, 0, 0], 0);
-    inspect_lives(&mut recorder, 2, [Status::Unknown, Status::Dead, Status::Alive], [0, 0, 1], 0);
+
+    inspect_generations(&mut recorder, 0, [Status::Alive; 3], [0, 0, 1], 0);
+    inspect_generations(&mut recorder, 1, [Status::Alive, Status::Alive, Status::Suspect], [0, 0, 0], 0);
+    inspect_generations(&mut recorder, 2, [Status::Unknown, Status::Dead, Status::Alive], [0, 0, 1], 0);
     let membership = result(&recorder).membership;
     assert_eq!((membership.alive_pairs, membership.suspect_pairs), (6, 1));
     assert_eq!(
@@ -42,9 +48,9 @@ fn a_partition_heals_only_when_all_know_a_node_that_restarted_in_it() {
     recorder.begin(1, ms(3_000));
     recorder.end(1, ms(4_000));
     recorder.end(0, ms(7_000));
-    feed(&mut recorder, &[knows(7_500, 0, 2)]);
+    feed(&mut recorder, &[sees_alive(7_500, 0, 2)]);
     assert_eq!(result(&recorder).faults[0].healed_us, None, "node 1 still holds it dead");
-    feed(&mut recorder, &[knows(7_900, 1, 2)]);
+    feed(&mut recorder, &[sees_alive(7_900, 1, 2)]);
     let healed: Vec<_> = result(&recorder).faults.iter().map(|report| report.healed_us).collect();
     assert_eq!(healed, [Some(900_000), Some(3_900_000)]);
 }
@@ -58,7 +64,7 @@ fn a_restarted_node_must_be_known_to_others_that_restarted_before() {
         recorder.begin(fault, ms(at));
         recorder.end(fault, ms(at + 1_000));
         let others = (0..3).filter(|&other| other != fault as u32);
-        others.for_each(|other| feed(&mut recorder, &[knows(at + 1_500, other, fault as u32)]));
+        others.for_each(|other| feed(&mut recorder, &[sees_alive(at + 1_500, other, fault as u32)]));
     }
     let healed: Vec<_> = result(&recorder).faults.iter().map(|report| report.healed_us).collect();
     assert_eq!(healed, [Some(500_000); 3]);
@@ -71,13 +77,14 @@ fn a_restarted_node_has_all_data_when_the_last_older_write_arrives() {
     recorder.intend(NodeId(0), ms(2_000), &"k0".into(), Some(128));
     feed(&mut recorder, &[(2_000, 0, wrote(1, dot(0, 1)))]);
     feed(&mut recorder, &[1, 2].map(|node| (2_100, node, Event::Applied(dot(0, 1)))));
+
     recorder.begin(0, ms(4_000));
     recorder.end(0, ms(5_000));
-    feed(&mut recorder, &[knows(5_010, 2, 0), knows(5_010, 2, 1)]);
-    fetch(&mut recorder, 7_000, 2, 3);
+    feed(&mut recorder, &[sees_alive(5_010, 2, 0), sees_alive(5_010, 2, 1)]);
+    apply_initial_writes(&mut recorder, 7_000, 2, 3);
     assert!(!recorder.settled());
     let bound = result(&recorder).churn.data_us.at_least.expect("it lacks a write");
-    assert!(bound.missing == 1 && near(bound.p50, 6_000_000), "{bound:?}");
+    assert!(bound.missing == 1 && near(bound.p50, micros(END - ms(5_000))), "{bound:?}");
     feed(&mut recorder, &[(9_000, 2, Event::Applied(dot(0, 1)))]);
     let data = result(&recorder).churn.data_us;
     assert!(data.count == 1 && near(data.max, 4_000_000), "{data:?}");
@@ -96,17 +103,18 @@ fn a_restarted_node_must_get_earlier_writes_again() {
         ],
     );
     assert!(recorder.settled());
+
     recorder.begin(0, ms(4_000));
     recorder.end(0, ms(5_000));
     feed(&mut recorder, &[(5_500, 0, Event::Alive(NodeId(2))), (5_500, 1, Event::Alive(NodeId(2)))]);
-    fetch(&mut recorder, 5_500, 2, 3);
+    apply_initial_writes(&mut recorder, 5_500, 2, 3);
     assert!(!recorder.settled(), "its new life does not have the write");
     feed(&mut recorder, &[(6_000, 2, Event::Applied(dot(0, 1)))]);
     assert!(recorder.settled());
-    let convergence = converged(&recorder);
+    let convergence = convergence_of(&recorder);
     assert!(convergence.pairs_us.count == 2 && near(convergence.t100_us.max, 900_000));
-    inspect_lives(&mut recorder, 2, [Status::Alive; 3], [0, 0, 1], 0);
-    assert_eq!(converged(&recorder).unconverged_writes, 1);
+    inspect_generations(&mut recorder, 2, [Status::Alive; 3], [0, 0, 1], 0);
+    assert_eq!(convergence_of(&recorder).unconverged_writes, 1);
 }
 
 /// Node 2 restarts at 4 s. It lacks a write from 2 s, which all other nodes had, and gets it at 6 s.
@@ -124,6 +132,7 @@ fn a_restarted_node_counts_after_it_has_caught_up() {
             (2_100, 2, Event::Applied(dot(0, 1))),
         ],
     );
+
     recorder.begin(0, ms(4_000));
     recorder.end(0, ms(5_000));
     feed(
@@ -145,14 +154,16 @@ fn a_restarted_node_counts_after_it_has_caught_up() {
             (8_100, 1, Event::Applied(dot(0, 4))),
         ],
     );
-    let convergence = converged(&recorder);
+    let convergence = convergence_of(&recorder);
     // Node 1 has four writes. Node 2 has one in its first life, and one of two in its second life.
     assert_eq!((convergence.awaited_pairs, convergence.pairs_us.count), (7, 6));
     assert!(near(convergence.pairs_us.max, 2_000_000), "{convergence:?}");
-    assert!(near(convergence.pairs_us.including_missing().max, 3_000_000), "{convergence:?}");
+    assert!(near(convergence.pairs_us.including_missing().max, micros(END - ms(8_000))), "{convergence:?}");
+
     let stale = result(&recorder).staleness.expect("there were writes");
     // Each node reads from two writers. Node 0 and 1 count for 10 s each, node 2 for 3 s and then from 6 s
     // on.
+    // Node 1 lacks four writes for 0.1 s each. Node 2 lacks the first for 0.1 s, and is stale from 7 s to the end.
     let stale_seconds = 4.0 * 0.1 + 0.1 + 4.0;
     assert!((stale.share - stale_seconds / (2.0 * (10.0 + 10.0 + 3.0 + 5.0))).abs() < 1e-12, "{stale:?}");
 }
@@ -167,10 +178,10 @@ fn a_restarted_node_is_missing_until_all_that_declared_it_dead_know_it_again() {
     recorder.begin(0, ms(2_000));
     feed(&mut recorder, &[dead(3_000, 0), dead(3_400, 1)]);
     recorder.end(0, ms(7_000));
-    feed(&mut recorder, &[knows(7_100, 1, 2)]);
+    feed(&mut recorder, &[sees_alive(7_100, 1, 2)]);
     let bound = result(&recorder).churn.restart_missing_us.at_least.expect("node 0 still misses it");
-    assert!(bound.missing == 1 && near(bound.max, 8_000_000), "{bound:?}");
-    feed(&mut recorder, &[knows(7_500, 0, 2)]);
+    assert!(bound.missing == 1 && near(bound.max, micros(END - ms(3_000))), "{bound:?}");
+    feed(&mut recorder, &[sees_alive(7_500, 0, 2)]);
     let churn = result(&recorder).churn;
     assert_eq!((churn.restarts, churn.restarts_declared_dead), (1, 1));
     assert!(near(churn.restart_dead_us.max, 1_000_000), "{churn:?}");
@@ -185,7 +196,7 @@ fn a_node_that_leaves_for_a_while_is_missing_but_not_declared_dead() {
     recorder.begin(0, ms(2_000));
     feed(&mut recorder, &[0, 1].map(|observer| (2_000, observer, Event::Left(NodeId(2)))));
     recorder.end(0, ms(7_000));
-    feed(&mut recorder, &[0, 1].map(|observer| knows(7_000, observer, 2)));
+    feed(&mut recorder, &[0, 1].map(|observer| sees_alive(7_000, observer, 2)));
     let churn = result(&recorder).churn;
     assert_eq!((churn.left, churn.restarts, churn.restarts_declared_dead), (0, 1, 0));
     assert_eq!((churn.restart_dead_us.count, churn.restart_dead_us.at_least), (0, None));
@@ -198,16 +209,17 @@ fn each_stop_that_others_notice_is_an_absence() {
     let mut recorder = faulty(&[(FaultKind::Restart, 2), (FaultKind::Restart, 2)]);
     recorder.begin(0, ms(2_000));
     recorder.end(0, ms(3_000));
-    feed(&mut recorder, &[0, 1].map(|observer| knows(3_100, observer, 2)));
+    feed(&mut recorder, &[0, 1].map(|observer| sees_alive(3_100, observer, 2)));
     let unnoticed = result(&recorder).churn;
     assert_eq!((unnoticed.restarts, unnoticed.restarts_declared_dead), (1, 0));
     assert_eq!(
         [unnoticed.restart_dead_us, unnoticed.restart_missing_us].map(|times| times.including_missing().max),
         [0; 2]
     );
+
     recorder.begin(1, ms(5_000));
     recorder.end(1, ms(6_000));
-    feed(&mut recorder, &[knows(6_100, 0, 2), dead(6_500, 1), knows(6_700, 1, 2)]);
+    feed(&mut recorder, &[sees_alive(6_100, 0, 2), dead(6_500, 1), sees_alive(6_700, 1, 2)]);
     let churn = result(&recorder).churn;
     assert_eq!((churn.restarts, churn.restarts_declared_dead), (2, 1));
     assert!(near(churn.restart_dead_us.max, 1_500_000), "{churn:?}");
@@ -221,9 +233,10 @@ fn a_node_that_stops_again_while_it_is_missing_has_one_long_absence() {
     recorder.begin(0, ms(2_000));
     feed(&mut recorder, &[dead(3_000, 0)]);
     recorder.end(0, ms(4_000));
+
     recorder.begin(1, ms(5_000));
     recorder.end(1, ms(6_000));
-    feed(&mut recorder, &[knows(7_000, 0, 2)]);
+    feed(&mut recorder, &[sees_alive(7_000, 0, 2)]);
     let churn = result(&recorder).churn;
     assert_eq!((churn.restarts, churn.restarts_declared_dead), (2, 1));
     assert!(near(churn.restart_missing_us.max, 4_000_000), "{churn:?}");
@@ -234,10 +247,10 @@ fn a_run_that_ends_before_the_restart_gives_lower_bounds() {
     let mut recorder = faulty(&[(FaultKind::Restart, 2)]);
     recorder.begin(0, ms(2_000));
     let bound = result(&recorder).churn.restart_dead_us.at_least.expect("nobody has noticed the stop");
-    assert!(near(bound.max, 9_000_000), "{bound:?}");
+    assert!(near(bound.max, micros(END - ms(2_000))), "{bound:?}");
     feed(&mut recorder, &[dead(4_000, 0)]);
     let churn = result(&recorder).churn;
     assert_eq!((churn.restarts_declared_dead, churn.restart_dead_us.at_least), (1, None));
     let bound = churn.restart_missing_us.at_least.expect("it is still down");
-    assert!(near(bound.max, 7_000_000), "{bound:?}");
+    assert!(near(bound.max, micros(END - ms(4_000))), "{bound:?}");
 }

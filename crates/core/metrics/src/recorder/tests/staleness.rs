@@ -50,5 +50,5 @@ fn a_read_is_stale_while_a_write_of_the_warm_up_is_missing() {
     let stale = result(&recorder).staleness.expect("there were writes");
     // Node 2 lacked the write for 2 s. There are 6 pairs of a reader and a writer, for 10 s.
     assert!((stale.share - 2.0 / 60.0).abs() < 1e-12, "{stale:?}");
-    assert_eq!(converged(&recorder).writes, 1);
+    assert_eq!(convergence_of(&recorder).writes, 1);
 }

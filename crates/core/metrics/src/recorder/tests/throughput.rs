@@ -5,9 +5,9 @@ fn throughput(recorder: &Recorder) -> Throughput {
     result(recorder).throughput.expect("there are writes")
 }
 
-/// Node 0 writes every 10 ms from the start until the end of the measured phase. `arrival` maps the time of a write to the time at which both
-/// other nodes apply it, in ms.
-fn steady_load(arrival: impl Fn(u64) -> u64) -> Recorder {
+/// Node 0 writes every 10 ms from the start until the end of the measured phase.
+/// `arrival` maps the time of a write to the time at which both other nodes apply it, in ms.
+fn steady_workload(arrival: impl Fn(u64) -> u64) -> Recorder {
     let mut recorder = recorder(&[]);
     for at in (0..11_000).step_by(10) {
         let number = recorder.intend(NodeId(0), ms(at), &format!("k{at}").into(), Some(128));
@@ -21,7 +21,7 @@ fn steady_load(arrival: impl Fn(u64) -> u64) -> Recorder {
 
 #[test]
 fn a_steady_cluster_delivers_the_offered_rate() {
-    let found = throughput(&steady_load(|at| at + 5));
+    let found = throughput(&steady_workload(|at| at + 5));
     let expected = Throughput {
         offered_per_second: 100.0,
         delivered_per_second: 100.0,
@@ -38,7 +38,7 @@ fn a_steady_cluster_delivers_the_offered_rate() {
 fn an_overloaded_cluster_delivers_its_capacity() {
     // With 20 times the capacity, only writes of the warm-up arrive.
     for factor in [2, 20] {
-        let found = throughput(&steady_load(|at| at * factor));
+        let found = throughput(&steady_workload(|at| at * factor));
         assert_eq!(found.delivered_per_second, 100.0 / factor as f64);
         assert!(
             found.backlog_grows && (found.backlog_growth - (factor - 1) as f64).abs() < 1e-6,
@@ -50,13 +50,14 @@ fn an_overloaded_cluster_delivers_its_capacity() {
 
 #[test]
 fn writes_that_never_arrive_are_a_growing_backlog() {
-    let found = throughput(&steady_load(|at| if at % 50 == 0 && at < 2_000 { at + 5 } else { 1_000_000 }));
+    let found =
+        throughput(&steady_workload(|at| if at % 50 == 0 && at < 2_000 { at + 5 } else { 1_000_000 }));
     assert!(found.backlog_grows, "{found:?}");
 }
 
 #[test]
 fn a_latency_of_seconds_is_no_backlog() {
-    let found = throughput(&steady_load(|at| at + 6_000));
+    let found = throughput(&steady_workload(|at| at + 6_000));
     assert!(!found.backlog_grows && found.arrived_share == 0.4, "{found:?}");
 }
 
@@ -100,7 +101,7 @@ fn dropped_writes_count_after_the_warm_up() {
 
 #[test]
 fn recent_writes_are_taken_once() {
-    let mut recorder = steady_load(|at| at + 2);
+    let mut recorder = steady_workload(|at| at + 2);
     let time = Some(2_000);
     let expected = Recent {
         offered: 1_100,
@@ -114,7 +115,7 @@ fn recent_writes_are_taken_once() {
 
 #[test]
 fn a_continued_recorder_ignores_the_writes_of_the_earlier_run() {
-    let earlier = steady_load(|at| at + 5).continued_state(END).earlier_runs;
+    let earlier = steady_workload(|at| at + 5).continued_state(END).earlier_runs;
     let mut recorder = recorder(&[]);
     recorder.continue_after(&earlier);
     let number = recorder.intend(NodeId(0), ms(2_000), &"k0".into(), Some(128));

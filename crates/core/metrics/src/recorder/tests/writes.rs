@@ -24,7 +24,7 @@ fn write_latency_counts_from_the_scheduled_time_at_each_other_node() {
     assert_eq!(recorder.writers(), [NodeId(0)]);
     inspect(&mut recorder, 1, [Status::Alive; 3], 3);
     inspect(&mut recorder, 2, [Status::Alive; 3], 2);
-    let convergence = converged(&recorder);
+    let convergence = convergence_of(&recorder);
     assert_eq!((convergence.writes, convergence.unconverged_writes), (2, 1));
     assert!(convergence.pairs_us.count == 3 && near(convergence.pairs_us.min, 100_000));
     assert_eq!((convergence.t50_us.count, convergence.t90_us.count, convergence.t100_us.count), (2, 1, 1));
@@ -57,7 +57,7 @@ fn an_overwritten_write_arrives_with_its_successor() {
         ],
     );
     assert!(recorder.settled());
-    let convergence = converged(&recorder);
+    let convergence = convergence_of(&recorder);
     assert_eq!((convergence.pairs_us.count, convergence.t100_us.count), (4, 2));
     assert!(near(convergence.pairs_us.min, 50_000));
     assert!(near(convergence.t100_us.min, 500_000) && near(convergence.t100_us.max, 600_000));
@@ -72,7 +72,7 @@ fn a_write_lost_with_its_writer_is_not_unconverged() {
         recorder.begin(0, ms(2_001));
         inspect(&mut recorder, 1, [Status::Dead, Status::Alive, Status::Alive], reached);
         inspect(&mut recorder, 2, [Status::Dead, Status::Alive, Status::Alive], 0);
-        let convergence = converged(&recorder);
+        let convergence = convergence_of(&recorder);
         assert_eq!((convergence.writes, convergence.unconverged_writes), (1, unconverged));
     }
 }
@@ -84,7 +84,7 @@ fn a_write_of_a_restarted_node_that_all_others_ignore_is_unconverged() {
     recorder.end(0, ms(3_000));
     recorder.intend(NodeId(0), ms(4_000), &"k0".into(), Some(128));
     feed(&mut recorder, &[(4_000, 0, wrote(1, dot(0, 1)))]);
-    assert_eq!(converged(&recorder).unconverged_writes, 1);
+    assert_eq!(convergence_of(&recorder).unconverged_writes, 1);
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn a_node_counts_for_writes_until_it_goes_down() {
     feed(&mut recorder, &[(3_500, 2, Event::Applied(dot(0, 1)))]);
     recorder.begin(0, ms(4_000));
     feed(&mut recorder, &[(5_000, 0, wrote(2, dot(0, 2))), (5_100, 1, Event::Applied(dot(0, 2)))]);
-    let convergence = converged(&recorder);
+    let convergence = convergence_of(&recorder);
     assert_eq!((convergence.awaited_pairs, convergence.pairs_us.count), (3, 3));
     assert!(near(convergence.pairs_us.max, 1_500_000));
 }
@@ -118,7 +118,7 @@ fn each_scheduled_write_is_made_or_refused_or_counted_as_never_made() {
         ],
     );
     recorder.begin(0, ms(4_000));
-    let convergence = converged(&recorder);
+    let convergence = convergence_of(&recorder);
     // The first write belongs to the warm-up. Nodes 0 and 1 each have one pending write. Node 2 had one when
     // it crashed.
     assert_eq!((convergence.writes, convergence.refused_writes, convergence.unmade_writes), (1, 1, 3));
@@ -141,7 +141,7 @@ fn without_an_ordered_log_each_write_counts_separately() {
     }
     // Without an ordered log, the version does not tell which writes a node has.
     inspect(&mut recorder, 2, [Status::Alive; 3], 0);
-    let convergence = converged(&recorder);
+    let convergence = convergence_of(&recorder);
     assert_eq!((convergence.awaited_pairs, convergence.pairs_us.count), (6, 5));
     assert_eq!((convergence.writes, convergence.unconverged_writes), (3, 1));
     assert!(near(convergence.pairs_us.max, 200_000), "{convergence:?}");
@@ -162,7 +162,7 @@ fn a_refused_write_is_not_confused_with_the_next_one() {
             (3_100, 2, Event::Applied(dot(0, 1))),
         ],
     );
-    let convergence = converged(&recorder);
+    let convergence = convergence_of(&recorder);
     assert_eq!((convergence.writes, convergence.refused_writes), (1, 1));
     assert!(near(convergence.pairs_us.max, 100_000) && recorder.settled());
 }
@@ -183,7 +183,7 @@ fn the_last_delivery_is_followed_back_to_the_writer() {
             delivery,
         });
     }
-    let convergence = converged(&recorder);
+    let convergence = convergence_of(&recorder);
     assert_eq!(convergence.last_hops, Some(2.0));
     let times = convergence.last_times.expect("the times are known");
     // Of 100 ms, two latencies take 20 ms, and the link 40 ms. The write waited in node 1 for the rest.

@@ -63,24 +63,29 @@ impl Reach<'_> {
     /// The nodes that count for this write. Excludes nodes that went down without it.
     pub(crate) fn awaited(&self) -> impl Iterator<Item = AwaitedPair> {
         self.subscribers().filter_map(|(index, receiver)| {
-            let had = self.received_at[index];
+            let received_at = self.received_at[index];
             let is_awaited =
-                receiver.must_receive(self.intended_at) && (had.is_some() || receiver.is_up_at_end());
+                receiver.must_receive(self.intended_at) && (received_at.is_some() || receiver.is_up_at_end());
             // Some nodes report only the last one of several writes that they apply together. So a missing report proves nothing.
-            let was_replaced = self.write.replaced_at.zip(had).is_some_and(|(replaced, had)| replaced <= had);
+            let was_replaced = self
+                .write
+                .replaced_at
+                .zip(received_at)
+                .is_some_and(|(replaced, received_at)| replaced <= received_at);
             let is_skipped = was_replaced && self.reported[index] != Some(self.dot);
-            is_awaited.then_some(AwaitedPair { node: receiver.node, received_at: had, is_skipped })
+            is_awaited.then_some(AwaitedPair { node: receiver.node, received_at, is_skipped })
         })
     }
 
-    /// The time at which all awaited nodes had the write, which is [`Time::ZERO`] if there are none. `None` if one of them lacks it.
+    /// The time at which all awaited nodes had the write, which is [`Time::ZERO`] if there are none.
+    /// `None` if one of them lacks it.
     pub(crate) fn completed(&self) -> Option<Time> {
         self.awaited().try_fold(Time::ZERO, |last, pair| Some(last.max(pair.received_at?)))
     }
 
     /// Whether all live nodes have the write, or it cannot spread.
     pub(super) fn is_settled(&self) -> bool {
-        self.live().all(|had| had.is_some()) || self.cannot_spread()
+        self.live().all(|received_at| received_at.is_some()) || self.cannot_spread()
     }
 
     /// Whether the writer went down, and no live node has reported the write.
@@ -91,8 +96,8 @@ impl Reach<'_> {
     /// Whether no later event can change the times of the write, or the recorder stops waiting for it.
     pub(crate) fn is_finished(&self, now: Time) -> bool {
         let age = now - self.intended_at;
-        let waits = |(receiver, had): (&Receiver, Option<Time>)| {
-            had.is_none() && receiver.is_up_at_end() && receiver.up.start <= self.intended_at
+        let waits = |(receiver, received_at): (&Receiver, Option<Time>)| {
+            received_at.is_none() && receiver.is_up_at_end() && receiver.up.start <= self.intended_at
         };
         if age < WAIT_MIN {
             false
@@ -104,13 +109,13 @@ impl Reach<'_> {
         }
     }
 
-    /// For each node that is up at the end, the time at which it got the write. New nodes are excluded if they need not get old writes:
-    /// without an ordered log, or after the writer's goodbye.
+    /// For each node that is up at the end, the time at which it got the write.
+    /// New nodes are excluded if they need not get old writes: without an ordered log, or after the writer's goodbye.
     fn live(&self) -> impl Iterator<Item = Option<Time>> {
         let is_kept = !self.writes.is_unordered && !self.may_expire();
         let live = self.others().filter(|(receiver, _)| receiver.is_up_at_end());
         live.filter(move |(receiver, _)| is_kept || receiver.must_receive(self.intended_at))
-            .map(|(_, had)| had)
+            .map(|(_, received_at)| received_at)
     }
 
     fn may_expire(&self) -> bool {
@@ -119,7 +124,7 @@ impl Reach<'_> {
 
     /// Whether live nodes need the write, and none of them has it.
     fn is_lost(&self) -> bool {
-        self.live().next().is_some() && self.live().all(|had| had.is_none())
+        self.live().next().is_some() && self.live().all(|received_at| received_at.is_none())
     }
 
     /// Whether the final versions of the nodes show which of them got the write.
@@ -129,7 +134,11 @@ impl Reach<'_> {
 
     /// Whether a live node lacked the write at the end.
     pub(crate) fn was_lacked(&self) -> bool {
-        if self.is_inspected() { self.write.is_lacked } else { self.live().any(|had| had.is_none()) }
+        if self.is_inspected() {
+            self.write.is_lacked
+        } else {
+            self.live().any(|received_at| received_at.is_none())
+        }
     }
 
     /// Whether the writer went down before another node had the write.

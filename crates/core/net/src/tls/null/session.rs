@@ -111,7 +111,7 @@ impl Handshake {
 
     /// Rejects a peer that is not the dialled node. The error text is that of TLS, because it is sent to the
     /// peer.
-    fn judge(&self, peer: NodeId) -> Result<(), TransportError> {
+    fn verify_peer(&self, peer: NodeId) -> Result<(), TransportError> {
         let Some(dialled) = self.dialled_peer.filter(|&dialled| dialled != peer) else { return Ok(()) };
         let reason = format!(
             "invalid peer certificate: certificate not valid for name {:?}; \
@@ -156,7 +156,7 @@ impl Session for Handshake {
         self.received.extend_from_slice(buf);
         let Some(content) = awaited.read(&self.received) else { return Ok(false) };
         if awaited == Flight::ServerProof {
-            self.judge(content.node)?;
+            self.verify_peer(content.node)?;
         }
         if content.missing > 0 {
             return Ok(false);

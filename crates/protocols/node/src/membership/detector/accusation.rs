@@ -1,8 +1,8 @@
 //! Suspicions among the partners of a member.
 //!
-//! With sticky peers only the partners of a member ping it, so nobody else can confirm a suspicion. A suspicion of one partner stays
-//! among the partners and the member. If another partner confirms it, or the connection with the member ends, all nodes learn of it:
-//! some of them may reach the member.
+//! With sticky peers only the partners of a member ping it, so nobody else can confirm a suspicion.
+//! A suspicion of one partner stays among the partners and the member. If another partner confirms it,
+//! or the connection with the member ends, all nodes learn of it: some of them may reach the member.
 
 use rumormill_protocol::{Cause, Channel, Event, NodeId, Status};
 
@@ -38,14 +38,15 @@ impl Membership {
                 }
             }
         }
-        // In plain SWIM all nodes learn of each suspicion. With Lifeguard, they learn of it only if this node has no connection to the member.
+        // In plain SWIM all nodes learn of each suspicion.
+        // With Lifeguard, they learn of it only if this node has no connection to the member.
         if !cx.links.is_up(member) || !cx.config.lifeguard.suspicion {
             self.accuse_openly(cx, member);
         }
     }
 
-    /// A partner of a member suspects it, or this node does. A node that is no partner ignores that, because it never talks to the
-    /// member.
+    /// Handles a suspicion that this node or another partner of the member has raised.
+    /// A node that is no partner ignores the suspicion, because it never talks to the member.
     pub(in crate::membership) fn handle_accusation(
         &mut self,
         cx: &mut Context,
@@ -68,8 +69,8 @@ impl Membership {
         }
     }
 
-    /// Tells all nodes a suspicion that only the partners of the member know. The connection with the member has ended, or will end soon, so the
-    /// member could not learn of it otherwise.
+    /// Spreads a suspicion that only the partners of the member know to all nodes. The connection with the member
+    /// has ended, or will end soon, so the member could not learn of the suspicion otherwise.
     pub(crate) fn accuse_openly(&mut self, cx: &mut Context, member: NodeId) {
         if let Some(suspect) = self.accused_as(cx, member) {
             self.apply(cx, None, Update::new(member, suspect));
@@ -83,7 +84,7 @@ impl Membership {
         }
     }
 
-    /// The suspicion of a member that only its partners know. The table still shows such a member as alive. `None` without a suspicion.
+    /// The suspicion of a member that only its partners know, if any. The table still shows such a member as alive.
     pub(in crate::membership) fn accused_as(&self, cx: &Context, member: NodeId) -> Option<MemberState> {
         self.accused(cx, member, cx.members.state(member))
     }

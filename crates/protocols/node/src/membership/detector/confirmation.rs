@@ -1,7 +1,8 @@
 //! The partners of a suspect check it at the same time.
 //!
-//! A node makes one probe after the other, and waits longer for each if many fail. After a mass crash, confirmations would wait for these
-//! probes. So a node pings all its suspected partners in each period, and confirms the suspicion of those that stay silent.
+//! A node makes one probe after the other, and waits longer for each if many fail. After a mass crash,
+//! confirmations would wait for these probes. So a node pings all its suspected partners in each period,
+//! and confirms the suspicion of those that stay silent.
 
 use std::time::Duration;
 
@@ -10,7 +11,8 @@ use rumormill_protocol::{Cause, Channel, NodeId, Status};
 use super::probe::UNNUMBERED;
 use crate::{membership::Membership, node::Context};
 
-/// The number of protocol periods for which a suspect must be silent before a partner confirms the suspicion. It has missed a ping by then.
+/// The number of protocol periods for which a suspect must be silent before a partner confirms the suspicion.
+/// It has missed a ping by then.
 const SILENT_PERIODS: u32 = 2;
 
 /// The number of protocol periods after a late wake-up in which a node confirms nothing.
@@ -21,9 +23,12 @@ const LAST_PING_WAIT_MIN: Duration = Duration::from_millis(10);
 
 /// The number of silent peers that a node pings to learn whether a cut has ended.
 const WITNESSES: usize = 3;
+/// The number of mean round trips that a suspect has to answer its last ping.
+const LAST_PING_ROUND_TRIPS: u32 = 3;
 
 impl Membership {
-    /// Pings each suspected partner. The ping tells it of the suspicion, and does not wait for the stream's back-off after an outage.
+    /// Pings each suspected partner.
+    /// The ping tells it of the suspicion, and does not wait for the stream's back-off after an outage.
     pub(crate) fn check_suspects(&mut self, cx: &mut Context) {
         if self.suspicions.next().is_none() || !cx.config.partners_decide() {
             return;
@@ -38,15 +43,17 @@ impl Membership {
         }
     }
 
-    /// Pings a suspect just before the verdict, and extends the suspicion for the answer. Returns whether it did. An outage may have ended
-    /// since the last period, and the member would then be declared dead although it is reachable. Without a connection to the suspect,
-    /// this node pings other silent peers, whose answers would show the end of the outage.
+    /// Pings a suspect just before the verdict, and extends the suspicion for the answer. Returns whether it did.
+    /// An outage may have ended since the last period, and the member would then be declared dead although
+    /// it is reachable. Without a connection to the suspect, this node pings other silent peers,
+    /// whose answers would show the end of the outage.
     pub(super) fn send_last_ping(&mut self, cx: &mut Context, member: NodeId) -> bool {
         if !cx.config.partners_decide() || !self.suspects(cx, member) {
             return false;
         }
         let targets = if cx.links.is_up(member) { vec![member] } else { self.witnesses(cx) };
-        let wait = (3 * cx.round_trip).max(LAST_PING_WAIT_MIN).min(cx.config.probe_timeout);
+        let wait =
+            (LAST_PING_ROUND_TRIPS * cx.round_trip).max(LAST_PING_WAIT_MIN).min(cx.config.probe_timeout);
         if targets.is_empty() || !self.suspicions.claim_last_ping(member, cx.now + wait) {
             return false;
         }
@@ -94,8 +101,8 @@ impl Membership {
             && !cx.stall.is_blocked()
     }
 
-    /// Confirms a suspicion. If another node agrees, the suspected partners of the member count as confirmations too, because they
-    /// cannot send any (the implicit alerts of Rapid, ATC 2018, section 4.2).
+    /// Confirms a suspicion. If another node agrees, the suspected partners of the member count as confirmations
+    /// too, because they cannot send any (the implicit alerts of Rapid, ATC 2018, section 4.2).
     fn confirm(&mut self, cx: &mut Context, member: NodeId) {
         let suspect = cx.members.state(member).with(Status::Suspect);
         let me = cx.start.me;

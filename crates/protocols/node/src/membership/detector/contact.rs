@@ -14,8 +14,9 @@ use crate::{
     wire::Body,
 };
 
-/// A connection has a probe about once in as many protocol periods as a node has partners. A peer that is silent for
-/// this many periods longer may have been out of reach. A needless doubt does no harm, because other partners report the same death.
+/// A connection has a probe about once in as many protocol periods as a node has partners.
+/// A peer that is silent for this many periods longer may have been out of reach.
+/// A needless doubt does no harm, because other partners report the same death.
 const LATE_PERIODS: u32 = 2;
 
 impl Membership {
@@ -39,10 +40,10 @@ impl Membership {
         }
     }
 
-    /// Whether a cut between this node and `peer` may have ended less than `term` ago.
-    pub(crate) fn is_fresh(&self, cx: &Context, peer: NodeId, term: Duration) -> bool {
-        self.regained_at.is_some_and(|at| cx.now.since(at) < term)
-            && Self::contact(cx, peer).is_none_or(|contact| cx.now.since(contact.since) < term)
+    /// Whether a cut between this node and `peer` may have ended less than `timeout` ago.
+    pub(crate) fn is_fresh(&self, cx: &Context, peer: NodeId, timeout: Duration) -> bool {
+        self.regained_at.is_some_and(|at| cx.now.since(at) < timeout)
+            && Self::contact(cx, peer).is_none_or(|contact| cx.now.since(contact.since) < timeout)
     }
 
     /// A connection with `peer` begins. A cut that separates this node from others may have separated it from this peer, too.
@@ -74,8 +75,8 @@ impl Membership {
         }
     }
 
-    /// Decides whether the death of `member` that `peer` reports may be a verdict from the other side of a cut. Then it counts as a
-    /// suspicion, which the member can refute. Returns the length of this suspicion.
+    /// Decides whether the death of `member` that `peer` reports may be a verdict from the other side of a cut.
+    /// Such a death counts as a suspicion, which the member can refute. Returns the length of this suspicion.
     pub(in crate::membership) fn doubt_death(
         &self,
         cx: &Context,
@@ -104,9 +105,10 @@ impl Membership {
 
     /// Whether a death comes too soon after the suspicion. Nodes receive a suspicion long before it runs out, unless it
     /// was raised on the other side of a cut.
-    fn is_sudden(&self, cx: &Context, member: NodeId, term: Duration) -> bool {
+    fn is_sudden(&self, cx: &Context, member: NodeId, timeout: Duration) -> bool {
         let was_refuted = cx.config.is_sticky() && !self.suspects(cx, member);
-        was_refuted || self.suspicions.started_at(member).is_none_or(|since| cx.now.since(since) < term / 2)
+        was_refuted
+            || self.suspicions.started_at(member).is_none_or(|since| cx.now.since(since) < timeout / 2)
     }
 
     /// Whether this node suspects a peer or has declared it dead.

@@ -44,9 +44,10 @@ pub(crate) fn nack_timeout(left: Duration) -> Duration {
 impl Membership {
     /// Discounts the current probe and extends all suspicions if this node woke up late.
     ///
-    /// Such a node was not running, or its machine is overloaded, so the silence of others means nothing. The health score rises too, so
-    /// that the node probes less often. Otherwise each late ack would add to the overload. While the operating system blocks its packets,
-    /// the node does not probe, and nothing is corrected here.
+    /// Such a node was not running, or its machine is overloaded, so the silence of others means nothing.
+    /// The health score rises too, so that the node probes less often. Otherwise each late ack would add
+    /// to the overload. While the operating system blocks its packets, the node does not probe,
+    /// and nothing is corrected here.
     pub(crate) fn compensate_late_wake(&mut self, cx: &Context, planned: Option<Time>) {
         if !cx.stall.may_probe() || !cx.config.lifeguard.probe {
             return;

@@ -3,8 +3,8 @@
 //! An isolated node still declares others dead, since it may be the last one left. It tells nobody. As soon as it hears from
 //! anybody, it withdraws all such verdicts, and learns from the others who is dead.
 //!
-//! Nodes that are cut off together cannot know it until some of the others refute their deaths. For a while after that, a reported death
-//! counts as a suspicion only, which the member can refute.
+//! Nodes that are cut off together cannot know it until some of the others refute their deaths.
+//! For a while after that, a reported death counts as a suspicion only, which the member can refute.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use rand::RngExt;
 use rumormill_protocol::{Event, NodeId, Status, Time};
 
 use crate::{
-    membership::{Membership, follow},
+    membership::{Membership, handle_state_change},
     node::{Context, NodePart},
     wire::Update,
 };
@@ -27,11 +27,11 @@ const DOUBTING_NODES: f64 = 8.0;
 /// The decisions of a node since it last heard from another.
 #[derive(Debug, Default)]
 pub(crate) struct Isolation {
-    heard: Time,
+    heard_at: Time,
     /// Members that it suspected openly or declared dead, in the order of the decisions.
     accused_members: Vec<NodeId>,
     /// The last member that refuted its death, and when.
-    returned_members: Option<(NodeId, Time)>,
+    last_return: Option<(NodeId, Time)>,
     /// Until when deaths are doubted.
     doubts_until: Time,
 }
@@ -41,24 +41,24 @@ impl Isolation {
         self.accused_members.push(member);
     }
 
-    /// Whether several members, or `peer` alone, refuted their deaths less than `term` ago.
-    pub(super) fn doubts(&self, now: Time, peer: NodeId, term: Duration) -> bool {
+    /// Whether several members, or `peer` alone, refuted their deaths less than `timeout` ago.
+    pub(super) fn doubts(&self, now: Time, peer: NodeId, timeout: Duration) -> bool {
         now < self.doubts_until
-            || self.returned_members.is_some_and(|(member, at)| member == peer && now.since(at) <= term)
+            || self.last_return.is_some_and(|(member, at)| member == peer && now.since(at) <= timeout)
     }
 }
 
 impl Membership {
-    /// Notes that this node is not isolated, because it heard from another node or could not receive anything. Returns the members that it
-    /// judged during the silence.
+    /// Notes that this node is not isolated, because it heard from another node or could not receive anything.
+    /// Returns the members that it judged during the silence.
     pub(crate) fn end_isolation(&mut self, now: Time) -> Vec<NodeId> {
-        self.isolation.heard = now;
+        self.isolation.heard_at = now;
         std::mem::take(&mut self.isolation.accused_members)
     }
 
     /// Whether this node has heard from nobody for as long as a suspicion lasts.
     pub(in crate::membership) fn is_isolated(&self, cx: &Context) -> bool {
-        let silence = cx.now.since(self.isolation.heard);
+        let silence = cx.now.since(self.isolation.heard_at);
         silence >= cx.config.protocol_period * SILENT_PERIODS
             && silence >= cx.shortest_suspicion()
             && !cx.stall.is_blocked()
@@ -66,10 +66,10 @@ impl Membership {
 
     /// A message or a connection came from another node.
     pub(crate) fn record_contact(&mut self, cx: &mut Context) {
-        if cx.now.since(self.isolation.heard) < cx.config.protocol_period {
+        if cx.now.since(self.isolation.heard_at) < cx.config.protocol_period {
             // The usual case avoids the logarithm in `is_isolated`.
             self.isolation.accused_members.clear();
-            self.isolation.heard = cx.now;
+            self.isolation.heard_at = cx.now;
             return;
         }
         let was_isolated = self.is_isolated(cx);
@@ -96,16 +96,16 @@ impl Membership {
             let before = cx.members.state(member);
             let after = cx.members.withdraw(member);
             cx.emit(Event::Alive(member));
-            follow(cx, member, before, after);
+            handle_state_change(cx, member, before, after);
         }
     }
 
     /// A member refuted its death. If another member did so shortly before, a cut probably separated a group of nodes.
     /// A member that was cut off alone has told nobody of any deaths.
     pub(in crate::membership) fn record_return(&mut self, cx: &Context, member: NodeId) {
-        let term = cx.refutation_timeout();
-        let before = self.isolation.returned_members.replace((member, cx.now));
-        if before.is_none_or(|(other, at)| other == member || cx.now.since(at) > term) {
+        let timeout = cx.refutation_timeout();
+        let before = self.isolation.last_return.replace((member, cx.now));
+        if before.is_none_or(|(other, at)| other == member || cx.now.since(at) > timeout) {
             return;
         }
         self.record_end_of_cut(cx);
@@ -113,11 +113,11 @@ impl Membership {
 
     /// A cut has probably ended. All suspects get more time to refute, and this node doubts reported deaths for a while.
     pub(super) fn record_end_of_cut(&mut self, cx: &Context) {
-        let term = cx.refutation_timeout();
+        let timeout = cx.refutation_timeout();
         if cx.now >= self.isolation.doubts_until {
-            self.suspicions.postpone(cx.now, term);
+            self.suspicions.postpone(cx.now, timeout);
         }
-        self.isolation.doubts_until = cx.now + term;
+        self.isolation.doubts_until = cx.now + timeout;
     }
 
     /// Applies what a member table says. After a cut, each side has declared the other one dead. So this node doubts each death.
@@ -129,20 +129,20 @@ impl Membership {
         }
     }
 
-    /// Applies a reported death as a suspicion, which the member can refute. The reporter has waited for the end of a suspicion already.
-    /// The new one therefore lasts at most `term`, even without confirmations.
+    /// Applies a reported death as a suspicion, which the member can refute. The reporter has waited for the end
+    /// of a suspicion already. So the new suspicion lasts at most `timeout`, even without confirmations.
     pub(in crate::membership) fn apply_doubted_death(
         &mut self,
         cx: &mut Context,
         from: NodeId,
         death: Update,
-        term: Duration,
+        timeout: Duration,
     ) {
         let member = death.member;
         let suspect = death.state.with(Status::Suspect);
         let is_news = suspect > cx.members.state(member);
         self.apply(cx, Some(from), Update::new(member, suspect));
-        self.suspicions.cap_duration(cx.now, member, suspect, term);
+        self.suspicions.cap_duration(cx.now, member, suspect, timeout);
         // The member may be on this side, and all its partners on the other. Then only a node of this side can tell it.
         let share = (DOUBTING_NODES / cx.members.count() as f64).min(1.0);
         if is_news && cx.config.is_sticky() && cx.random[NodePart::Membership].random_bool(share) {

@@ -84,26 +84,22 @@ impl Prober {
     ) -> u16 {
         let seq = self.next_seq();
         let ask_helpers_at = Some(ask_helpers_at);
-        let began = now;
-        let helpers = 0;
-        let nacked = 0;
-        let excused = false;
         self.current = Some(Probe {
             target,
             seq,
-            began_at: began,
+            began_at: now,
             repeat_at,
             ask_helpers_at,
             fails_at,
-            helpers,
-            nacked,
-            excused,
+            helpers: 0,
+            nacked: 0,
+            excused: false,
         });
         seq
     }
 
-    /// A member showed that it is alive. Returns the nodes that asked this node to probe the member, with the sequence numbers of their
-    /// requests.
+    /// A member showed that it is alive.
+    /// Returns the nodes that asked this node to probe the member, with the sequence numbers of their requests.
     pub(crate) fn resolve_as_alive(&mut self, member: NodeId) -> Vec<(NodeId, u16)> {
         self.current.take_if(|probe| probe.target == member);
         if self.relays.is_empty() {
@@ -133,8 +129,9 @@ impl Prober {
         self.current.is_some_and(|probe| now < probe.fails_at)
     }
 
-    /// This node could not have received an ack in time. It asks no helpers, and the failure of the probe means nothing. The probe still
-    /// lasts its full time, so that the next one does not start early.
+    /// This node could not have received an ack in time. It asks no helpers,
+    /// and the failure of the probe means nothing. The probe still lasts its full time,
+    /// so that the next one does not start early.
     pub(crate) const fn discount_probe(&mut self) {
         if let Some(probe) = &mut self.current {
             probe.repeat_at = None;
@@ -143,8 +140,8 @@ impl Prober {
         }
     }
 
-    /// The operating system blocked the ping, and sends it only now. The time until the node asks helpers starts now, as in memberlist.
-    /// The end of the probe stays the same.
+    /// The operating system blocked the ping, and sends it only now.
+    /// The time until the node asks helpers starts now, as in memberlist. The end of the probe stays the same.
     pub(crate) fn restart_timeout(&mut self, now: Time, timeout: Duration) {
         let Some(probe) = &mut self.current else { return };
         for (at, time) in [(&mut probe.repeat_at, timeout / 2), (&mut probe.ask_helpers_at, timeout)] {
@@ -222,8 +219,8 @@ impl Prober {
     /// An ack arrived, from the member itself or from a helper.
     pub(crate) fn handle_ack(&mut self, now: Time, from: NodeId, seq: u16) -> Answered {
         if let Some(probe) = self.current.take_if(|probe| probe.seq == seq) {
-            // An ack from a helper also includes the time before this node asked it. If that counted, a node that reaches few members
-            // directly would ask its helpers later and later, and in the end too late.
+            // An ack from a helper also includes the time before this node asked it. If that counted,
+            // a node that reaches few members directly would ask its helpers later and later, and in the end too late.
             if from == probe.target {
                 let took = now.since(probe.began_at);
                 self.round_trip =

@@ -26,7 +26,7 @@ struct Suspicion {
     suspected_as: MemberState,
     /// The first accuser, and those that confirmed it.
     accusers: [NodeId; CONFIRMATIONS + 1],
-    accused_by: u8,
+    accuser_count: u8,
     /// The number of confirmations after which the suspicion has its shortest length.
     confirmations_needed: u8,
     /// Whether this node has planned to probe the member because of the suspicion.
@@ -96,28 +96,29 @@ impl Suspicions {
         now: Time,
         member: NodeId,
         suspected_as: MemberState,
-        term: Timeouts,
+        timeouts: Timeouts,
         accuser: Option<NodeId>,
     ) {
         let mut suspicion = Suspicion {
             suspected_as,
             accusers: [NodeId(0); CONFIRMATIONS + 1],
-            accused_by: 0,
-            confirmations_needed: term.confirmations_needed.min(CONFIRMATIONS) as u8,
+            accuser_count: 0,
+            confirmations_needed: timeouts.confirmations_needed.min(CONFIRMATIONS) as u8,
             checked: false,
             has_last_ping: false,
         };
         if let Some(accuser) = accuser {
             suspicion.add_accuser(accuser);
         }
-        let end = now + suspicion.length(term.min, term.max);
+        let end = now + suspicion.length(timeouts.min, timeouts.max);
         self.open.insert(member, suspicion);
-        self.clocks.insert(member, SuspicionClock { since: now, end, min: term.min, max: term.max });
+        self.clocks.insert(member, SuspicionClock { since: now, end, min: timeouts.min, max: timeouts.max });
         self.ends.push(Reverse((end, member)));
         self.drop_stale_deadlines();
     }
 
-    /// Another node confirms a suspicion, which shortens it. Returns whether others need to know. Only the first confirmations count.
+    /// Records a confirmation, which shortens the suspicion. Only the first confirmations count.
+    /// Returns whether other nodes need to receive this confirmation.
     pub(crate) fn confirm(
         &mut self,
         now: Time,
@@ -201,7 +202,8 @@ impl Suspicions {
         self.open.members().collect()
     }
 
-    /// Returns whether `me` must probe a member because others suspect it. Marks the suspicion as checked, so this is true only once.
+    /// Returns whether `me` must probe a member because others suspect it.
+    /// Marks the suspicion as checked, so this is true only once.
     pub(crate) fn claim_check(&mut self, me: NodeId, member: NodeId) -> bool {
         let Some(suspicion) = self.open.get_mut(member) else { return false };
         !std::mem::replace(&mut suspicion.checked, true) && !suspicion.accusers().contains(&me)
@@ -243,7 +245,8 @@ impl Suspicions {
         Some((member, suspicion.suspected_as, clock.since))
     }
 
-    /// A suspicion becomes known to all nodes. From now on, it lasts at least its [`published_length`], even if others confirm it.
+    /// A suspicion becomes known to all nodes.
+    /// From now on, it lasts at least its [`published_length`], even if others confirm it.
     pub(crate) fn publish(&mut self, now: Time, member: NodeId) {
         if let Some(clock) = self.clocks.get_mut(member) {
             let counted = now.since(clock.since).min(clock.min - published_length(clock.min));
@@ -282,20 +285,20 @@ impl Suspicions {
 
 impl Suspicion {
     const fn add_accuser(&mut self, accuser: NodeId) {
-        self.accusers[self.accused_by as usize] = accuser;
-        self.accused_by += 1;
+        self.accusers[self.accuser_count as usize] = accuser;
+        self.accuser_count += 1;
     }
 
     const fn is_confirmed(&self) -> bool {
-        self.accused_by > self.confirmations_needed || self.confirmations_needed == 0
+        self.accuser_count > self.confirmations_needed || self.confirmations_needed == 0
     }
 
     fn accusers(&self) -> &[NodeId] {
-        &self.accusers[..self.accused_by as usize]
+        &self.accusers[..self.accuser_count as usize]
     }
 
     fn length(&self, min: Duration, max: Duration) -> Duration {
-        let confirmations = self.accused_by.saturating_sub(1);
+        let confirmations = self.accuser_count.saturating_sub(1);
         length(min, max, usize::from(confirmations), usize::from(self.confirmations_needed))
     }
 }
@@ -312,7 +315,7 @@ mod tests {
         Time::ZERO + Duration::from_secs(seconds)
     }
 
-    fn term() -> Timeouts {
+    fn timeouts() -> Timeouts {
         Timeouts::until_confirmed(Duration::from_secs(10), Duration::from_secs(60), 100)
     }
 
@@ -337,7 +340,7 @@ mod tests {
     #[test]
     fn each_further_accuser_shortens_a_suspicion_once() {
         let mut suspicions = Suspicions::default();
-        suspicions.raise(at(0), NodeId(9), SUSPECT, term(), Some(NodeId(1)));
+        suspicions.raise(at(0), NodeId(9), SUSPECT, timeouts(), Some(NodeId(1)));
         assert_eq!(suspicions.next(), Some(at(60)));
         assert!(!suspicions.confirm(at(1), NodeId(9), SUSPECT, NodeId(1)), "the first accuser");
         assert!(suspicions.confirm(at(1), NodeId(9), SUSPECT, NodeId(2)));
@@ -356,9 +359,9 @@ mod tests {
     fn a_refuted_suspicion_has_no_timer() {
         let mut suspicions = Suspicions::default();
         let again = MemberState::alive(2).with(Status::Suspect);
-        suspicions.raise(at(0), NodeId(9), SUSPECT, term(), Some(NodeId(1)));
-        suspicions.raise(at(1), NodeId(8), SUSPECT, term(), Some(NodeId(1)));
-        suspicions.raise(at(5), NodeId(9), again, term(), Some(NodeId(1)));
+        suspicions.raise(at(0), NodeId(9), SUSPECT, timeouts(), Some(NodeId(1)));
+        suspicions.raise(at(1), NodeId(8), SUSPECT, timeouts(), Some(NodeId(1)));
+        suspicions.raise(at(5), NodeId(9), again, timeouts(), Some(NodeId(1)));
         assert!(!suspicions.confirm(at(5), NodeId(9), SUSPECT, NodeId(2)), "the member refuted it");
         assert_eq!(suspicions.next(), Some(at(61)), "and not at 60 s");
         assert!(suspicions.confirm(at(6), NodeId(9), again, NodeId(2)));
@@ -370,7 +373,7 @@ mod tests {
     #[test]
     fn time_asleep_does_not_count() {
         let mut suspicions = Suspicions::default();
-        suspicions.raise(at(0), NodeId(9), SUSPECT, term(), Some(NodeId(1)));
+        suspicions.raise(at(0), NodeId(9), SUSPECT, timeouts(), Some(NodeId(1)));
         suspicions.postpone(at(25), Duration::from_secs(20));
         assert_eq!(suspicions.next(), Some(at(80)));
         assert!(suspicions.confirm(at(26), NodeId(9), SUSPECT, NodeId(2)));
@@ -380,7 +383,7 @@ mod tests {
     #[test]
     fn a_late_confirmation_ends_a_suspicion_now_and_not_in_the_past() {
         let mut suspicions = Suspicions::default();
-        suspicions.raise(at(0), NodeId(9), SUSPECT, term(), Some(NodeId(1)));
+        suspicions.raise(at(0), NodeId(9), SUSPECT, timeouts(), Some(NodeId(1)));
         assert!(suspicions.confirm(at(50), NodeId(9), SUSPECT, NodeId(2)));
         assert_eq!(suspicions.next(), Some(at(50)), "35 s have passed");
     }
@@ -388,7 +391,7 @@ mod tests {
     #[test]
     fn a_hastened_suspicion_lasts_only_as_long_as_in_swim() {
         let mut suspicions = Suspicions::default();
-        suspicions.raise(at(0), NodeId(9), SUSPECT, term(), Some(NodeId(1)));
+        suspicions.raise(at(0), NodeId(9), SUSPECT, timeouts(), Some(NodeId(1)));
         let refuted = MemberState::alive(2).with(Status::Suspect);
         suspicions.cap_duration(at(1), NodeId(9), refuted, Duration::from_secs(10));
         assert_eq!(suspicions.next(), Some(at(60)), "that was another incarnation");

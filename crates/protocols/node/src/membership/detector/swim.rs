@@ -28,8 +28,8 @@ impl Membership {
         }
     }
 
-    /// Judges the last probe and starts the next one. Returns the member that it pings. Poor health lengthens a probe, which then lasts
-    /// for several periods, as in memberlist.
+    /// Judges the last probe and starts the next one. Returns the member that it pings.
+    /// Poor health lengthens a probe, which then lasts for several periods, as in memberlist.
     pub(crate) fn probe(&mut self, cx: &mut Context) -> Option<NodeId> {
         if cx.config.is_sticky() {
             // No helper answers for a dead member. Without any answer, this node would take itself for isolated.
@@ -48,12 +48,14 @@ impl Membership {
         let period = self.health.scale_timeout(cx.config.protocol_period);
         let mut timeout = self.health.scale_timeout(cx.config.probe_timeout);
         let mut repeat_at = None;
-        // Partners get the time that their acks usually take, and a second ping over the stream. Uniform peers get SWIM's single packet.
+        // Partners get the time that their acks usually take, and a second ping over the stream.
+        // Uniform peers get SWIM's single packet.
         if cx.config.is_sticky() {
             timeout = timeout.max(cx.round_trip * 5 / 2).min(period);
             repeat_at = Some(cx.now + timeout / 2);
         }
-        // The end counts from the planned start of the period. Otherwise the next wake-up would come too early if it is less late.
+        // The deadline counts from the planned start of the period.
+        // Otherwise the next period would begin before the deadline if its wake-up is less late than this one.
         let fails_at = self.next_period + (period - cx.config.protocol_period);
         let seq = self.prober.start(cx.now, target, repeat_at, cx.now + timeout, fails_at);
         self.ping(cx, target, Channel::Datagram, seq, Cause::Probe);
@@ -64,8 +66,8 @@ impl Membership {
         Some(target)
     }
 
-    /// Connects to the next member one period before its probe. A lost handshake packet is repeated only after a second, so a probe
-    /// that waits for a handshake would fail too often.
+    /// Connects to the next member one period before its probe. A lost handshake packet is repeated
+    /// only after a second, so a probe that waits for a handshake would fail too often.
     fn dial_ahead(&self, cx: &mut Context) {
         if let Some(next) = self.probe_order.peek_target(cx.start.me, &cx.members)
             && !cx.links.is_up(next)
@@ -224,7 +226,7 @@ impl Membership {
                 continue;
             }
             if Self::last_heard_at(cx, member).is_some_and(|heard| heard > since) {
-                // The member lives and does not know the suspicion. A new term gives it time to refute.
+                // The member lives and does not know the suspicion. A new timeout gives it time to refute.
                 self.notify_accused(cx, member, suspected_as);
                 self.suspicions.raise(cx.now, member, suspected_as, suspicion_timeouts(cx, member), None);
             } else {
@@ -273,10 +275,10 @@ pub(in crate::membership) fn suspicion_timeouts(cx: &Context, member: NodeId) ->
     }
     let members = cx.members.count();
     let max = cx.config.suspicion_timeout(members).mul_f64(cx.config.suspicion_max_mult).max(min);
-    let term = Timeouts::until_confirmed(min, max, members);
+    let timeouts = Timeouts::until_confirmed(min, max, members);
     // Among sticky peers, a member's partners confirm suspicions to each other. Other nodes receive no confirmations.
     if cx.partners.contains(member) {
-        return term.with_at_most(cx.partners_of(member).len().saturating_sub(1));
+        return timeouts.with_at_most(cx.partners_of(member).len().saturating_sub(1));
     }
-    term
+    timeouts
 }

@@ -13,27 +13,27 @@ use crate::{
 /// The time that a node waits for a partner to dial, before it dials itself.
 const DIAL_GRACE: Duration = Duration::from_secs(10);
 
-/// The longest time without a probe for a new partner whose dial has failed. Without a failure, the dial may still wait for a busy machine.
-/// Then the node waits for the time that a member keeps its place on a ring, divided by `SETTLE_DIVISOR`. Otherwise dead partners would be
-/// replaced before anyone probes them.
+/// The longest time without a probe for a new partner whose dial has failed.
 const SETTLE_MAX: Duration = Duration::from_secs(30);
+/// A dial that has not failed may still wait for a busy machine. The first probe then waits for the time that a member
+/// keeps its place on a ring, divided by this number. Otherwise dead partners would be replaced before any probe.
 const SETTLE_DIVISOR: u32 = 8;
 
-/// The longest time without any probes after a warm boot. Thousands of nodes that start together on one machine need all of it for their
-/// handshakes, and late acks would cause suspicions.
+/// The longest time without any probes after a warm boot. Thousands of nodes that start together need the whole
+/// machine for their handshakes, and late acks would cause suspicions.
 const WARM_BOOT_HOLD_MAX: Duration = Duration::from_secs(60);
 
-/// The time from a connection with a node that is no partner to the next computation of the partners. That node may have seen a change
-/// first.
-const RECOMPUTE_DELAY: Duration = Duration::from_secs(5);
+/// The time from a connection with a node that is no partner to the next computation of the partners.
+/// That node may have seen a change first.
+const RECOMPUTE_AFTER_CONNECTION: Duration = Duration::from_secs(5);
 
-/// The time after a change among the neighbours at which the node computes its partners again. If many nodes join together, most are
-/// neighbours for a moment only.
-const READ_DELAY: Duration = Duration::from_secs(1);
+/// The time after a change among the neighbours at which the node computes its partners again.
+/// If many nodes join together, most are neighbours for a moment only.
+const RECOMPUTE_AFTER_CHANGE: Duration = Duration::from_secs(1);
 
 /// The shortest time between two computations of the partners. While many nodes join, each computation finds other partners, and
 /// handshakes are expensive.
-const READ_EVERY: Duration = Duration::from_secs(5);
+const RECOMPUTE_INTERVAL_MIN: Duration = Duration::from_secs(5);
 
 /// The partners of this node, and the order in which it probes them.
 #[derive(Debug)]
@@ -48,8 +48,8 @@ pub(crate) struct Partners {
     /// This node's next move on each ring.
     own_moves: Vec<Time>,
     /// The time to compute the partners again.
-    next_reading: Option<Time>,
-    last_reading: Option<Time>,
+    next_recompute: Option<Time>,
+    last_recompute: Option<Time>,
     /// The node probes nobody before this time, unless all partners are connected.
     hold: Option<Time>,
 }
@@ -85,8 +85,8 @@ impl Partners {
             next_dial: None,
             all_were_up: true,
             own_moves: Vec::new(),
-            next_reading: None,
-            last_reading: None,
+            next_recompute: None,
+            last_recompute: None,
             hold: None,
         }
     }
@@ -100,7 +100,7 @@ impl Partners {
         now: Time,
         random: &mut Random,
     ) -> Changes {
-        self.last_reading = Some(now);
+        self.last_recompute = Some(now);
         let moved: Vec<bool> = self.own_moves.iter().map(|moves| *moves <= now).collect();
         self.neighbours = self.neighbours(me, members, pool, now);
         let successors: BTreeSet<NodeId> = self.neighbours.iter().map(|found| found.successor).collect();
@@ -125,13 +125,13 @@ impl Partners {
                 .zip(&moved)
                 .any(|(found, moved)| *moved && (found.predecessor == peer || found.successor == peer));
             // The predecessor dials. If each precedes the other on some ring, the lower number dials.
-            let mine =
+            let dials_first =
                 moved_here || successors.contains(&peer) && (me < peer || !predecessors.contains(&peer));
-            if mine {
+            if dials_first {
                 changes.connect.push(peer);
             }
             changes.added.push(peer);
-            let dial_at = (!mine).then_some(now + DIAL_GRACE);
+            let dial_at = (!dials_first).then_some(now + DIAL_GRACE);
             let partner = Partner {
                 since: now,
                 dial_at,
@@ -148,7 +148,7 @@ impl Partners {
         let next_moves = self.neighbours.iter().enumerate().flat_map(|(ring, found)| {
             [me, found.predecessor, found.successor].map(|member| rings.next_move(member, ring, now))
         });
-        self.next_reading = next_moves.min();
+        self.next_recompute = next_moves.min();
         changes
     }
 
@@ -183,7 +183,7 @@ impl Partners {
                 was_to_be_dialled
             }
             None => {
-                self.read_at(now + RECOMPUTE_DELAY);
+                self.schedule_recompute(now + RECOMPUTE_AFTER_CONNECTION);
                 false
             }
         }
@@ -205,23 +205,25 @@ impl Partners {
     }
 
     /// The neighbours changed, so the node computes its partners again soon.
-    pub(crate) fn read_soon(&mut self, now: Time) {
-        let soon = now + READ_DELAY;
-        self.read_at(self.last_reading.map_or(soon, |last| soon.max(last + READ_EVERY)));
+    pub(crate) fn recompute_soon(&mut self, now: Time) {
+        let soon = now + RECOMPUTE_AFTER_CHANGE;
+        self.schedule_recompute(
+            self.last_recompute.map_or(soon, |last| soon.max(last + RECOMPUTE_INTERVAL_MIN)),
+        );
     }
 
-    fn read_at(&mut self, at: Time) {
-        self.next_reading = Some(self.next_reading.map_or(at, |next| next.min(at)));
+    fn schedule_recompute(&mut self, at: Time) {
+        self.next_recompute = Some(self.next_recompute.map_or(at, |next| next.min(at)));
     }
 
     /// Whether the node must compute its partners again.
-    pub(crate) fn reading_due(&self, now: Time) -> bool {
-        self.next_reading.is_some_and(|at| at <= now)
+    pub(crate) fn is_recompute_due(&self, now: Time) -> bool {
+        self.next_recompute.is_some_and(|at| at <= now)
     }
 
     /// The next time to dial, or to compute the partners again.
     pub(crate) fn next_deadline(&self) -> Option<Time> {
-        earliest([self.next_dial, self.next_reading])
+        earliest([self.next_dial, self.next_recompute])
     }
 
     fn mark_changed(&mut self) {
@@ -238,8 +240,9 @@ impl Partners {
         self.wanted.peers()
     }
 
-    /// Chooses the partner to probe: `first`, or else the one that was neither heard nor probed for the longest time. A probe shows both
-    /// ends that the other one lives, so a link needs only one. `None` while the first connections come up.
+    /// Chooses the partner to probe: `first`, or else the one that was neither heard nor probed for the longest time.
+    /// A probe shows both ends that the other one lives, so a link needs only one.
+    /// `None` while the first connections come up.
     pub(crate) fn choose_probe_target(
         &mut self,
         now: Time,

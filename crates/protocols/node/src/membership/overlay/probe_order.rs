@@ -6,8 +6,9 @@ use crate::membership::Members;
 /// Numbers that a node draws to find one random member. They suffice if one number in four belongs to a member.
 const TRIES: usize = 32;
 
-/// The order in which a node probes uniform peers: a new pseudo-random permutation in each round, so that nobody waits for more than two
-/// rounds (SWIM, DSN 2002, section 4.3). It is an affine permutation of the numbers, because a list would take 4 bytes per member.
+/// The order in which a node probes uniform peers: a new pseudo-random permutation in each round,
+/// so that nobody waits for more than two rounds (SWIM, DSN 2002, section 4.3).
+/// It is an affine permutation of the numbers, because a list would take 4 bytes per member.
 #[derive(Debug, Default)]
 pub(crate) struct ProbeOrder {
     /// The size of the member table. A change starts a new round.
@@ -47,7 +48,7 @@ impl ProbeOrder {
             return None;
         }
         let left = self.length - self.visited;
-        let numbers = (0..left).map(|stop| (self.index + stop * self.step) % self.length);
+        let numbers = (0..left).map(|steps| (self.index + steps * self.step) % self.length);
         let mut ahead = numbers.filter_map(|number| u32::try_from(number).ok()).map(NodeId);
         ahead.find(|&member| member != me && members.state(member).is_member())
     }

@@ -3,8 +3,8 @@ use rumormill_protocol::{NodeId, Time};
 use super::rings::{Neighbours, Rings, Search};
 use crate::membership::Members;
 
-/// The places of all roster members on the rings during a short span of time, in order. A search finds the next member directly, where
-/// [`Rings::search`] looks at all of them.
+/// The places of all roster members on the rings during a short span of time, in order.
+/// A search finds the next member directly, where [`Rings::search`] looks at all of them.
 #[derive(Debug)]
 pub(crate) struct RingIndex {
     rings: Rings,
@@ -43,7 +43,7 @@ impl RingIndex {
     /// The neighbours of `node` on every ring at a time within the span.
     pub(crate) fn neighbours(&self, node: NodeId, members: &Members, now: Time) -> Vec<Neighbours> {
         let is_other = |member: NodeId| member != node && members.state(member).is_member();
-        // The position does not contain members outside the roster.
+        // The index does not contain members outside the roster.
         let beyond = NodeId(self.roster as u32);
         let outside: Vec<NodeId> =
             members.known_from(beyond).map(|(member, _)| member).filter(|member| is_other(*member)).collect();
@@ -51,11 +51,12 @@ impl RingIndex {
         for (number, ring) in self.by_ring.iter().enumerate() {
             let mine = self.rings.position(node, number, now);
             let mut search = Search::new(mine);
-            let stands = |(_, member): &&(u64, NodeId)| is_other(*member) && !ring.has_moved(*member, now);
+            let is_in_place =
+                |(_, member): &&(u64, NodeId)| is_other(*member) && !ring.has_moved(*member, now);
             let (before, after) =
                 ring.places.split_at(ring.places.partition_point(|(position, _)| *position < mine));
-            let up = after.iter().chain(before).find(stands);
-            let down = before.iter().rev().chain(after.iter().rev()).find(stands);
+            let up = after.iter().chain(before).find(is_in_place);
+            let down = before.iter().rev().chain(after.iter().rev()).find(is_in_place);
             for &(position, member) in up.into_iter().chain(down) {
                 search.consider(position, member);
             }

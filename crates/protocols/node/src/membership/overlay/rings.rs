@@ -4,16 +4,22 @@ use rumormill_protocol::{NodeId, Time};
 
 use crate::util::mix2;
 
-/// The overlay: K pseudo-random rings over the members (the topology of Rapid, ATC 2018, section 4.1). The partners of a member are its
-/// successor and its predecessor on each ring. So partnership is mutual, all members have the same number of partners, and each node can
-/// compute the partners of any member.
+/// A move opens two connections for the member, and one that closes the old gap.
+const CONNECTIONS_PER_MOVE: u128 = 3;
+/// The number of spans in the time that a member keeps its place on a ring. Each span has its own ring index.
+const SPANS_PER_STAY: u64 = 256;
+
+/// The overlay: K pseudo-random rings over the members (the topology of Rapid, ATC 2018, section 4.1).
+/// The partners of a member are its successor and its predecessor on each ring. So partnership is mutual,
+/// all members have the same number of partners, and each node can compute the partners of any member.
 ///
-/// Rotation: the place of a member on a ring depends on its epoch there. Each member changes its epochs at its own phase, one ring after
-/// the other. A move opens three connections: two for the member, and one that closes the old gap. So a member moves once in three times
-/// `rotate_every`, and every member dials one new partner per `rotate_every`.
+/// Rotation: the place of a member on a ring depends on its epoch there. Each member changes its epochs
+/// at its own phase, one ring after the other. A move opens three connections: two for the member, and one
+/// that closes the old gap. So a member moves once in three times `rotate_every`,
+/// and every member dials one new partner per `rotate_every`.
 ///
-/// Zones: on all rings but the first, the members of a zone are next to each other. So most partners of a node are in its own zone. The
-/// first ring mixes three quarters of all members, and connects the zones.
+/// Zones: on all rings but the first, the members of a zone are next to each other. So most partners of a node
+/// are in its own zone. The first ring mixes three quarters of all members, and connects the zones.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Rings {
     rings: usize,
@@ -33,7 +39,7 @@ pub(crate) struct Neighbours {
 impl Rings {
     pub(crate) fn new(partners: usize, rotate_every: Duration) -> Self {
         let rings = (partners / 2).max(1);
-        let stay = rotate_every.as_nanos().saturating_mul(3 * rings as u128);
+        let stay = rotate_every.as_nanos().saturating_mul(CONNECTIONS_PER_MOVE * rings as u128);
         Self { rings, zones: None, stay_ns: u64::try_from(stay).unwrap_or(u64::MAX).max(1) }
     }
 
@@ -42,7 +48,7 @@ impl Rings {
         Self { zones, ..self }
     }
 
-    /// The neighbours of `of` on every ring among `members`. Empty if there is no other member.
+    /// The neighbours of `node` on every ring among `members`. Empty if there is no other member.
     pub(crate) fn search(
         &self,
         node: NodeId,
@@ -98,8 +104,8 @@ impl Rings {
     }
 
     pub(crate) const fn span_ns(&self) -> u64 {
-        let part = self.stay_ns / 256;
-        if part == 0 { 1 } else { part }
+        let span_ns = self.stay_ns / SPANS_PER_STAY;
+        if span_ns == 0 { 1 } else { span_ns }
     }
 
     fn phase(&self, member: NodeId) -> u64 {

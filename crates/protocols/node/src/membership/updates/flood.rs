@@ -5,15 +5,15 @@ use rumormill_protocol::{Random, Status, Time};
 
 use crate::{membership::MemberState, util::TokenBucket};
 
-/// Limits the floods of a long trouble. Its capacity lasts for the suspicions and the deaths of one mass crash. All in protocol periods.
+/// Limits the long-term rate of floods. The capacity lasts for the suspicions and the deaths of one mass crash.
 const SUSTAINED: Limit = Limit { capacity: 20.0, cost: 0.7 };
 /// Spaces the floods of a burst, so that each of them carries several updates.
 const PEAK: Limit = Limit { capacity: 0.45, cost: 0.15 };
 /// The cost of a flood without urgent updates, in protocol periods.
 const ROUTINE_COST: f64 = 1.0;
 
-/// The number of rings that carry the floods of single failures. The first ring connects the zones. With the second one, the number of
-/// hops grows only with the logarithm of the cluster's size.
+/// The number of rings that carry the floods of single failures. The first ring connects the zones.
+/// With the second one, the number of hops grows only with the logarithm of the cluster's size.
 const NARROW_RINGS: usize = 2;
 /// A mass failure has more suspects than this number, or more than one among [`MEMBERS_PER_SUSPECT`] members.
 const FEW_SUSPECTS: usize = 16;
@@ -21,14 +21,16 @@ const MEMBERS_PER_SUSPECT: usize = 50;
 
 #[derive(Clone, Copy)]
 struct Limit {
+    /// The size of the token bucket, in protocol periods.
     capacity: f64,
+    /// The tokens for one flood, in protocol periods.
     cost: f64,
 }
 
 /// Decides when a node sends its updates to its partners, and on how many rings.
 ///
-/// A single update crosses the cluster immediately. Two token buckets limit the floods, so many updates together cost no more messages
-/// than a few. Probes and acks carry updates without a token.
+/// A single update crosses the cluster immediately. Two token buckets limit the floods,
+/// so many updates together cost no more messages than a few. Probes and acks carry updates without a token.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Flood {
     sustained: TokenBucket,
@@ -68,15 +70,16 @@ impl Flood {
         })
     }
 
-    /// The number of rings for the next flood. `None` means all. A mass failure needs all, because it leaves gaps in the rings, and
-    /// updates wait for a token at each hop.
+    /// The number of rings for the next flood. `None` means all.
+    /// A mass failure needs all, because it leaves gaps in the rings, and updates wait for a token at each hop.
     pub(crate) fn rings(&self, suspects: usize, members: usize) -> Option<usize> {
         let is_mass_failure = suspects > FEW_SUSPECTS.min(members / MEMBERS_PER_SUSPECT);
         if self.needs_all_rings || is_mass_failure { None } else { Some(NARROW_RINGS) }
     }
 
-    /// Pays for a flood that leaves now. The price varies at random. All nodes see the same updates, so their buckets would otherwise
-    /// regain tokens at the same moments. An update would then wait for a whole token at each hop.
+    /// Spends the tokens for a flood that leaves now. The cost varies at random.
+    /// All nodes see the same updates, so their buckets would otherwise regain tokens at the same moments.
+    /// An update would then wait for a whole token at each hop.
     pub(crate) fn start(&mut self, now: Time, period: Duration, random: &mut Random) {
         self.needs_all_rings = false;
         let is_urgent = self.waiting.take() == Some(Urgency::Urgent);

@@ -7,7 +7,7 @@ const MAX_WAITING: usize = 4096;
 
 /// Membership updates for partners. Each one goes over each connection once, but not back to its source.
 ///
-/// The lists lie apart, so that a search reads little memory.
+/// The fields of an update are in separate vectors, so that a search reads little memory.
 #[derive(Debug, Default)]
 pub(crate) struct LinkQueue {
     /// The oldest first.
@@ -107,12 +107,12 @@ impl LinkQueue {
         }
     }
 
-    /// Takes at most `most` updates that this connection lacks, the oldest first.
-    pub(crate) fn take_for(&mut self, link: LinkSet, most: usize) -> Vec<Update> {
+    /// Takes at most `updates_max` updates that this connection lacks, the oldest first.
+    pub(crate) fn take_for(&mut self, link: LinkSet, updates_max: usize) -> Vec<Update> {
         let lacking = self.sent.iter().filter(|sent| **sent & link == 0).count();
-        let mut taken = Vec::with_capacity(lacking.min(most));
+        let mut taken = Vec::with_capacity(lacking.min(updates_max));
         let waiting = self.sent.iter_mut().zip(&self.waiting);
-        for (sent, waiting) in waiting.filter(|(sent, _)| **sent & link == 0).take(most) {
+        for (sent, waiting) in waiting.filter(|(sent, _)| **sent & link == 0).take(updates_max) {
             *sent |= link;
             taken.push(Update { accuser: waiting.accuser, ..Update::new(waiting.member, waiting.state) });
         }

@@ -7,12 +7,12 @@ use crate::{membership::MemberState, wire::Update};
 /// Waiting updates. If there are more, those that were sent most often are dropped.
 const MAX_WAITING: usize = 4096;
 
-/// Membership updates that ride on messages to uniform peers. Nobody remembers who received what. So each update is sent a limited
-/// number of times, and those that were sent least often come first (SWIM, DSN 2002, section 4.1).
+/// Membership updates that are piggybacked on messages to uniform peers (SWIM, DSN 2002, section 4.1).
+/// The node does not track their receivers. So it sends each update a limited number of times, the least sent first.
 #[derive(Debug, Default)]
 pub(crate) struct Piggyback {
-    /// Updates by the number of times that they were sent. New updates follow all others that were never sent. An update that moves
-    /// to the next level precedes all others there.
+    /// Updates by the number of times that they were sent. New updates follow all others that were never sent.
+    /// An update that moves to the next level precedes all others there.
     levels: Vec<VecDeque<Waiting>>,
     /// The number of the valid update of each member. The levels still contain updates that newer ones replaced.
     latest: BTreeMap<NodeId, u32>,
@@ -63,12 +63,12 @@ impl Piggyback {
         self.latest.is_empty()
     }
 
-    /// Takes at most `most` updates for one message to `to`. An update is dropped after `limit` messages.
-    pub(crate) fn take_for(&mut self, to: NodeId, most: usize, limit: usize) -> Vec<Update> {
+    /// Takes at most `updates_max` updates for one message to `to`. An update is dropped after `limit` messages.
+    pub(crate) fn take_for(&mut self, to: NodeId, updates_max: usize, limit: usize) -> Vec<Update> {
         if self.is_empty() {
             return Vec::new();
         }
-        let mut taken = Vec::with_capacity(most.min(self.latest.len()));
+        let mut taken = Vec::with_capacity(updates_max.min(self.latest.len()));
         // The updates that this message takes from the previous level. They move up to the present one.
         let mut risen = Vec::new();
         for level in 0.. {
@@ -78,13 +78,13 @@ impl Piggyback {
                 }
                 self.levels.push(VecDeque::new());
             }
-            let rising = self.take_from(level, to, most, &mut taken);
+            let rising = self.take_from(level, to, updates_max, &mut taken);
             let waiting = &mut self.levels[level];
             for update in risen.into_iter().rev() {
                 waiting.push_front(update);
             }
             risen = rising;
-            if risen.is_empty() && taken.len() == most {
+            if risen.is_empty() && taken.len() == updates_max {
                 break;
             }
         }
@@ -101,11 +101,17 @@ impl Piggyback {
     }
 
     /// Takes updates from one level until there are enough. Returns those that it took.
-    fn take_from(&mut self, level: usize, to: NodeId, most: usize, taken: &mut Vec<Update>) -> Vec<Waiting> {
+    fn take_from(
+        &mut self,
+        level: usize,
+        to: NodeId,
+        updates_max: usize,
+        taken: &mut Vec<Update>,
+    ) -> Vec<Waiting> {
         let mut rising = Vec::new();
         let mut skipped = Vec::new();
         let level = &mut self.levels[level];
-        while taken.len() < most
+        while taken.len() < updates_max
             && let Some(waiting) = level.pop_front()
         {
             if !waiting.is_valid(&self.latest) {
@@ -198,10 +204,12 @@ mod tests {
             self.0.push((update, from, 0));
         }
 
-        fn take_for(&mut self, to: NodeId, most: usize, limit: usize) -> Vec<Update> {
+        fn take_for(&mut self, to: NodeId, updates_max: usize, limit: usize) -> Vec<Update> {
             self.0.sort_by_key(|(.., sent)| *sent);
             let mut taken = Vec::new();
-            for (update, _, sent) in self.0.iter_mut().filter(|(_, from, _)| *from != Some(to)).take(most) {
+            for (update, _, sent) in
+                self.0.iter_mut().filter(|(_, from, _)| *from != Some(to)).take(updates_max)
+            {
                 *sent += 1;
                 taken.push(*update);
             }
@@ -217,14 +225,14 @@ mod tests {
         ) {
             let mut updates = Piggyback::default();
             let mut sorted = Sorted::default();
-            for (pushes, member, peer, most, limit) in steps {
+            for (pushes, member, peer, updates_max, limit) in steps {
                 if pushes {
                     let from = (peer > 0).then_some(NodeId(peer));
                     updates.push(update(member, 1), from);
                     sorted.push(update(member, 1), from);
                 } else {
-                    let expected = sorted.take_for(NodeId(peer), most, limit);
-                    prop_assert_eq!(updates.take_for(NodeId(peer), most, limit), expected);
+                    let expected = sorted.take_for(NodeId(peer), updates_max, limit);
+                    prop_assert_eq!(updates.take_for(NodeId(peer), updates_max, limit), expected);
                 }
                 prop_assert_eq!(updates.is_empty(), sorted.0.is_empty());
             }

@@ -11,8 +11,9 @@ use crate::{
 /// The bytes of one writer's pushes before the next writer has its turn. A write waits for one round of all writers at each hop.
 const TURN_BYTES: usize = 512;
 
-/// The writes that wait for one peer. The backlog holds one counter for each writer, and reads the values from the store when they leave.
-/// So it cannot overflow, and a write that is replaced while it waits is never sent.
+/// The writes that wait for one peer. The backlog holds one counter for each writer, and reads the values
+/// from the store when they leave. So it cannot overflow,
+/// and a write that is replaced while it waits is never sent.
 #[derive(Debug, Default)]
 pub(super) struct Backlog {
     /// The writers in the order in which they are served.
@@ -68,7 +69,9 @@ impl Backlog {
         let mut writers = Vec::new();
         self.pending.retain(|writer, pending| {
             let stays = pending.reason == Reason::Repair || *writer == kept;
-            writers.extend((!stays).then_some(*writer));
+            if !stays {
+                writers.push(*writer);
+            }
             stays
         });
         self.order.retain(|writer| self.pending.contains_key(writer));
@@ -130,7 +133,8 @@ impl Backlog {
         }
     }
 
-    /// Takes writes without gaps. If the first writer has gaps, takes only its writes, and returns the counter of the write before them.
+    /// Takes writes without gaps.
+    /// If the first writer has gaps, takes only its writes, and returns the counter of the write before them.
     fn fill_with_pushes(&mut self, store: &NodeStore, bytes_max: usize, batch: &mut Batch) -> Option<u64> {
         while batch.bytes < bytes_max
             && let Some((writer, Pending { first, reason: Reason::Push })) = self.front()
@@ -140,8 +144,8 @@ impl Backlog {
             if run.zip(1..).all(|(entry, number)| entry.dot.counter - after == number) {
                 self.take_front(store, bytes_max.min(batch.bytes + TURN_BYTES), batch);
             } else if batch.entries.is_empty() {
-                // The writes that replace those in the gaps belong in the same message. Only a long backlog is divided, because probes
-                // would wait behind it.
+                // The writes that replace those in the gaps belong in the same message.
+                // Only a long backlog is divided, because probes would wait behind it.
                 self.take_front(store, (2 * bytes_max).min(CHUNK_BYTES), batch);
                 return Some(after);
             } else {

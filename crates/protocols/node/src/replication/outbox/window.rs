@@ -14,16 +14,20 @@ const SMALL_BYTES: usize = 3 * BASE_BYTES;
 /// The greatest window. It is far below the backlog at which a connection is closed.
 const MAX_BYTES: usize = 4 << 20;
 
-/// If a delay outlasts the small windows of all links for this time, the path has become slower. The delay then does not count as a queue.
+/// If a delay outlasts the small windows of all links for this time, the path has become slower.
+/// The delay then does not count as a queue.
 const SLOWER_PATH_AFTER: Duration = Duration::from_secs(10);
 
 /// The number of receipts for one window.
 const RECEIPTS: usize = 4;
+/// The greatest factor from the bytes in flight to the next window size.
+const GROWTH_FACTOR_MAX: f64 = 2.0;
 
 /// Limits the bytes that are on their way to a peer, so that they do not fill the queue of a link.
 ///
-/// The congestion control of QUIC reacts only when a queue overflows. Probes would then wait for a second, and live nodes would be
-/// suspected. So the sender asks for receipts, and sets the window from their delay, as FAST TCP does (Jin, Wei, Low, INFOCOM 2004).
+/// The congestion control of QUIC reacts only when a queue overflows. Probes would then wait for a second,
+/// and live nodes would be suspected. So the sender asks for receipts, and sets the window from their delay,
+/// as FAST TCP does (Jin, Wei, Low, INFOCOM 2004).
 #[derive(Debug)]
 pub(super) struct Window {
     size_bytes: usize,
@@ -84,7 +88,7 @@ impl Window {
 
     /// The time by which the next receipt is later than the fastest one. The first one is late from its request on.
     pub(super) fn lateness(&self, now: Time) -> Duration {
-        let expected = self.one_way_min_us.map_or(Duration::ZERO, |_| self.round_trip_min);
+        let expected = if self.one_way_min_us.is_some() { self.round_trip_min } else { Duration::ZERO };
         self.requests
             .front()
             .map_or(Duration::ZERO, |request| now.since(request.sent_at).saturating_sub(expected))
@@ -112,19 +116,19 @@ impl Window {
         true
     }
 
-    /// The receipt for the oldest request arrived. `arrived_at_us` is on the peer's clock. `is_sender_busy` tells whether any link of
-    /// this node [`is_busy`](Self::is_busy).
+    /// The receipt for the oldest request arrived. `arrived_at_us` is on the peer's clock.
+    /// `is_sender_busy` tells whether any link of this node [`is_busy`](Self::is_busy).
     pub(super) fn handle_receipt(&mut self, now: Time, arrived_at_us: u32, is_sender_busy: bool) {
         let Some(request) = self.requests.pop_front() else { return };
         self.unconfirmed_bytes -= request.bytes;
         let round_trip = now.since(request.sent_at).max(Duration::from_nanos(1));
         let one_way_us = arrived_at_us.wrapping_sub(clock_us(request.sent_at));
         self.round_trip_min = self.round_trip_min.min(round_trip);
-        // Only the way to the peer counts. Otherwise a link to a busy peer would get no share of this node's uplink. The round trip limits
-        // the error of a clock that runs fast.
+        // Only the way to the peer counts. Otherwise a link to a busy peer would get no share
+        // of this node's uplink. The round trip limits the error of a clock that runs fast.
         let queued = self.queue_delay(one_way_us).min(round_trip - self.round_trip_min);
         let forward = self.round_trip_min + queued;
-        let growth = (self.round_trip_min + QUEUE_DELAY).div_duration_f64(forward).min(2.0);
+        let growth = (self.round_trip_min + QUEUE_DELAY).div_duration_f64(forward).min(GROWTH_FACTOR_MAX);
         let needed = BASE_BYTES + (request.in_flight_bytes as f64 * growth) as usize;
         // A sender with few writes does not use its window. That is no reason to shrink it.
         let size = if queued <= QUEUE_DELAY { needed.max(self.size_bytes) } else { needed };
@@ -162,7 +166,8 @@ pub(super) const fn clock_us(time: Time) -> u32 {
 mod tests {
     use super::*;
 
-    /// Sends as much as the window allows over a link for 30 s. Returns the share of its rate that is used, and the last wait in its queue.
+    /// Sends as much as the window allows over a link for 30 s.
+    /// Returns the share of its rate that is used, and the last wait in its queue.
     fn saturate(bytes_per_second: f64, round_trip: Duration) -> (f64, Duration) {
         let mut window = Window::default();
         let mut receipts = VecDeque::new();

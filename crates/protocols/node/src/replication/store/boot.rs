@@ -22,7 +22,7 @@ pub(crate) struct BootState {
     /// Hash of all writes.
     pub(crate) state_hash: u64,
     /// Whether any key is shared.
-    pub(crate) shares: bool,
+    pub(crate) has_shared_keys: bool,
     /// The division of the state into messages. Computed on demand, like the digest.
     pages: OnceLock<Vec<BootPage>>,
     /// By writer number, the greatest length of its log on the wire.
@@ -41,7 +41,7 @@ impl BootState {
             roster_hash: mix2(roster_hash(warm), state_hash),
             members_hash: members.fold(0, u64::wrapping_add),
             state_hash,
-            shares: warm.entries.iter().any(|entry| is_shared(&entry.key)),
+            has_shared_keys: warm.entries.iter().any(|entry| is_shared(&entry.key)),
             pages: OnceLock::new(),
             log_bytes_max: OnceLock::new(),
             digest: OnceLock::new(),

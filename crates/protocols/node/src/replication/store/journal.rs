@@ -1,4 +1,5 @@
-//! The writes after a long log, which is their *base*. A journal only grows, so all versions of the log share it, and a write copies nothing.
+//! The writes after a long log, which is their *base*.
+//! A journal only grows, so all versions of the log share it, and a write copies nothing.
 //!
 //! A *position* counts the entries of the base, and then the writes of the journal.
 
@@ -26,7 +27,8 @@ pub(super) struct Journal {
 }
 
 impl Journal {
-    /// The number of writes that fit behind a base. It is a share of the base, so the copy into a new base adds a constant cost to each write.
+    /// The number of writes that fit behind a base.
+    /// It is a share of the base, so the copy into a new base adds a constant cost to each write.
     pub(super) const fn capacity(base: &[Entry]) -> usize {
         base.len().next_power_of_two() / 2
     }

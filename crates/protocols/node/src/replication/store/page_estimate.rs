@@ -1,8 +1,8 @@
 //! Chooses how the simulator finds the compressed lengths of the pages of one transfer of full state.
 //!
-//! A page with few changed logs is equal at many nodes. The simulator compresses it once, and needs no estimate. The other pages differ from
-//! node to node, so the simulator compresses at most one of them in each transfer: the sample. The expected sum of the estimates is the sum
-//! of the true lengths, whatever the values are.
+//! A page with few changed logs is equal at many nodes. The simulator compresses it once, and needs no estimate.
+//! The other pages differ from node to node, so the simulator compresses at most one of them in each
+//! transfer: the sample. The expected sum of the estimates is the sum of the true lengths, whatever the values are.
 
 use rand::RngExt;
 use rumormill_protocol::{Dot, generator};
@@ -36,8 +36,8 @@ pub(crate) enum PageEstimate {
     Sample(StatePage),
     /// The page has the ratio that it had in the warm boot.
     Boot,
-    /// The page's ratio has changed since the warm boot as that of `sample` has. The change is divided by the `probability` that a transfer
-    /// has a sample, so it also counts for the transfers without one.
+    /// The page's ratio has changed since the warm boot as that of `sample` has. The change is divided by
+    /// the `probability` that a transfer has a sample, so it also counts for the transfers without one.
     CorrectedBoot { sample: StatePage, probability: f64 },
 }
 

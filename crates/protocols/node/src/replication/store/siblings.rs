@@ -1,13 +1,14 @@
 //! Shared keys: which of their writes are present, and which are in conflict.
 //!
-//! The log of a writer holds its latest write to a key with a context: the writes of others that it superseded, and those that the writer's
-//! earlier writes to the key superseded (dotted version vectors; Preguiça and others, "Dotted Version Vectors", arXiv:1011.5808, without
-//! what other writers' logs contain). Logs of different writers arrive in any order. So a write waits until all writes of its context are
-//! known, all writes of their contexts, and so on. Only then the node knows what the write superseded. Usually the writes arrive in that
-//! order, and none waits.
+//! The log of a writer holds its latest write to a key with a context: the writes of others that it superseded,
+//! and those that the writer's earlier writes to the key superseded (dotted version vectors; Preguiça
+//! and others, "Dotted Version Vectors", arXiv:1011.5808, without what other writers' logs contain).
+//! Logs of different writers arrive in any order. So a write waits until all writes of its context are known,
+//! all writes of their contexts, and so on. Only then the node knows what the write superseded.
+//! Usually the writes arrive in that order, and none waits.
 //!
-//! So each reported conflict is real. No conflict is missed either: some node reports the two writes themselves, or two later ones that
-//! each superseded exactly one of them.
+//! So each reported conflict is real. No conflict is missed either: some node reports the two writes themselves,
+//! or two later ones that each superseded exactly one of them.
 
 use std::collections::BTreeMap;
 
@@ -16,11 +17,12 @@ use rumormill_protocol::{Dot, Entry, Key, NodeId, is_shared};
 use super::Snapshot;
 use crate::util::limits::COUNTER_BITS;
 
-/// Writes in one context. If there are more conflicting writes, a new write supersedes the first ones. The others stay in conflict with it
-/// until the next write.
+/// The maximum number of writes in one context. If there are more conflicting writes, a new write supersedes only
+/// this number of them. The others stay in conflict with it until the next write.
 pub(crate) const MAX_CONTEXT: usize = 256;
 
-/// All shared keys with any writes. The limits of the logs apply here too, because each writer has at most one write for each key.
+/// All shared keys with any writes.
+/// The limits of the logs apply here too, because each writer has at most one write for each key.
 #[derive(Debug, Default)]
 pub(crate) struct SharedKeys {
     keys: BTreeMap<Key, Siblings>,
@@ -42,8 +44,8 @@ struct Waiting {
     taken: u64,
 }
 
-/// The state right after a certain write. The node applies the writes of one writer together, but looks for conflicts one write after the
-/// other.
+/// The state right after a certain write.
+/// The node applies the writes of one writer together, but looks for conflicts one write after the other.
 #[derive(Clone, Copy)]
 pub(crate) struct StateAfter<'a> {
     state: &'a Snapshot,
@@ -188,13 +190,13 @@ impl Siblings {
                 let has_come = self.waits(dot.writer).is_none_or(|waiting| {
                     dot.counter <= waiting.taken || ready.iter().any(|entry| entry.dot == waiting.dot)
                 });
-                has_come && is_there(state, *dot, key)
+                has_come && has_write_or_successor(state, *dot, key)
             };
-            let still: Vec<&Entry> =
+            let still_ready: Vec<&Entry> =
                 ready.iter().copied().filter(|entry| entry.tag.context().iter().all(known)).collect();
-            let is_all = still.len() == ready.len();
-            ready = still;
-            if is_all {
+            let is_stable = still_ready.len() == ready.len();
+            ready = still_ready;
+            if is_stable {
                 break;
             }
         }
@@ -224,7 +226,8 @@ fn supersedes(entry: &Entry, dot: Dot) -> bool {
     entry.dot != dot && seen.any(|seen| seen.writer == dot.writer && seen.counter >= dot.counter)
 }
 
-/// Whether `entry` lacks a part of the context of the write that it will replace in `state`. The writes of this part then count again.
+/// Whether `entry` lacks a part of the context of the write that it will replace in `state`.
+/// The writes of this part then count again.
 pub(super) fn loses_context(state: &Snapshot, entry: &Entry) -> bool {
     let Some(replaced) = latest(state, entry.dot.writer, &entry.key) else { return false };
     replaced.dot.counter >> COUNTER_BITS < entry.dot.counter >> COUNTER_BITS
@@ -233,7 +236,7 @@ pub(super) fn loses_context(state: &Snapshot, entry: &Entry) -> bool {
 
 /// Whether the log of a writer contains a write to a key, or a later one that replaced it. Other later writes mean
 /// nothing: the write that replaced it may still be under way.
-fn is_there(state: StateAfter<'_>, dot: Dot, key: &str) -> bool {
+fn has_write_or_successor(state: StateAfter<'_>, dot: Dot, key: &str) -> bool {
     let mut later = state.log(dot.writer).iter().rev().take_while(|entry| entry.dot.counter >= dot.counter);
     later.any(|entry| *entry.key == *key)
 }
@@ -365,8 +368,8 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(400))]
 
-        /// The model keeps the whole history of each write. In any order of arrival, all nodes agree with it in the end, each conflict is real,
-        /// and none is missed.
+        /// The model keeps the whole history of each write.
+        /// In any order of arrival, all nodes agree with it in the end, each conflict is real, and none is missed.
         #[test]
         fn dotted_version_vectors_say_what_whole_histories_say(
             steps in proptest::collection::vec((0usize..5, 0usize..5, 0u32..5, 0u8..11, 1usize..4), 1..120),

@@ -4,8 +4,8 @@ use rumormill_protocol::{Dot, Entry, NodeId, StoredContent};
 
 use super::{BootState, WriterLog, journal::LogView};
 
-/// The state of a node at one moment: the logs of the warm boot, and those that changed since. A copy shares both, so its cost does not
-/// depend on their size.
+/// The state of a node at one moment: the logs of the warm boot, and those that changed since.
+/// A copy shares both, so its cost does not depend on their size.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Snapshot {
     boot: Option<Arc<BootState>>,

@@ -1,7 +1,7 @@
 //! The whole state in pages, one for each message.
 //!
-//! The state of a warm boot is divided once, between writers. Changed logs stay in the page of their writer. A page that became too long is
-//! divided again.
+//! The state of a warm boot is divided once, between writers. Changed logs stay in the page of their writer.
+//! A page that became too long is divided again.
 
 use std::{
     fmt,
@@ -25,8 +25,8 @@ const PAGE_BYTES_MAX: usize = 2 * CHUNK_BYTES;
 
 /// A part of the whole state.
 ///
-/// The sender's page is a range of its state at that time, which it shares instead of copying it. A page that was read from bytes contains
-/// its writes.
+/// The sender's page is a range of its state at that time, which it shares instead of copying it.
+/// A page that was read from bytes contains its writes.
 #[derive(Clone)]
 pub struct StatePage(Source);
 
@@ -226,8 +226,8 @@ impl StatePage {
         Self(Source::Shared { state, from: *from, to: *to, bytes_max: *bytes_max, estimate: None })
     }
 
-    /// A hash that determines all writes of the page. The cost depends on the number of changed logs. Returns `None` for a page from the
-    /// network.
+    /// A hash that determines all writes of the page. The cost depends on the number of changed logs.
+    /// Returns `None` for a page from the network.
     pub(crate) fn fingerprint(&self) -> Option<u64> {
         let Source::Shared { state, from, to, .. } = &self.0 else { return None };
         let boot = state.boot().map_or(0, |boot| {

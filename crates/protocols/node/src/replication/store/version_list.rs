@@ -1,4 +1,5 @@
-//! The versions in a digest. They refer to the state of the sender in memory, without a copy. The length is known without encoding the list.
+//! The versions in a digest. They refer to the state of the sender in memory, without a copy.
+//! The length is known without encoding the list.
 
 use std::{
     collections::BTreeMap,
@@ -20,7 +21,8 @@ const DRAWS: u64 = 8;
 /// A digest with at most this number of writers is compressed so fast that it needs no estimate.
 const EXACT_WRITERS_MAX: usize = 1_024;
 
-/// A digest gets no estimate if more than one in this number of writers has changed. Reading the changes then takes about as long as zstd.
+/// A digest gets no estimate if more than one in this number of writers has changed.
+/// Reading the changes then takes about as long as zstd.
 const EXACT_FROM_ONE_IN: usize = 4;
 
 /// Versions by writer, ascending. A list from the network has the order that its sender chose.
@@ -70,7 +72,11 @@ impl VersionList {
 
     /// The approximate compressed length of the message. It is the mean over some random states with the same [`Activity`].
     /// Returns `None` if the list is short, much changed or very regular, or if a writer has restarted.
-    pub(crate) fn compressed_bytes(&self, names: Names, squeeze: impl Fn(Self) -> usize) -> Option<usize> {
+    pub(crate) fn compressed_bytes(
+        &self,
+        names: Names,
+        compressed_length: impl Fn(Self) -> usize,
+    ) -> Option<usize> {
         let (start, changes) = self.changes(names)?;
         if start.versions.len() <= EXACT_WRITERS_MAX
             || changes.len() > start.versions.len() / EXACT_FROM_ONE_IN
@@ -93,7 +99,7 @@ impl VersionList {
         let mut known = start.compressed_bytes.lock().unwrap_or_else(PoisonError::into_inner);
         Some(*known.entry(activity).or_insert_with(|| {
             let similar = (0..DRAWS).map(|draw| start.with_changes(activity, draw));
-            similar.map(|versions| squeeze(versions.into())).sum::<usize>() / DRAWS as usize
+            similar.map(|versions| compressed_length(versions.into())).sum::<usize>() / DRAWS as usize
         }))
     }
 
@@ -122,7 +128,8 @@ impl VersionList {
 struct Activity {
     writers: u64,
     writes: u64,
-    /// Whether any of the writers had the lowest version in the warm boot. If only some nodes write, all others have this version.
+    /// Whether any of the writers had the lowest version in the warm boot.
+    /// If only some nodes write, all others have this version.
     has_idle_writers: bool,
 }
 
@@ -203,8 +210,8 @@ impl BootVersions {
         let mut versions = self.versions.clone();
         for write in 0..writes {
             // Each of them writes once, and then some write again.
-            let who = if write < writers { write } else { mix2(draw, write) % writers.max(1) };
-            if let Some(at) = drawn.get(who as usize) {
+            let writer_index = if write < writers { write } else { mix2(draw, write) % writers.max(1) };
+            if let Some(at) = drawn.get(writer_index as usize) {
                 versions[*at].1 += 1;
             }
         }

@@ -26,7 +26,8 @@ pub(crate) struct WriterLog {
     /// The result of [`writes_hash`].
     hash: u64,
     fingerprint: OnceLock<u64>,
-    /// This log after one more write, if a node of this process holds that. The next node with the same write then copies nothing.
+    /// This log after one more write, if a node of this process holds that.
+    /// The next node with the same write then copies nothing.
     next: Mutex<Weak<Self>>,
 }
 
@@ -97,7 +98,8 @@ impl WriterLog {
         else {
             return false;
         };
-        matches!(&self.storage, Storage::Appended { journal, writes, .. } if Arc::ptr_eq(journal, theirs) && *writes == before + 1)
+        let Storage::Appended { journal, writes, .. } = &self.storage else { return false };
+        Arc::ptr_eq(journal, theirs) && *writes == before + 1
     }
 
     pub(crate) fn view(&self) -> LogView<'_> {
@@ -174,17 +176,17 @@ pub(crate) struct LogBuilder {
 const INDEXED_FROM: usize = 32;
 
 impl LogBuilder {
-    pub(crate) fn new(log: LogView<'_>, takes: usize) -> Self {
-        let mut entries = Vec::with_capacity(log.end() + takes);
+    pub(crate) fn new(log: LogView<'_>, new_writes: usize) -> Self {
+        let mut entries = Vec::with_capacity(log.end() + new_writes);
         entries.extend(log.iter().cloned().map(Some));
-        Self::from_entries(entries, takes >= INDEXED_FROM)
+        Self::from_entries(entries, new_writes >= INDEXED_FROM)
     }
 
     fn from_entries(entries: Vec<Option<Entry>>, indexed: bool) -> Self {
         let keys = entries.iter().enumerate();
         let keys = keys.filter_map(|(index, entry)| Some((entry.as_ref()?.key.clone(), index)));
-        let places = indexed.then(|| keys.collect());
-        Self { entries, gaps: 0, index_by_key: places }
+        let index_by_key = indexed.then(|| keys.collect());
+        Self { entries, gaps: 0, index_by_key }
     }
 
     pub(crate) const fn len(&self) -> usize {
@@ -194,7 +196,7 @@ impl LogBuilder {
     /// Drops the write of a key. Returns whether there was one.
     pub(crate) fn replace(&mut self, key: &Key) -> bool {
         let index = match &mut self.index_by_key {
-            Some(places) => places.remove(key),
+            Some(index_by_key) => index_by_key.remove(key),
             None => {
                 self.entries.iter().position(|known| known.as_ref().is_some_and(|known| known.key == *key))
             }
@@ -206,8 +208,8 @@ impl LogBuilder {
     }
 
     pub(crate) fn push(&mut self, entry: Entry) {
-        if let Some(places) = &mut self.index_by_key {
-            places.insert(entry.key.clone(), self.entries.len());
+        if let Some(index_by_key) = &mut self.index_by_key {
+            index_by_key.insert(entry.key.clone(), self.entries.len());
         }
         self.entries.push(Some(entry));
     }

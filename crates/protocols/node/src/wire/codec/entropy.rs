@@ -19,7 +19,8 @@ const SAMPLES: usize = 256;
 /// Random samples may have this many standard deviations more equal pairs than their mean.
 const DEVIATIONS_MAX: usize = 4;
 
-/// Whether a body of `body_bytes` with these writes consists almost only of random values. A few equal random values are not recognised.
+/// Whether a body of `body_bytes` with these writes consists almost only of random values.
+/// A few equal random values are not recognised.
 pub(super) fn is_incompressible(entries: &[Entry], body_bytes: usize) -> bool {
     let value_bytes: usize = entries.iter().map(|entry| entry.value.len()).sum();
     // zstd saves up to half of the names, counters and keys between random values.
@@ -29,7 +30,8 @@ pub(super) fn is_incompressible(entries: &[Entry], body_bytes: usize) -> bool {
         && looks_random(entries, value_bytes)
 }
 
-/// Whether samples of the values have as few pairs of equal bytes as random bytes have. Text and common fields of records add such pairs.
+/// Whether samples of the values have as few pairs of equal bytes as random bytes have.
+/// Text and common fields of records add such pairs.
 fn looks_random(entries: &[Entry], value_bytes: usize) -> bool {
     let samples = value_bytes.min(SAMPLES);
     let mut counts = [0u16; 256];

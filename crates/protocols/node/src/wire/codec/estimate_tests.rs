@@ -41,8 +41,8 @@ fn json(random: &mut Random) -> Vec<u8> {
     let host = random.random_range(0..250);
     let status = ["passing", "warning", "critical"][random.random_range(0..3)];
     let time = 1_700_000_000 + random.random_range(0..86_400);
-    format!(r#"{{"id":"web-{id:x}","address":"10.0.3.{host}","port":8080,"status":"{status}","tags":["web","v2"],"updated":{time}}}"#)
-        .into_bytes()
+    let service = format!(r#""id":"web-{id:x}","address":"10.0.3.{host}","port":8080"#);
+    format!(r#"{{{service},"status":"{status}","tags":["web","v2"],"updated":{time}}}"#).into_bytes()
 }
 
 /// A binary record with a random id and common fields.

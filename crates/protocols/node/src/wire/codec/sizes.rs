@@ -1,10 +1,12 @@
 //! The length of a message on the wire. The simulator needs it for each message, but not the bytes.
 //!
-//! `payload` is always exact. `compressed` is exact too for most messages, which are compressed to find it. That would take too long for
-//! three kinds, which a large cluster sends most often and with similar content. Their compressed length is an estimate:
+//! `payload` is always exact. `compressed` is exact too for most messages, which are compressed to find it.
+//! That would take too long for three kinds, which a large cluster sends most often and with similar content.
+//! Their compressed length is an estimate:
 //!
 //! - A message with one write saves the same number of bytes as that write alone. The error is about a byte.
-//! - A state page with many changed logs has the compression ratio of a sample or of the warm boot ([`PageEstimate`]). The errors cancel out in a sum.
+//! - A state page with many changed logs has the compression ratio of a sample or of the warm boot
+//!   ([`PageEstimate`]). The errors cancel out in a sum.
 //! - The length of a large digest with few changes is the mean of similar states. The error is at most a fifth for each message.
 //!
 //! The result depends only on the message. The caches save time, and never change a length.
@@ -309,7 +311,8 @@ mod tests {
             writer in 0u32..100_000,
             counter in 1u64..1000,
         ) {
-            let entry = Entry { dot: Dot { writer: NodeId(writer), counter }, key: Arc::from("k3"), value: value.into(), tag: Tag::default() };
+            let dot = Dot { writer: NodeId(writer), counter };
+            let entry = Entry { dot, key: Arc::from("k3"), value: value.into(), tag: Tag::default() };
             for names in [Names::Full, Names::Roster(100_000)] {
                 let body = Body::Delta { complete: true, entries: vec![entry.clone()] };
                 let message = Message { names, compression: Compression::Zstd, body };

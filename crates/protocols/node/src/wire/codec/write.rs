@@ -30,14 +30,14 @@ impl<S: Sink> Writer<'_, S> {
             }
             Body::Nack { seq } => self.put_number(u64::from(*seq)),
             Body::Updates(updates) => self.put_updates(updates),
-            Body::Hello(meet) => {
-                for hash in [meet.roster, meet.members, meet.state] {
+            Body::Hello(hello) => {
+                for hash in [hello.roster, hello.members, hello.state] {
                     self.out.put(&hash.to_le_bytes());
                 }
-                let flags = (u64::from(meet.joining) << 1) | u64::from(meet.answer);
-                self.put_number((u64::from(meet.generation) << 2) | flags);
-                if meet.settled != 0 {
-                    self.out.put(&meet.settled.to_le_bytes());
+                let flags = (u64::from(hello.joining) << 1) | u64::from(hello.answer);
+                self.put_number((u64::from(hello.generation) << 2) | flags);
+                if hello.settled != 0 {
+                    self.out.put(&hello.settled.to_le_bytes());
                 }
             }
             Body::Members { first, more, dense, updates } => {
@@ -85,8 +85,8 @@ impl<S: Sink> Writer<'_, S> {
                 self.put_name(wave.root);
                 self.put_number((u64::from(wave.distance) << 1) | u64::from(wave.offers));
             }
-            Body::FullState(part) => {
-                for run in part.runs() {
+            Body::FullState(page) => {
+                for run in page.runs() {
                     self.put_run(run);
                 }
             }
@@ -141,8 +141,8 @@ impl<S: Sink> Writer<'_, S> {
         }
     }
 
-    /// Writes the version of each writer, ascending by writer. Members of the common roster come first: all their numbers, and then all
-    /// their versions. Other writers follow with their whole identities.
+    /// Writes the version of each writer, ascending by writer. Members of the common roster come first:
+    /// all their numbers, and then all their versions. Other writers follow with their whole identities.
     fn put_digest(&mut self, digest: &Digest) {
         self.put_number(u64::from(digest.first));
         self.put_number(u64::from(digest.end));
