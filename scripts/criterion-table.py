@@ -2,7 +2,6 @@
 """Prints the times that criterion has saved, as one table.
 
     scripts/criterion-table.py DIR                   the times in DIR, such as target/criterion
-    scripts/criterion-table.py DIR --base BASE_DIR   also the times of another commit, and the change
     scripts/criterion-table.py DIR --expect PAGE     exit code 1 if a benchmark that this Markdown page lists has no time
 
 No time is too long for this script. It fails only if DIR has no times, or if a listed benchmark is missing.
@@ -22,19 +21,14 @@ UNITS = [("s", 1e9), ("ms", 1e6), ("µs", 1e3), ("ns", 1)]
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("directory", type=pathlib.Path)
-    parser.add_argument("--base", type=pathlib.Path)
     parser.add_argument("--expect", type=pathlib.Path)
     options = parser.parse_args()
     times = times_ns(options.directory)
     if not times:
         return f"criterion-table: {options.directory} has no times"
-    base = times_ns(options.base) if options.base else None
-    print(f"{'benchmark':<40}{'time':>10}" + ("" if base is None else f"{'base':>10}{'change':>10}"))
-    for name in sorted(times | (base or {})):
-        row = f"{name:<40}{duration(times.get(name)):>10}"
-        if base is not None:
-            row += f"{duration(base.get(name)):>10}{change(base.get(name), times.get(name)):>10}"
-        print(row)
+    print(f"{'benchmark':<40}{'time':>10}")
+    for name in sorted(times):
+        print(f"{name:<40}{duration(times[name]):>10}")
     if options.expect:
         return find_missing(options.expect, times)
     return None
@@ -60,17 +54,9 @@ def find_missing(page, times):
 
 
 def duration(nanoseconds):
-    if nanoseconds is None:
-        return "-"
     unit, size = next((unit for unit in UNITS if nanoseconds >= unit[1]), UNITS[-1])
     value = nanoseconds / size
     return f"{value:.{2 if value < 10 else 1 if value < 100 else 0}f} {unit}"
-
-
-def change(before, after):
-    if before is None:
-        return "new"
-    return "removed" if after is None else f"{(after / before - 1) * 100:+.0f} %"
 
 
 if __name__ == "__main__":

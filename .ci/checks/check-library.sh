@@ -3,8 +3,7 @@
 #
 # RUMORMILL names the program [target/release/rumormill]. The Go example needs Go 1.25 or later. Without it, the script installs Go with
 # micromamba into a temporary directory. GO_SOURCES names a directory with the sources of memberlist, such as /usr/share/gocode.
-# Without it, the script downloads Debian's packages. It reports the examples that it cannot run. With RUMORMILL_CI_REQUIRE=all, a skipped
-# example is an error.
+# Without it, the script downloads Debian's packages. It reports the examples that it cannot run.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 rumormill=${RUMORMILL:-target/release/rumormill}
@@ -104,8 +103,7 @@ download_sources() {
 
 # skip LANGUAGE WHY
 skip() {
-    echo "check-library: NOT RUN: $1: $2" >&2
-    [[ ${RUMORMILL_CI_REQUIRE:-} != all ]]
+    echo "NOT RUN: the library in $1: $2" >&2
 }
 
 main

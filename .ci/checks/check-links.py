@@ -22,11 +22,13 @@ FOLDERS = r"\.ci|\.github|bench-results|benches|crates|docs|examples|fuzz|scenar
 PATH = re.compile(rf"(?<![\w./$}}-])(?:\.\./)*((?:{FOLDERS})/[\w./=*{{$-]*)(?:#([\w-]+))?")
 # Such a path stands for many files, as crates/NAME.rs does, or a build makes it.
 NOT_TRACKED = re.compile(r"[*{$]|\b(NAME|FAMILY|FILE|DIR|target|node_modules)\b")
-DOCUMENT = re.compile(r"(?<![\w/.-])([A-Z]{3,}\.md)\b")
+DOCUMENT = re.compile(r"(?<![\w/.-])([A-Za-z][\w-]{2,}\.md)\b")
 LINK = re.compile(r"\]\(([^)\s]+)[^)]*\)|\b(?:href|src)=\"([^\"]+)\"|^\[[^\]]+\]: +(\S+)")
 FENCE = re.compile(r"^ *```.*?^ *```", re.M | re.S)
 # A fragment becomes a part of a generated page, so its links start there.
 FRAGMENTS = {"scenarios/league/real-nodes.md": "docs/results/comparison.md"}
+# Documents that the program, a script or a test writes.
+WRITTEN_DOCUMENTS = {"comment.md", "notes.md", "report.md", "result.md", "summary.md"}
 # Paths that are right, although this repository does not have them.
 FOREIGN = {
     "crates/plum-foca/tests/sim.rs",  # in the repository of Corrosion
@@ -105,7 +107,7 @@ class Repository:
             elif not self.has_anchor(targets[0], anchor):
                 yield f"{path} has no heading #{anchor}"
         for document in DOCUMENT.findall(line):
-            if document not in self.base_names:
+            if document not in self.base_names | WRITTEN_DOCUMENTS:
                 yield f"no document is called {document}"
 
     def has_anchor(self, target, anchor):

@@ -8,18 +8,44 @@ permissions:
   contents: read
 
 jobs:
+  # Each job builds what its steps need, so short steps share a job.
   check:
+    name: ${{ matrix.steps }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - steps: format lints structure workflows rustdoc
+          - steps: tests real-run
+          - steps: instructions benchmarks
+          - steps: slow-tests results laws guides
+          - steps: programs libraries action
+          - steps: report playground prometheus
+          - steps: hosts slurm
+          # It needs cgroup v1. Runners with v2 report that it did not run.
+          - steps: kubernetes
+            require: none
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 40
     steps:
       - uses: actions/checkout@v4
+        with:
+          # The step `instructions` builds the commit of the baseline.
+          fetch-depth: 0
       - run: |
           rustup toolchain install 1.95 --profile minimal --component rustfmt --component clippy
           rustup default 1.95
-      # This includes cargo deny.
-      - run: .ci/run
+      - name: Allow the user namespaces that the tests create
+        run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
+      - run: .ci/run ${{ matrix.steps }}
         env:
-          RUMORMILL_CI_REQUIRE: all
+          RUMORMILL_CI_REQUIRE: ${{ matrix.require || 'all' }}
+      - name: Keep the counts of instructions and criterion's table
+        if: always() && contains(matrix.steps, 'benchmarks')
+        uses: actions/upload-artifact@v4
+        with:
+          name: benchmarks
+          path: target/ci
 
   # The oldest Rust that README.md names. The feature iroh needs a newer one.
   oldest-rust:

@@ -1,16 +1,10 @@
-//! Measures QUIC with real TLS between two nodes, without the kernel.
-#![allow(missing_docs, reason = "criterion's macros make the functions")]
+//! Times the suite `quic`.
 
-use criterion::{Criterion, criterion_group, criterion_main};
-use rumormill_benches::{NodePair, PairTemplate};
+mod timing;
 
-fn quic(criterion: &mut Criterion) {
-    let template = PairTemplate::default();
-    let mut group = criterion.benchmark_group("quic");
-    group.bench_function("handshake", |bencher| bencher.iter(|| NodePair::connect(&template)));
-    let mut pair = NodePair::connect(&template);
-    group.bench_function("packet through two nodes", |bencher| bencher.iter(|| pair.write()));
+use criterion::Criterion;
+use rumormill_benches::suites;
+
+fn main() {
+    timing::time(Criterion::default(), &suites::quic::all());
 }
-
-criterion_group!(benches, quic);
-criterion_main!(benches);

@@ -7,6 +7,7 @@ use criterion::{
     Criterion, SamplingMode, Throughput, criterion_group, criterion_main,
     measurement::{Measurement, ValueFormatter, WallTime},
 };
+use rumormill_benches::{registry, scenario};
 use rumormill_harness::{Experiment, Registry, Silent};
 use rustix::time::{ClockId, clock_gettime};
 
@@ -47,7 +48,7 @@ impl Measurement for CpuTime {
 }
 
 fn simulator(criterion: &mut Criterion<CpuTime>) {
-    let registry = Registry::new([rumormill_node::all(), rumormill_models::all()]);
+    let registry = registry();
     for protocol in PROTOCOLS {
         let mut group = criterion.benchmark_group(protocol);
         group.sampling_mode(SamplingMode::Flat).sample_size(10);
@@ -67,12 +68,7 @@ fn simulator(criterion: &mut Criterion<CpuTime>) {
 
 /// A cluster of 500 nodes. With the preset `crash`, 5 of them crash.
 fn experiment(registry: &Registry, protocol: &str, preset: &str) -> Experiment {
-    let mut builder = registry.builder();
-    builder.apply_preset(preset).expect("the preset exists");
-    for setting in [&format!("protocol={protocol}"), "cluster.nodes=500"] {
-        builder.set(setting).expect("the setting exists");
-    }
-    let scenario = builder.finish().expect("the scenario is valid");
+    let scenario = scenario(preset, &[&format!("protocol={protocol}"), "cluster.nodes=500"]);
     let experiment = rumormill_sim::simulated(scenario, registry).expect("the protocol can run it");
     experiment.on_one_thread().expect("simulated nodes need no other thread")
 }

@@ -1,11 +1,14 @@
-//! Inputs of the benchmarks: typical messages of a busy cluster, a node whose peers are replaced by simple answers, and two nodes with QUIC.
+//! The benchmarks of rumormill's own code.
+//!
+//! Each [`Benchmark`] is defined once, in one of the [`suites`]. The programs in `benches/benches` time it with criterion,
+//! and `scripts/instructions.py` counts its instructions.
 
-mod latencies;
-mod member;
+mod bench_node;
+mod benchmark;
 mod messages;
 mod pair;
+mod scenario;
+pub mod suites;
 
-pub use latencies::{histogram, latencies_us};
-pub use member::BenchNode;
-pub use messages::{delta, digest, encoded, full_state, hour_old_digest, members, ping, updates};
-pub use pair::{NodePair, PairTemplate};
+pub use benchmark::{Benchmark, Operation};
+pub use scenario::{registry, scenario};

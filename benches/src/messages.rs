@@ -1,13 +1,33 @@
-use std::sync::Arc;
+//! Typical messages of a busy cluster.
 
+use std::{net::Ipv4Addr, sync::Arc};
+
+use rumormill_harness::warm_boot;
 use rumormill_node::{Body, Compression, Digest, MemberState, Message, Names, StateChecksum, Update};
-use rumormill_protocol::{Dot, Entry, NodeId, Tag, Wire, mix};
+use rumormill_protocol::{Contact, Dot, Entry, NodeId, Tag, mix};
 
-/// The size of a value. Its bytes are pseudorandom, so they do not compress.
-const VALUE_BYTES: u64 = 128;
+use crate::scenario;
+
+/// The size of the cluster.
+pub(crate) const MEMBERS: u32 = 10_000;
+pub(crate) const VALUE_BYTES: usize = 128;
+const KEYS_PER_NODE: u64 = 8;
+/// The distance between the numbers of the members in one message. Neighbours would encode unusually well.
+const MEMBER_STRIDE: u32 = 37;
+const VERSION_MAX: u64 = 300;
+const PORT: u16 = 7_946;
+
+/// The content of values.
+#[derive(Clone, Copy)]
+pub(crate) enum Values {
+    /// The records that a run writes by default. zstd shortens them.
+    Json,
+    /// Bytes that do not compress.
+    Random,
+}
 
 /// A probe without updates.
-pub fn ping() -> Body {
+pub(crate) fn ping() -> Body {
     Body::Ping {
         seq: 4_711,
         again: false,
@@ -16,29 +36,32 @@ pub fn ping() -> Body {
     }
 }
 
-/// Updates about this number of members.
-pub fn updates(updates: u32) -> Body {
-    let update = |number: u32| Update {
-        member: NodeId(number * 37),
-        state: MemberState::alive(1 + number % 5),
-        accuser: None,
-        address: None,
-        age_ms: 0,
-    };
-    Body::Updates((0..updates).map(update).collect())
+/// Updates that report this number of members as alive.
+pub(crate) fn updates(count: u32, incarnation: u32) -> Body {
+    let state = MemberState::alive(incarnation);
+    Body::Updates((1..=count).map(|number| Update::new(NodeId(number * MEMBER_STRIDE), state)).collect())
 }
 
-/// A delta with this number of writes, each by a different node.
-pub fn delta(entries: u32) -> Body {
-    Body::Delta {
-        complete: true,
-        entries: (0..entries).map(|number| entry(number * 37, 9 + u64::from(number))).collect(),
+/// A delta with the [`writes`] of this number of nodes.
+pub(crate) fn delta(writers: u32, values: Values) -> Body {
+    Body::Delta { complete: true, entries: writes(writers, values) }
+}
+
+/// The first write of this number of nodes. Node 0 is not among them.
+pub(crate) fn writes(writers: u32, values: Values) -> Vec<Entry> {
+    let entries = (1..=writers).map(|number| random_entry(number * MEMBER_STRIDE, 1));
+    match values {
+        Values::Random => entries.collect(),
+        Values::Json => {
+            let pairs = entries.zip(json_state(writers));
+            pairs.map(|(entry, json)| Entry { key: json.key, value: json.value, ..entry }).collect()
+        }
     }
 }
 
 /// The version numbers of this number of writers.
-pub fn digest(writers: u32) -> Body {
-    let version = |writer: u32| (NodeId(writer), 1 + mix(u64::from(writer)) % 300);
+pub(crate) fn digest(writers: u32) -> Body {
+    let version = |writer: u32| (NodeId(writer), 1 + mix(u64::from(writer)) % VERSION_MAX);
     Body::Digest(Digest {
         first: 0,
         end: u32::MAX,
@@ -47,8 +70,8 @@ pub fn digest(writers: u32) -> Body {
 }
 
 /// The versions of a cluster in which random nodes have made 10 writes per second for an hour, after their 8 initial writes.
-pub fn hour_old_digest(writers: u32) -> Body {
-    let mut versions: Vec<_> = (0..writers).map(|writer| (NodeId(writer), 8)).collect();
+pub(crate) fn hour_old_digest(writers: u32) -> Body {
+    let mut versions: Vec<_> = (0..writers).map(|writer| (NodeId(writer), KEYS_PER_NODE)).collect();
     for write in 0..10 * 3_600 {
         versions[(mix(write) % u64::from(writers)) as usize].1 += 1;
     }
@@ -56,7 +79,7 @@ pub fn hour_old_digest(writers: u32) -> Body {
 }
 
 /// The states of this number of members, in the order of the roster.
-pub fn members(count: u32) -> Body {
+pub(crate) fn members(count: u32) -> Body {
     Body::Members {
         first: 0,
         more: false,
@@ -65,25 +88,41 @@ pub fn members(count: u32) -> Body {
     }
 }
 
-/// A part of the full state: 8 keys of each writer.
-pub fn full_state(writers: u32) -> Body {
-    let entries = (0..writers).flat_map(|writer| (1..=8).map(move |counter| entry(writer, counter)));
-    Body::FullState(entries.collect::<Vec<_>>().into())
+/// A part of the full state, with the JSON values of this number of writers.
+pub(crate) fn full_state(writers: u32) -> Body {
+    Body::FullState(json_state(writers).into())
 }
 
-/// The encoded message. It names members by their index in a roster of 10,000.
-pub fn encoded(body: Body, compression: Compression) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    Message { names: Names::Roster(10_000), compression, body }.encode(&mut bytes);
-    bytes
+/// A message that names members by their index in the roster.
+pub(crate) const fn message(body: Body, compression: Compression) -> Message {
+    Message { names: Names::Roster(MEMBERS), compression, body }
 }
 
-pub(crate) fn entry(writer: u32, counter: u64) -> Entry {
-    let word = |index: u64| mix(u64::from(writer) << 40 | counter << 20 | index).to_le_bytes();
+/// The initial state of a run with this number of nodes.
+fn json_state(nodes: u32) -> Vec<Entry> {
+    let settings: [&str; 4] = [
+        &format!("cluster.nodes={nodes}"),
+        &format!("cluster.keys_per_node={KEYS_PER_NODE}"),
+        &format!("workload.write_bytes={VALUE_BYTES}"),
+        "workload.values=json",
+    ];
+    let contacts: Vec<_> = (0..nodes).map(contact).collect();
+    warm_boot(&scenario("writes", &settings), &contacts).entries
+}
+
+/// A write with a pseudorandom value.
+pub(crate) fn random_entry(writer: u32, counter: u64) -> Entry {
+    let seed = mix(mix(u64::from(writer)) ^ counter);
     Entry {
         dot: Dot { writer: NodeId(writer), counter },
-        key: Arc::from(format!("k{}", counter % 8)),
-        value: (0..VALUE_BYTES / 8).flat_map(word).collect(),
+        key: Arc::from(format!("k{}", counter % KEYS_PER_NODE)),
+        value: (0..).flat_map(|word| mix(seed ^ word).to_le_bytes()).take(VALUE_BYTES).collect(),
         tag: Tag::default(),
     }
+}
+
+/// A member with an address in 10.0.0.0/8.
+pub(crate) fn contact(number: u32) -> Contact {
+    let ip = Ipv4Addr::from_bits(Ipv4Addr::new(10, 0, 0, 0).to_bits() + number);
+    Contact { id: NodeId(number), address: (ip, PORT).into() }
 }

@@ -12,7 +12,7 @@ use rumormill_net::{
 use rumormill_node::{Config, Node, NodeSettings};
 use rumormill_protocol::{Command, Entry, Event, LinkConfig, NodeId, Time, WarmBoot, make_nodes};
 
-use crate::{member::contact, messages::entry};
+use crate::messages::{contact, random_entry};
 
 const NODES: [u32; 2] = [0, 1];
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -21,7 +21,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 const WRITE_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The certificates and settings of two nodes.
-pub struct PairTemplate {
+pub(crate) struct PairTemplate {
     quic: QuicTemplate,
     warm: Arc<WarmBoot>,
 }
@@ -48,7 +48,7 @@ impl Default for PairTemplate {
 }
 
 /// Two nodes with real QUIC and TLS, in virtual time. Their packets arrive immediately, without the kernel.
-pub struct NodePair {
+pub(crate) struct NodePair {
     nodes: [QuicNode; 2],
     now: Time,
     packet: Vec<u8>,
@@ -58,7 +58,7 @@ pub struct NodePair {
 
 impl NodePair {
     /// Starts both nodes, and runs them until their handshake is complete.
-    pub fn connect(template: &PairTemplate) -> Self {
+    pub(crate) fn connect(template: &PairTemplate) -> Self {
         let nodes =
             NODES.map(|node| QuicNode::new(&template.quic, Generation::first(NodeId(node)), Time::ZERO));
         let mut pair = Self { nodes, now: Time::ZERO, packet: Vec::new(), written: 0, applied: 0 };
@@ -77,12 +77,17 @@ impl NodePair {
     ///
     /// # Panics
     /// If the write does not arrive.
-    pub fn write(&mut self) {
+    pub(crate) fn write(&mut self) {
         self.written += 1;
-        let Entry { key, value, .. } = entry(0, self.written);
+        let Entry { key, value, .. } = random_entry(0, self.written);
         self.nodes[0].handle_command(self.now, Command::Put { number: 1, key, value });
         self.run_for(WRITE_INTERVAL);
         assert_eq!(self.applied, self.written, "each write arrives");
+    }
+
+    /// The packets that both nodes have sent.
+    pub(crate) fn sent_packets(&self) -> u64 {
+        self.nodes.iter().map(|node| node.traffic_counters().packets).sum()
     }
 
     fn run_for(&mut self, time: Duration) {
@@ -122,20 +127,4 @@ fn pass(from: &mut QuicNode, to: &mut QuicNode, now: Time, packet: &mut Vec<u8>)
         packets += 1;
     }
     packets
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_write_takes_one_packet_and_its_acknowledgement() {
-        let mut pair = NodePair::connect(&PairTemplate::default());
-        let packets =
-            |pair: &NodePair| pair.nodes.iter().map(|node| node.traffic_counters().packets).sum::<u64>();
-        let before = packets(&pair);
-        (0..1_000).for_each(|_| pair.write());
-        // The nodes also probe each other.
-        assert!((2_000..2_500).contains(&(packets(&pair) - before)), "{}", packets(&pair) - before);
-    }
 }

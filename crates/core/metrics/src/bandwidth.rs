@@ -147,7 +147,7 @@ impl Bandwidth {
     /// # Panics
     /// If `seconds` and `per_node` have different lengths.
     pub fn from_counters_by_node(per_node: &[TrafficCounters], seconds: &[f64], ip: IpVersion) -> Self {
-        assert_eq!(per_node.len(), seconds.len(), "each node has a traffic_counters and a lifetime");
+        assert_eq!(per_node.len(), seconds.len(), "each node has counters and a lifetime");
         let lived = || per_node.iter().zip(seconds.iter().copied()).filter(|&(_, seconds)| seconds > 0.0);
 
         let mut total = TrafficCounters::default();

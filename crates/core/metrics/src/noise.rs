@@ -35,7 +35,7 @@ pub(crate) struct PartCounts {
 /// The standard errors of the bandwidth metrics, by their paths in a variant. They come from the differences
 /// between equally long parts of the measured phase. `node_seconds` is the total time that all nodes were up.
 ///
-/// Bytes that follow from the number of writes are not noise. [`diff`](crate::diff()) corrects for them too.
+/// Bytes that follow from the number of writes are not noise. `rumormill diff` corrects for them too.
 pub(crate) fn bandwidth_errors(
     parts: &[PartCounts],
     node_seconds: f64,

@@ -43,8 +43,7 @@ node = { preset = "memberlist-lan" }
 workload = { writes_per_second = 5.0 }
 phases = { measure = "60s", cool_down = "10s" }
 "#;
-    // With about one seed in 50, such as 3, a write misses some uniform peers. They then wait for the next comparison of states.
-    for result in results(ASLEEP, &[], 7..10).into_iter().chain(results(SPLIT, &[], 4..11)) {
+    for result in results(ASLEEP, &[], 1..4).into_iter().chain(results(SPLIT, &[], 1..8)) {
         let fault = &result["faults"][0];
         let healed_us = count(&fault["healed_us"]);
         let agreed_us = count(&fault["agreed_us"]);

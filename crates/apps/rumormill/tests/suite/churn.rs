@@ -63,7 +63,7 @@ kind = "join_storm"
 nodes = 8
 "#;
     let home = tempfile::tempdir().expect("a temporary directory");
-    for seed in ["2", "3"] {
+    for seed in ["1", "2", "3"] {
         let membership = run(home.path(), SCENARIO, &["--seed", seed])["membership"].clone();
         assert_eq!(count(&membership["alive_pairs"]), 69 * 69, "{membership}");
     }

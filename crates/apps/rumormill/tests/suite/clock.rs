@@ -4,7 +4,7 @@ use std::{fs, path::Path, process::Command};
 
 use serde_json::Value;
 
-use crate::support::{BINARY, codes, command, count, output, share_machine, words};
+use crate::support::{BINARY, codes, command, count, not_run, output, share_machine, words};
 
 const BANDWIDTH: &str = "/bandwidth/wire_bytes_per_node_per_second/mean";
 const CONVERGENCE: &str = "/convergence/t100_us/p50";
@@ -129,7 +129,7 @@ fn on_loopback(setup: &str) -> Option<Value> {
 fn a_slow_kernel_changes_nothing_and_a_lossy_one_is_noticed() {
     let _machine = share_machine();
     let Some(usual) = on_loopback("true") else {
-        return eprintln!("not checked: no network namespace can be made");
+        return not_run("no network namespace can be made");
     };
     assert_eq!(count(&usual["transport"]["kernel_drops"]), 0);
     match on_loopback("tc qdisc add dev lo root tbf rate 20mbit burst 2kb limit 1mb") {
@@ -137,11 +137,11 @@ fn a_slow_kernel_changes_nothing_and_a_lossy_one_is_noticed() {
             (&slow["convergence"], &slow["transport"]),
             (&usual["convergence"], &usual["transport"])
         ),
-        None => eprintln!("not checked: this kernel cannot delay packets"),
+        None => not_run("this kernel cannot delay packets"),
     }
     let firewall = "nft 'add table ip t; add chain ip t c { type filter hook input priority 0; }; add rule ip t c numgen inc mod 50 0 drop'";
     match on_loopback(firewall) {
         Some(lossy) => assert_eq!(lossy["verdict"]["reasons"][0]["code"], "kernel-drops"),
-        None => eprintln!("not checked: this kernel has no firewall"),
+        None => not_run("this kernel has no firewall"),
     }
 }

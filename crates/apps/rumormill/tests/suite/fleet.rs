@@ -17,7 +17,7 @@ use k8s_openapi::api::core::v1::PodSpec;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{BINARY, codes, share_machine};
+use crate::support::{BINARY, codes, not_run, share_machine};
 
 /// Time limit between two lines of output. Generous, because the machine may be busy.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -180,7 +180,7 @@ fn signal(signal: &str, process: &str) {
 fn agents_work_over_ipv6() {
     let _machine = share_machine();
     if UdpSocket::bind((Ipv6Addr::LOCALHOST, 0)).is_err() {
-        eprintln!("not checked: there is no IPv6 here");
+        not_run("there is no IPv6 here");
         return;
     }
     let mut coordinator = Coordinator::begin("::1", &["--seconds", "3", "--set", "network.ip=6"]);

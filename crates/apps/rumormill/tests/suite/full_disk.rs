@@ -6,7 +6,7 @@ use std::{
     process::{Command, Output},
 };
 
-use crate::support::BINARY;
+use crate::support::{BINARY, not_run};
 
 /// Runs a script on a disk with room for 100 KiB, which is the directory `small`. `None` if this machine cannot mount one.
 fn on_small_disk(home: &Path, script: &str) -> Option<Output> {
@@ -23,7 +23,7 @@ fn on_small_disk(home: &Path, script: &str) -> Option<Output> {
 /// Expects exit code 5, a sentence about the disk, and no files besides those in `kept`.
 fn check(home: &Path, script: &str, kept: &str) {
     let Some(output) = on_small_disk(home, &format!("{script}\ncode=$?; ls; exit $code")) else {
-        eprintln!("not checked: no file system can be mounted here");
+        not_run("no file system can be mounted here");
         return;
     };
     let files = String::from_utf8(output.stdout).expect("text");

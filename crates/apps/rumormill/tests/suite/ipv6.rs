@@ -9,7 +9,7 @@ use std::{
 
 use serde_json::Value;
 
-use crate::support::{self, BINARY, reserve_machine};
+use crate::support::{self, BINARY, not_run, reserve_machine};
 
 fn result(directory: &Path) -> Value {
     let text = fs::read(directory.join("result.json")).expect("it is saved");
@@ -114,7 +114,7 @@ fn the_kernel_counts_the_same_bytes_for_real_nodes() {
     let counted =
         has_ipv6().then(|| alone(home.path(), "--set network.ip=6 --force --clock stepped")).flatten();
     let Some(counted) = counted else {
-        eprintln!("not checked: there is no IPv6 here, or no network namespace can be made");
+        not_run("there is no IPv6 here, or no network namespace can be made");
         return;
     };
     let variant = result(&home.path().join("result"))["variants"][0].take();

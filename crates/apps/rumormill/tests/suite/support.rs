@@ -2,9 +2,11 @@
 
 use std::{
     fs,
+    io::{self, Write},
     path::Path,
     process::{Command, Output},
     sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
+    thread,
 };
 
 use serde_json::Value;
@@ -23,6 +25,13 @@ pub(crate) fn share_machine() -> RwLockReadGuard<'static, ()> {
 /// For a test that reads the kernel's counters, or runs many real clusters at the same time.
 pub(crate) fn reserve_machine() -> RwLockWriteGuard<'static, ()> {
     MACHINE.write().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Reports that this machine cannot run the present test, or a part of it. `.ci/run` lists these lines at its end.
+pub(crate) fn not_run(why: &str) {
+    let line = format!("NOT RUN: {}: {why}\n", thread::current().name().unwrap_or("a test"));
+    // The test runner would hide the output of `eprintln!`, because the test passes.
+    io::stderr().write_all(line.as_bytes()).expect("standard error is open");
 }
 
 /// The program in the directory `home`. Spaces separate the arguments.

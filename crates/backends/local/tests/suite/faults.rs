@@ -1,6 +1,11 @@
 //! Tests of faults and modelled networks with real nodes. They do not depend on the speed of the machine.
 
-use std::{net::UdpSocket, sync::Arc, time::Duration};
+use std::{
+    io::{self, Write},
+    net::UdpSocket,
+    sync::Arc,
+    time::Duration,
+};
 
 use rumormill_harness::{Action, Cluster, Impairment, Pace};
 use rumormill_local::LocalCluster;
@@ -259,15 +264,16 @@ fn packets_that_were_not_lost_are_received() {
 fn the_interface_carries_at_least_what_the_nodes_sent() {
     for ip in [IpVersion::V4, IpVersion::V6] {
         if UdpSocket::bind((ip.loopback(), 0)).is_err() {
-            eprintln!("not checked, because {ip} is not available");
+            // The test runner would hide the output of `eprintln!`, because the test passes.
+            let line = format!("NOT RUN: the counters of the interface: this machine has no {ip}\n");
+            io::stderr().write_all(line.as_bytes()).expect("standard error is open");
             continue;
         }
         let inputs = InputLog::default();
         let mut cluster =
             launch_on(Clock::Real, NetworkConfig { ip, ..NetworkConfig::default() }, 5, &inputs);
         assert!(cluster.contacts().iter().all(|contact| contact.address.ip() == ip.loopback()));
-        // Without the kernel's counters there is nothing to compare.
-        let Some(before) = snapshot(&mut cluster).interface else { return };
+        let before = snapshot(&mut cluster).interface.expect("Linux has counters for the interface");
         warm(&mut cluster);
         run_until(&mut cluster, |_| inputs.entries().len() > 200);
         let now = snapshot(&mut cluster);

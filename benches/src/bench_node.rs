@@ -1,0 +1,141 @@
+use std::{collections::VecDeque, sync::Arc, time::Duration};
+
+use rumormill_node::{Body, Compression, Config, Hello, Message, Names, Node};
+use rumormill_protocol::{Command, Entry, Event, LinkEvent, NodeId, Output, Protocol, Start, Time, WarmBoot};
+
+use crate::messages::{contact, random_entry};
+
+/// After this time the node is connected to all partners and has exchanged its state with them.
+const SETTLED_AFTER: Duration = Duration::from_secs(60);
+/// The node passes on news within this time.
+const FLUSHED_AFTER: Duration = Duration::from_secs(1);
+
+/// A node that started with the complete state. The other members do not run. [`BenchNode`] answers each message
+/// in their place, immediately and without new data.
+#[derive(Debug)]
+pub(crate) struct BenchNode {
+    node: Node,
+    now: Time,
+    answers: VecDeque<(NodeId, Answer)>,
+    applied_writes: usize,
+    last_probe: Option<(NodeId, Body)>,
+}
+
+#[derive(Debug)]
+enum Answer {
+    Link(LinkEvent),
+    Message(Body),
+}
+
+impl BenchNode {
+    /// Node 0 of a cluster with this number of members, each of which wrote one value. `rotate_every` is
+    /// explained at [`Config`].
+    pub(crate) fn warm(members: u32, rotate_every: Duration) -> Self {
+        let entries: Vec<Entry> = (0..members).map(|writer| random_entry(writer, 1)).collect();
+        let warm = Arc::new(WarmBoot::new((0..members).map(contact).collect(), entries));
+        let config = Config { rotate_every, ..Config::default() };
+        let start = Start { me: NodeId(0), address: contact(0).address, generation: 0, seed: 1 };
+        let node = Node::new(&Arc::new(config), &start, Time::ZERO);
+        let mut bench_node =
+            Self { node, now: Time::ZERO, answers: VecDeque::new(), applied_writes: 0, last_probe: None };
+        bench_node.node.handle_command(Time::ZERO, Command::Warm(warm));
+        bench_node.run_for(SETTLED_AFTER);
+        bench_node
+    }
+
+    /// Advances the time to the node's next deadline, and answers its messages. For an idle node this is one
+    /// protocol period. Returns the number of messages that the node sent.
+    pub(crate) fn tick(&mut self) -> usize {
+        if let Some(due) = self.node.poll_timeout() {
+            self.now = self.now.max(due);
+        }
+        self.node.handle_timeout(self.now);
+        self.settle()
+    }
+
+    /// Delivers a message from another member. Returns the number of messages that the node sent in answer.
+    pub(crate) fn receive(&mut self, from: NodeId, body: Body) -> usize {
+        let message = Message { names: Names::Full, compression: Compression::None, body };
+        self.node.handle_message(self.now, from, message);
+        self.settle()
+    }
+
+    /// Lets the node write the keys and values of these entries. Returns the number of messages that it sent.
+    pub(crate) fn write(&mut self, entries: &[Entry]) -> usize {
+        for Entry { key, value, .. } in entries.iter().cloned() {
+            self.node.handle_command(self.now, Command::Put { number: 1, key, value });
+        }
+        self.flush()
+    }
+
+    /// Waits until the node has passed on all news. Returns the number of messages that it sent.
+    pub(crate) fn flush(&mut self) -> usize {
+        self.run_for(FLUSHED_AFTER)
+    }
+
+    /// Advances the time. Returns the number of messages that the node sent.
+    pub(crate) fn run_for(&mut self, duration: Duration) -> usize {
+        let end = self.now + duration;
+        let mut sent = self.settle();
+        while self.node.poll_timeout().is_some_and(|due| due <= end) {
+            sent += self.tick();
+        }
+        self.now = end;
+        sent
+    }
+
+    /// The partner that the node probed last, and the probe. The partner has the same state, so it could send the same probe.
+    pub(crate) fn last_probe(&self) -> (NodeId, Body) {
+        self.last_probe.clone().expect("the node has probed a partner while it settled")
+    }
+
+    /// The writes of other members that the node has applied since its start.
+    pub(crate) const fn applied_writes(&self) -> usize {
+        self.applied_writes
+    }
+
+    /// Processes the node's outputs and delivers the answers, until both queues are empty.
+    fn settle(&mut self) -> usize {
+        let mut sent = 0;
+        loop {
+            while let Some(output) = self.node.poll_output() {
+                sent += usize::from(matches!(output, Output::Send { .. }));
+                self.answer(output);
+            }
+            match self.answers.pop_front() {
+                Some((peer, Answer::Link(link))) => self.node.handle_link(self.now, peer, link),
+                Some((peer, Answer::Message(body))) => {
+                    let message = Message { names: Names::Full, compression: Compression::None, body };
+                    self.node.handle_message(self.now, peer, message);
+                }
+                None => return sent,
+            }
+        }
+    }
+
+    fn answer(&mut self, output: Output<Message>) {
+        match output {
+            Output::Connect(peer) => self.answers.push_back((peer, Answer::Link(LinkEvent::Up))),
+            Output::Disconnect(peer) | Output::Release(peer) => {
+                self.answers.push_back((peer, Answer::Link(LinkEvent::Down)));
+            }
+            Output::Send { to, message, .. } => match message.body {
+                Body::Ping { seq, .. } => {
+                    self.last_probe = Some((to, message.body));
+                    self.answers.push_back((to, Answer::Message(Body::Ack { seq, updates: Vec::new() })));
+                }
+                Body::Hello(hello) if !hello.answer => {
+                    self.answers
+                        .push_back((to, Answer::Message(Body::Hello(Hello { answer: true, ..hello }))));
+                }
+                Body::AskReceipt => {
+                    let arrived_at_us = (self.now.nanos() / 1_000) as u32;
+                    self.answers.push_back((to, Answer::Message(Body::Receipt { arrived_at_us })));
+                }
+                _ => {}
+            },
+            Output::Event(Event::Applied(_)) => self.applied_writes += 1,
+            Output::Introduce { .. } | Output::Event(_) => {}
+        }
+    }
+}

@@ -1,0 +1,20 @@
+use rumormill_harness::Registry;
+use rumormill_scenario::Scenario;
+
+/// Our own node and the models of other libraries.
+pub fn registry() -> Registry {
+    Registry::new([rumormill_node::all(), rumormill_models::all()])
+}
+
+/// A preset with changed settings, such as `cluster.nodes=100`.
+///
+/// # Panics
+/// If the scenario is not valid.
+pub fn scenario(preset: &str, settings: &[&str]) -> Scenario {
+    let mut builder = registry().builder();
+    builder.apply_preset(preset).expect("the preset exists");
+    for setting in settings {
+        builder.set(setting).expect("the setting exists");
+    }
+    builder.finish().expect("the scenario is valid")
+}

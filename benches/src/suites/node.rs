@@ -1,0 +1,110 @@
+//! One node in a cluster of 10,000 processes messages and timeouts. Most operations return the number of sent messages.
+
+use std::time::Duration;
+
+use rumormill_node::{Body, Config, Digest};
+use rumormill_protocol::NodeId;
+
+use crate::{
+    Benchmark,
+    bench_node::BenchNode,
+    messages::{self, MEMBERS, Values},
+};
+
+/// With this interval, the node practically never replaces a partner.
+const NEVER: Duration = Duration::from_secs(1_000_000_000);
+
+/// The benchmarks of this suite.
+pub fn all() -> Vec<Benchmark> {
+    vec![
+        Benchmark::new("probe/send", send_probe),
+        Benchmark::new("probe/answer", answer_probe),
+        Benchmark::new("members/rotate a partner", rotate_partner),
+        Benchmark::new("members/40 new updates", merge_new_updates),
+        Benchmark::new("members/40 known updates", || receive(messages::updates(40, 1))),
+        Benchmark::new("members/known table of 8192", || receive(messages::members(8_192))),
+        Benchmark::new("delta/write 10", write),
+        Benchmark::new("delta/merge 100", merge_delta),
+        Benchmark::new("digest/create", create_digest),
+        Benchmark::new("digest/compare", compare_digest),
+    ]
+}
+
+/// An idle node sends one probe in two protocol periods.
+fn send_probe() -> impl FnMut() {
+    let (mut node, _) = node_and_partner();
+    move || assert_eq!(node.tick() + node.tick(), 1, "the node sends one probe")
+}
+
+fn answer_probe() -> impl FnMut() {
+    let (mut node, _) = node_and_partner();
+    let (partner, probe) = node.last_probe();
+    move || assert_eq!(node.receive(partner, probe.clone()), 1, "the node sends only an ack")
+}
+
+/// The time between two rotations passes, with all its probes.
+fn rotate_partner() -> impl FnMut() -> usize {
+    let interval = Config::default().rotate_every;
+    let mut node = BenchNode::warm(MEMBERS, interval);
+    move || node.run_for(interval)
+}
+
+/// The node receives new incarnations of members, and passes them on to all partners.
+fn merge_new_updates() -> impl FnMut() {
+    let (mut node, partner) = node_and_partner();
+    let mut incarnation = 1;
+    move || {
+        incarnation += 1;
+        let sent = node.receive(partner, messages::updates(40, incarnation)) + node.flush();
+        assert!(sent > 1, "the node sends more than a probe");
+    }
+}
+
+/// The node receives the same message again and again.
+fn receive(body: Body) -> impl FnMut() -> usize {
+    let (mut node, partner) = node_and_partner();
+    move || node.receive(partner, body.clone())
+}
+
+/// The node writes values, and sends them to all partners.
+fn write() -> impl FnMut() {
+    let (mut node, _) = node_and_partner();
+    let entries = messages::writes(10, Values::Json);
+    move || assert!(node.write(&entries) > 1, "the node sends more than a probe")
+}
+
+/// The node receives the next write of 100 members, and passes the writes on.
+fn merge_delta() -> impl FnMut() {
+    let (mut node, partner) = node_and_partner();
+    let mut entries = messages::writes(100, Values::Json);
+    move || {
+        for entry in &mut entries {
+            entry.dot.counter += 1;
+        }
+        let applied_before = node.applied_writes();
+        node.receive(partner, Body::Delta { complete: true, entries: entries.clone() });
+        node.flush();
+        assert_eq!(node.applied_writes() - applied_before, entries.len(), "all writes are new");
+    }
+}
+
+fn create_digest() -> impl FnMut() -> usize {
+    let (mut node, partner) = node_and_partner();
+    move || {
+        assert!(node.receive(partner, Body::AskDigest) > 0, "the node sends a digest");
+        // An empty delta ends the exchange, so the next one can begin.
+        node.receive(partner, Body::Delta { complete: true, entries: Vec::new() })
+    }
+}
+
+/// The node receives a digest that has the same versions as its own store.
+fn compare_digest() -> impl FnMut() -> usize {
+    let versions: Vec<_> = (0..MEMBERS).map(|writer| (NodeId(writer), 1)).collect();
+    receive(Body::Digest(Digest { first: 0, end: u32::MAX, versions: versions.into() }))
+}
+
+fn node_and_partner() -> (BenchNode, NodeId) {
+    let node = BenchNode::warm(MEMBERS, NEVER);
+    let (partner, _) = node.last_probe();
+    (node, partner)
+}

@@ -1,0 +1,62 @@
+//! Small whole runs, from the boot to the result. 30 nodes write JSON values, and one of them crashes.
+
+use std::sync::Arc;
+
+use rumormill_harness::{Backend, Silent, Variant};
+use rumormill_local::Local;
+use rumormill_scenario::Scenario;
+use rumormill_sim::Sim;
+
+use crate::{Benchmark, registry, scenario};
+
+/// The variants of `rumormill compare`, each with the setting that chooses it.
+const VARIANTS: [(&str, &str); 4] = [
+    ("full", "node.state=full"),
+    ("digest", "node.state=digest"),
+    ("delta", "node.dissemination=periodic"),
+    ("delta-tree", "node.dissemination=auto"),
+];
+
+const SETTINGS: [&str; 5] = [
+    "cluster.nodes=30",
+    "workload.writes_per_second=10",
+    "workload.values=json",
+    "workload.write_bytes=128",
+    "phases.measure=20s",
+];
+
+/// The benchmarks of this suite.
+pub fn all() -> Vec<Benchmark> {
+    let mut benchmarks = Vec::new();
+    for (name, setting) in VARIANTS {
+        benchmarks.push(Benchmark::new(format!("run/{name}"), move || simulated(setting)).counted_once());
+    }
+    // The instructions of real nodes depend on the kernel and on the order in which their threads run.
+    benchmarks.push(Benchmark::new("run/real nodes", real).timed_only());
+    benchmarks
+}
+
+fn simulated(setting: &'static str) -> impl FnMut() {
+    let scenario = scenario_with(setting);
+    let backend = Arc::new(Sim::from_settings(&scenario.run));
+    run(scenario, backend)
+}
+
+fn real() -> impl FnMut() {
+    run(scenario_with("clock=stepped"), Arc::new(Local { force: true }))
+}
+
+fn scenario_with(setting: &str) -> Scenario {
+    scenario("crash", &[&SETTINGS[..], &[setting]].concat())
+}
+
+fn run(scenario: Scenario, backend: Arc<dyn Backend>) -> impl FnMut() {
+    let registry = registry();
+    let factory = registry.named("protocol", &scenario.protocol).expect("the protocol exists");
+    let variant = Variant::new(scenario, factory, backend).on_one_thread();
+    move || {
+        let result = variant.measure(&mut Silent).expect("the scenario can run").variant;
+        assert!(result.convergence.pairs_us.count > 0, "writes arrive");
+        assert_eq!(result.convergence.unconverged_writes, 0, "all nodes get all writes");
+    }
+}
