@@ -3,23 +3,25 @@
 use std::{env, fs, io::ErrorKind, path::Path};
 
 use rumormill_harness::Error;
-use rumormill_metrics::RunResult;
+use rumormill_metrics::{Record, RunResult};
+use rumormill_report::read_exports;
 use rumormill_scenario::differences;
 
 use crate::{
     Plan,
     files::{
-        RunDirectory, inside,
+        RunDirectory, inside, read_text_inside,
         result::{self, RESULT, SCENARIO},
+        save,
     },
 };
 
-/// The result of a run that finished earlier.
+/// The result and the records of a run that finished earlier. If the plan has other limits, the files of the run follow them.
 pub(crate) fn finished_result(
     plan: &Plan<'_>,
     directory: &RunDirectory,
     run: &str,
-) -> Result<Option<RunResult>, Error> {
+) -> Result<Option<(RunResult, Vec<Record>)>, Error> {
     let file = inside::path(directory.path(), run)
         .map_err(|error| cannot_resume(directory.path(), &error.to_string()))?
         .join(RESULT);
@@ -44,13 +46,22 @@ pub(crate) fn finished_result(
                            --overwrite, or another --out";
         return Err(cannot_resume(&file, problem));
     }
-    // The earlier command may have had other limits.
-    let earlier: Vec<_> = result.variants.iter().map(|variant| variant.limits.clone()).collect();
-    plan.judge_limits(&mut result);
-    if !result.variants.iter().map(|variant| &variant.limits).eq(&earlier) {
-        directory.within(run)?.write(RESULT, result::json(&result)?.as_bytes())?;
+    if !result.is_finished() {
+        return Ok(None);
     }
-    Ok(result.is_finished().then_some(result))
+
+    let directory = directory.within(run)?;
+    let read = |name: &str| Ok(read_text_inside(directory.path(), name).ok().map(String::into_bytes));
+    let records = match read_exports(&result, read) {
+        Ok(exports) => exports.records,
+        Err(_) => vec![Record::default(); result.variants.len()],
+    };
+    let earlier = result.clone();
+    plan.judge_limits(&mut result);
+    if result != earlier {
+        save::update(&directory, &result, &records)?;
+    }
+    Ok(Some((result, records)))
 }
 
 /// The directory that a resumed sweep continues: the latest one in `home` with the same scenario.

@@ -53,11 +53,10 @@ pub fn measure_and_save(
     }
     if destination.existing == Existing::Resume {
         let directory = resume::latest_directory(plan, home)?;
-        if let Some(mut result) = resume::finished_result(plan, &directory, "")? {
-            plan.judge_limits(&mut result);
+        if let Some((result, records)) = resume::finished_result(plan, &directory, "")? {
             let broken_limits = plan.broken_limits(&result);
             let saved = Ok(Saved { directory, files: Ok(()) });
-            return Ok(Outcome::One(Box::new(OneRun { result, records: Vec::new(), saved, broken_limits })));
+            return Ok(Outcome::One(Box::new(OneRun { result, records, saved, broken_limits })));
         }
     }
     let mut measured = None;

@@ -4,11 +4,11 @@ use std::time::{Duration, Instant};
 
 use rumormill_harness::Error;
 use rumormill_metrics::{Record, RunResult, VerdictStatus};
-use rumormill_report::{Choice, Index, MergedHistograms, choices, junit::Suite, read_exports};
+use rumormill_report::{Choice, Index, MergedHistograms, choices, junit::Suite};
 
 use crate::{
     Destination, SweepProgress,
-    files::{Existing, RunDirectory, inventory, read_text_inside, result::SCENARIO, save},
+    files::{Existing, RunDirectory, inventory, result::SCENARIO, save},
     plan::{Plan, Run},
     resume,
     task::{self, Task},
@@ -76,7 +76,7 @@ pub(crate) fn collect(
     let mut waiting = Vec::new();
     for (number, run) in runs.iter().enumerate() {
         if destination.existing == Existing::Resume
-            && let Some(mut result) = resume::finished_result(plan, &directory, &run.directory)?
+            && let Some((result, records)) = resume::finished_result(plan, &directory, &run.directory)?
         {
             progress.say(&format!(
                 "run {} of {}, {}: finished before",
@@ -84,18 +84,6 @@ pub(crate) fn collect(
                 runs.len(),
                 run.directory
             ));
-            let file = |name: &str| {
-                Ok(read_text_inside(directory.path(), &format!("{}/{name}", run.directory))
-                    .ok()
-                    .map(String::into_bytes))
-            };
-            let records = read_exports(&result, file)
-                .map_or_else(|_| vec![Record::default(); result.variants.len()], |kept| kept.records);
-            let earlier = result.clone();
-            plan.judge_limits(&mut result);
-            if result != earlier {
-                save::update(&directory.within(&run.directory)?, &result, &records)?;
-            }
             collected.add(number, &result, &records);
         } else {
             waiting.push(Task::new(number, run)?);

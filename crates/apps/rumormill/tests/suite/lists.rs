@@ -171,7 +171,10 @@ fn compare_load_and_a_resumed_study_search_too() {
     );
     let search = "run --on sim -n 10 --set node.state=digest --set node.full_interval=100ms,1s --out search";
     words(&mut command(home, &format!("{search} --require convergence<10s")), 0);
+    let table = home.join("search/002-full_interval=1s/result.md");
+    let before = fs::read_to_string(&table).expect("it was made");
     words(&mut command(home, &format!("{search} --require convergence<1s --resume")), 0);
+    assert_ne!(fs::read_to_string(&table).expect("it stays"), before, "the table follows the new limit");
     words(&mut command(home, "report search"), 0);
     assert!(
         fs::read_to_string(home.join("search/summary.txt"))
