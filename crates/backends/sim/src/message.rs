@@ -3,6 +3,7 @@
 
 pub(crate) mod congestion;
 mod cost;
+mod dedup;
 mod end;
 mod flight;
 mod node;

@@ -292,7 +292,8 @@ fn sizes(zones: &[Zone], nodes: usize) -> Result<Vec<usize>, f64> {
     // Rounding can leave some nodes without a zone. They go to the zones with the largest remainders.
     let mut rest: Vec<usize> =
         (0..zones.len()).filter(|zone| matches!(zones[*zone].nodes, Victims::Percent(_))).collect();
-    rest.sort_by(|a, b| exact[*b].fract().total_cmp(&exact[*a].fract()));
+    let remainders: Vec<f64> = exact.iter().zip(&sizes).map(|(exact, &size)| exact - size as f64).collect();
+    rest.sort_by(|a, b| remainders[*b].total_cmp(&remainders[*a]));
     let missing = nodes.checked_sub(sizes.iter().sum());
     let adds_up = (sum - 100.0).abs() <= SUM_TOLERANCE_PERCENT;
     let fits = adds_up && missing.is_some_and(|missing| missing == 0 || !rest.is_empty());

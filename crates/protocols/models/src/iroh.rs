@@ -41,7 +41,7 @@ impl Settings for IrohSettings {
             sends_single_writes: true,
             writes_are_events: true,
             may_lose_writes: true,
-            write_bytes_max: Some(self.config().max_message_size - WRITE_OVERHEAD_BYTES_MAX),
+            write_bytes_max: Some(self.config().max_message_size - WRITE_OVERHEAD_BYTES_MAX - KEY_BYTES),
             follows: Some("iroh-gossip 0.101"),
             ..ProtocolTraits::default()
         }
@@ -69,6 +69,8 @@ const WARM_JOINS_WITHIN: Duration = Duration::from_secs(1);
 const CLOSE_DELAY: Duration = Duration::from_millis(20);
 /// Maximum size of a write message without its key and value.
 const WRITE_OVERHEAD_BYTES_MAX: usize = 100;
+/// The room for the key of a write. The keys of a workload are shorter.
+const KEY_BYTES: usize = 12;
 /// The longest message that is encoded or decoded.
 const MESSAGE_BYTES_MAX: usize = 8_192;
 /// Size of the length field before each message.

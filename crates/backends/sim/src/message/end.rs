@@ -6,7 +6,10 @@ use std::{
 use rumormill_net::PACKETS_UNDER_WAY_MAX;
 use rumormill_protocol::{Channel, NodeId, Time};
 
-use super::cost::{self, QuicTimeouts};
+use super::{
+    cost::{self, QuicTimeouts},
+    dedup::Dedup,
+};
 use crate::{
     connections::{ConnectionEnd, OutgoingMessage, Stage},
     simulated::FlightSize,
@@ -41,10 +44,7 @@ pub(crate) struct End<M> {
     pub(super) stall: Option<Box<Retransmission<M>>>,
     /// Bytes that were lost at the peer's downlink, and wait to be sent again.
     pub(super) lost_bytes: usize,
-    /// The highest received flight number.
-    highest_received: u32,
-    /// A bit set of the 64 flight numbers before the highest.
-    received_before: u64,
+    received_flights: Dedup,
     /// The sequence number of the next stream flight.
     expected: u32,
     early: BTreeMap<u32, Vec<M>>,
@@ -116,8 +116,7 @@ impl<M> ConnectionEnd for End<M> {
             offset: 0,
             stall: None,
             lost_bytes: 0,
-            highest_received: 0,
-            received_before: 0,
+            received_flights: Dedup::default(),
             expected: 1,
             early: BTreeMap::new(),
             acks: Acks {
@@ -238,7 +237,7 @@ impl<M> End<M> {
         sequence: u32,
         mut messages: Vec<M>,
     ) -> Arrived<M> {
-        let is_new = self.insert_flight_number(number);
+        let is_new = self.received_flights.insert(number);
         if messages.len() == datagrams {
             return if is_new { Arrived::Messages(messages) } else { Arrived::Duplicate };
         }
@@ -264,28 +263,6 @@ impl<M> End<M> {
             self.expected += 1;
         }
         Arrived::Messages(messages)
-    }
-
-    /// Records a flight number. Returns whether it is new. Numbers far behind the highest count as
-    /// duplicates, because QUIC remembers only the last packets.
-    fn insert_flight_number(&mut self, number: u32) -> bool {
-        let highest = self.highest_received;
-        let before = self.received_before;
-        if number > highest {
-            let ahead = number - highest;
-            let shifted = if ahead < 64 { (before << ahead) | (1 << (ahead - 1)) } else { 0 };
-            // Sets the bit of the previous highest number. Before the first flight there is none.
-            let mask = if highest == 0 && ahead < 64 { !(1 << (ahead - 1)) } else { u64::MAX };
-            self.highest_received = number;
-            self.received_before = shifted & mask;
-            return true;
-        }
-        let behind = highest - number;
-        if behind == 0 || behind > 64 || (before >> (behind - 1)) & 1 == 1 {
-            return false;
-        }
-        self.received_before |= 1 << (behind - 1);
-        true
     }
 }
 

@@ -71,12 +71,8 @@ pub(crate) fn by_cause(variants: &[VariantResult]) -> Option<Chart> {
         for (cause, (label, share)) in parts.into_iter().enumerate().filter(|(_, (_, share))| *share > 0.0) {
             let width = (WIDTH * share).min(WIDTH - left);
             let title = format!("{}: {label} {}", variant.name, units::percent(share));
-            svg.rect(
-                &format!("fill {}", cause_colour(cause)),
-                (left, top + 20.0),
-                (width, BAR_HEIGHT),
-                &title,
-            );
+            let colour = cause_colour(if label == OTHERS { CAUSE_COLOURS - 1 } else { cause });
+            svg.rect(&format!("fill {colour}"), (left, top + 20.0), (width, BAR_HEIGHT), &title);
             left += width;
         }
     }
