@@ -76,6 +76,8 @@ def check(heading: str, section: str) -> list[str]:
                 code, output = (0, "") if is_skipped else run(small(commands), home)
                 # Programs as nodes need rights that not every machine gives.
                 is_skipped = is_skipped or code == 2 and "namespaces" in output
+                if is_skipped and hints != ["skip"]:
+                    report.append(f"NOT RUN: {heading}: a command needs a program or rights that this machine lacks")
                 state = "skip" if is_skipped else "ok  " if code in (0, 1, 3) else "FAIL"
                 report.append(f"{state} {heading}: {commands.splitlines()[0]}")
                 report += output.splitlines() if state == "FAIL" else []

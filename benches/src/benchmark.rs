@@ -38,7 +38,7 @@ impl Benchmark {
         Self { counted_iterations: None, ..self }
     }
 
-    /// Creates the inputs, and returns the operation after its first iteration. That one fills buffers and creates zstd's contexts.
+    /// Creates the inputs, and returns the operation. It has run once, which fills buffers and creates zstd's contexts.
     pub fn prepare(&self) -> Operation {
         let mut operation = (self.setup)();
         operation();

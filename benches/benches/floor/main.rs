@@ -1,7 +1,8 @@
 //! The floor: the CPU time that this machine needs for the encrypted packets of a cluster, without any protocol.
 //!
-//! Each node has a UDP socket, and each link has its own keys. Each packet takes one system call to send and one to receive. There are no
-//! timers, no recovery of losses and no measurement. All times are CPU times of all threads.
+//! Each node has a UDP socket, and each link has its own keys.
+//! Each packet takes one system call to send and one to receive.
+//! There are no timers, no recovery of losses and no measurement. All times are CPU times of all threads.
 #![allow(missing_docs, reason = "criterion's macros make the functions")]
 
 #[cfg(target_os = "linux")]

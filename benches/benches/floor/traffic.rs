@@ -46,7 +46,8 @@ pub(crate) fn spread_writes(tree: &Network, writes: u64) -> Duration {
     .run()
 }
 
-/// Lets each node probe a partner once per second, until the nodes have made this many probes. Each has three packets. Returns the CPU time.
+/// Lets each node probe a partner once per second, until the nodes have made this many probes.
+/// Each has three packets. Returns the CPU time.
 pub(crate) fn probe(rings: &Network, probes: u64) -> Duration {
     let probes_per_second = rings.nodes.len() as f64;
     Traffic {

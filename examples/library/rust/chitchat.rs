@@ -20,11 +20,11 @@ use chitchat::{
     NodeState, ProtocolVersion, spawn_chitchat,
     transport::{ChannelTransport, RecvOutcome, SendOutcome, Socket, Transport},
 };
-use rumormill::{UserCommand, NodeHandle};
+use rumormill::{NodeHandle, UserCommand};
 use tokio::{sync::mpsc, time::interval};
 
-/// In this time, nodes learn the interval between heartbeats. The interval that they assume at first then changes the mean by less than
-/// a tenth.
+/// In this time, nodes learn the interval between heartbeats.
+/// The interval that they assume at first then changes the mean by less than a tenth.
 const BOOT: Duration = Duration::from_secs(120);
 
 /// Real nodes use their start time in milliseconds as generation.
@@ -144,8 +144,9 @@ fn follow(node: &NodeHandle, chitchat: &Chitchat, writer: &ChitchatId, version: 
     (*version + 1..=before).for_each(|version| node.lost(id, count_of(writer, version)));
 }
 
-/// chitchat does not export its encoding, but its `ChannelTransport` encodes and decodes each message, and reports the length. So a
-/// datagram of rumormill has this length, and begins with the number of a message in `SENT`.
+/// chitchat does not export its encoding, but its `ChannelTransport` encodes and decodes
+/// each message, and reports the length.
+/// So a datagram of rumormill has this length, and begins with the number of a message in `SENT`.
 struct Network(NodeHandle);
 
 struct NodeSocket {

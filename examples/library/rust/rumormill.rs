@@ -1,4 +1,5 @@
-//! Runs a Rust library as nodes of rumormill, unmodified and in virtual time. Copy this file next to your main file. It needs Linux.
+//! Runs a Rust library as nodes of rumormill, unmodified and in virtual time.
+//! Copy this file next to your main file. It needs Linux.
 //!
 //! ```ignore
 //! mod rumormill;
@@ -11,8 +12,9 @@
 //! async fn member(node: rumormill::NodeHandle) { ... }
 //! ```
 //!
-//! Each node has a tokio runtime of its own, and all of them share one thread. This file replaces three functions of the C library: the
-//! clock, the source of random numbers, and the wait for events. So time stands still while a node runs, and then jumps to the next timer.
+//! Each node has a tokio runtime of its own, and all of them share one thread.
+//! This file replaces three functions of the C library: the clock, the source of random numbers,
+//! and the wait for events. So time stands still while a node runs, and then jumps to the next timer.
 //! A node must not wait for files, real sockets or other threads.
 #![allow(dead_code, reason = "a library does not need all methods")]
 
@@ -54,7 +56,8 @@ pub struct NodeHandle {
 
 /// An order of the user.
 pub enum UserCommand {
-    /// Writes a value. The other nodes call [`NodeHandle::received`] or [`NodeHandle::applied`] with this node and `count` when they have it.
+    /// Writes a value.
+    /// The other nodes call [`NodeHandle::received`] or [`NodeHandle::applied`] with this node and `count` when they have it.
     Put { count: u64, key: String, value: Vec<u8> },
     /// Says goodbye to the other nodes.
     Leave,
@@ -192,8 +195,8 @@ static TIMEOUT: AtomicI32 = AtomicI32::new(0);
 /// Ends [`Process::step`].
 static WAITED: Notify = Notify::const_new();
 
-/// Before the run, node 0 starts at a random time in this period, and the others in the next one. Many libraries act at whole intervals
-/// after their start, so nodes that start together would always act together.
+/// Before the run, node 0 starts at a random time in this period, and the others in the next one.
+/// Many libraries act at whole intervals after their start, so nodes that start together would always act together.
 const BOOT_START: Duration = Duration::from_secs(10);
 
 /// A node that joins later starts after a random part of this time, as a process does.
@@ -218,8 +221,8 @@ impl Process {
     }
 }
 
-/// Runs nodes until rumormill ends. `member` is a node, and a crash drops it with its runtime. Nodes that know each other first run for the
-/// duration `boot` in a cluster of their own, which they join through node 0.
+/// Runs nodes until rumormill ends. `member` is a node, and a crash drops it with its runtime.
+/// Nodes that know each other first run for the duration `boot` in a cluster of their own, which they join through node 0.
 pub fn run<F>(boot: Duration, member: impl Fn(NodeHandle) -> F)
 where
     F: Future<Output = ()> + Send + 'static,
@@ -303,7 +306,8 @@ fn tell(nodes: &mut BTreeMap<usize, Process>, what: &str, id: &str, rest: &[&str
         "leave" => process.node.commands.put(UserCommand::Leave),
         "pause" => process.is_paused = true,
         "resume" => {
-            // Linux interrupts the wait for events of a process that continues. So tokio handles its timers before it reads packets.
+            // Linux interrupts the wait for events of a process that continues.
+            // So tokio handles its timers before it reads packets.
             process.is_paused = false;
             while process.wakes <= now() {
                 process.step();

@@ -18,6 +18,22 @@ const LOST_LINE_SHARE: f64 = 0.8;
 
 /// The space at the left and at the right of a paragraph.
 const TEXT_MARGIN: f64 = 4.0;
+/// The distance from the headline to the names of the nodes. All lengths are in pixels.
+const HEADLINE_GAP: f64 = 20.0;
+/// The line of a node begins this far below its name, and ends this far below the last step.
+const NODE_LINE_PADDING: f64 = 6.0;
+/// The space above each step.
+const STEP_GAP: f64 = 6.0;
+/// A dot or the tip of an arrow is this far above the baseline of its text.
+const MARK_RISE: f64 = 4.0;
+/// An arrow ends this far below its start.
+const ARROW_DROP: f64 = 8.0;
+/// The baseline of a lost message's cross is this far below the end of its line.
+const CROSS_DROP: f64 = 5.0;
+/// The space above the notes.
+const NOTES_GAP: f64 = 10.0;
+/// The space below the notes.
+const BOTTOM_MARGIN: f64 = 10.0;
 
 /// Draws the story as a message diagram in SVG: one vertical line for each node, and an arrow for each message.
 /// It needs no colours.
@@ -33,8 +49,8 @@ pub fn chart(story: &Story) -> String {
     let mut body = String::new();
     let mut y = 0.0;
     paragraph(&mut body, &mut y, width, true, &story.headline);
-    y += 20.0;
-    let top = y + 6.0;
+    y += HEADLINE_GAP;
+    let top = y + NODE_LINE_PADDING;
     for &node in &nodes {
         let x = column(node).unwrap_or(TEXT_WIDTH);
         text(&mut body, (x, y), "text-anchor=\"middle\"", &format!("n{node}"));
@@ -42,8 +58,8 @@ pub fn chart(story: &Story) -> String {
     y = top;
     for step in &story.steps {
         let Some(x) = column(step.node) else { continue };
-        y += 6.0;
-        draw(&mut body, step, (x, y + LINE_HEIGHT - 4.0), column);
+        y += STEP_GAP;
+        draw(&mut body, step, (x, y + LINE_HEIGHT - MARK_RISE), column);
         let line = format!("{:.3} s  {}", step.at_us as f64 / 1e6, step.text);
         paragraph(&mut body, &mut y, TEXT_WIDTH, false, &line);
         if let Some(proof) = &step.proof {
@@ -53,12 +69,12 @@ pub fn chart(story: &Story) -> String {
     let mut lines = String::new();
     for &node in &nodes {
         let x = column(node).unwrap_or(TEXT_WIDTH);
-        let bottom = y + 6.0;
+        let bottom = y + NODE_LINE_PADDING;
         let _ = write!(lines, "<line x1=\"{x}\" y1=\"{top}\" x2=\"{x}\" y2=\"{bottom}\" stroke=\"#888\"/>");
     }
-    y += 10.0;
+    y += NOTES_GAP;
     paragraph(&mut body, &mut y, width, false, &story.notes.join(" "));
-    let height = y + 10.0;
+    let height = y + BOTTOM_MARGIN;
     format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {width} {height}\" width=\"{width}\" height=\"{height}\" \
          font-family=\"sans-serif\" font-size=\"12\"><defs><marker id=\"tip\" markerWidth=\"9\" markerHeight=\"8\" refX=\"8\" \
@@ -87,13 +103,13 @@ fn draw(body: &mut String, step: &Step, (x, y): (f64, f64), column: impl Fn(u32)
     };
     let end = if is_lost { from + LOST_LINE_SHARE * (to - from) } else { to };
     let style = if is_lost { "stroke-dasharray=\"4 3\"" } else { "marker-end=\"url(#tip)\"" };
-    let above = y - 8.0;
+    let above = y - ARROW_DROP;
     let _ = write!(
         body,
         "<line x1=\"{from:.1}\" y1=\"{above}\" x2=\"{end:.1}\" y2=\"{y}\" stroke=\"#000\" stroke-width=\"1.5\" {style}/>"
     );
     if is_lost {
-        text(body, (end, y + 5.0), "text-anchor=\"middle\" font-size=\"16\"", "✕");
+        text(body, (end, y + CROSS_DROP), "text-anchor=\"middle\" font-size=\"16\"", "✕");
     }
 }
 

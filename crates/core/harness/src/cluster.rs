@@ -54,7 +54,7 @@ pub trait Cluster {
     /// # Errors
     /// If the cluster cannot continue.
     fn act_at(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), ClusterError> {
-        debug_assert!(at <= self.now(), "only a remote cluster can wait");
+        assert!(at <= self.now(), "only a remote cluster can wait");
         self.act(node, action)
     }
 

@@ -21,11 +21,7 @@ impl Histograms {
     /// Stores the distribution of the times that were measured, if there were any. Returns a summary that also
     /// contains the events that did not happen before the end of the run.
     pub fn keep(&mut self, row: Percentiles, times: impl Into<CensoredHistogram>) -> Summary {
-        debug_assert!(
-            Self::rows().any(|known| known == row),
-            "the row {} lacks `with_histogram`",
-            row.path()
-        );
+        assert!(Self::rows().any(|known| known == row), "the row {} lacks `with_histogram`", row.path());
         let times = times.into();
         let summary = times.summary();
         if summary.count > 0 {

@@ -43,11 +43,16 @@ node = { preset = "memberlist-lan" }
 workload = { writes_per_second = 5.0 }
 phases = { measure = "60s", cool_down = "10s" }
 "#;
-    for result in results(ASLEEP, &[], 1..4).into_iter().chain(results(SPLIT, &[], 1..8)) {
-        let fault = &result["faults"][0];
-        let healed_us = count(&fault["healed_us"]);
-        let agreed_us = count(&fault["agreed_us"]);
-        assert!(healed_us < 10_000_000 && agreed_us < 10_000_000, "{healed_us}, {agreed_us}");
+    // Nodes dial a dead member every 10 s. An update or a write can then miss some uniform peers. These wait up to 10 s
+    // for a comparison of member tables, and 5 s for one of versions. The writes go on for longer than all three.
+    const SPLIT_HEALED_US: u64 = 25_000_000;
+    for (scenario, seeds, limit_us) in [(ASLEEP, 1..4, 10_000_000), (SPLIT, 1..8, SPLIT_HEALED_US)] {
+        for result in results(scenario, &[], seeds) {
+            let fault = &result["faults"][0];
+            let healed_us = count(&fault["healed_us"]);
+            let agreed_us = count(&fault["agreed_us"]);
+            assert!(healed_us < limit_us && agreed_us < limit_us, "{healed_us}, {agreed_us}");
+        }
     }
 }
 

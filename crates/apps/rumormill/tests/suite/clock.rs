@@ -4,7 +4,7 @@ use std::{fs, path::Path, process::Command};
 
 use serde_json::Value;
 
-use crate::support::{BINARY, codes, command, count, not_run, output, share_machine, words};
+use crate::support::{BINARY, codes, command, count, not_run, output, words};
 
 const BANDWIDTH: &str = "/bandwidth/wire_bytes_per_node_per_second/mean";
 const CONVERGENCE: &str = "/convergence/t100_us/p50";
@@ -22,7 +22,6 @@ fn difference(variants: &[Value], path: &str) -> f64 {
 
 #[test]
 fn stepped_nodes_agree_with_simulated_packets() {
-    let _machine = share_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
     for network in ["", "--set network.latency=2500us", "--topology three-zones", "--set network.rate=1mbit"]
     {
@@ -37,7 +36,8 @@ fn stepped_nodes_agree_with_simulated_packets() {
 #[test]
 fn simulated_messages_recover_from_loss_like_packets_or_warn() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let lossy = "compare --backends sim-message,sim-quic --preset writes --nodes 40 --set network.latency=20ms --set network.loss=3%";
+    let lossy = "compare --backends sim-message,sim-quic --preset writes --nodes 40 \
+                 --set network.latency=20ms --set network.loss=3%";
     let both = variants(home.path(), lossy);
     assert!(difference(&both, CONVERGENCE) < 0.05, "{}", difference(&both, CONVERGENCE));
     assert_eq!(codes(&both[0]), [""; 0]);
@@ -82,7 +82,6 @@ fn an_impossible_clock_is_refused() {
 
 #[test]
 fn each_table_page_and_chart_names_the_clock() {
-    let _machine = share_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
     let home = home.path();
     let run = "run --clock stepped --nodes 5 --duration 2s --quiet";
@@ -113,11 +112,13 @@ fn run_warms_up_until_the_traffic_with_writes_is_steady() {
     assert!(difference(&both, BANDWIDTH) < 0.05, "{}", difference(&both, BANDWIDTH));
 }
 
-/// The variant of a stepped run in a network of its own, after `setup` has changed its loopback interface. `None` without the rights.
+/// The variant of a stepped run in a network of its own, after `setup` has changed its loopback interface.
+/// `None` without the rights.
 fn on_loopback(setup: &str) -> Option<Value> {
     let home = tempfile::tempdir().expect("a temporary directory");
     let script = format!(
-        "ip link set lo up && {setup} && echo ready && {BINARY} run --clock stepped --nodes 8 --duration 3s --value-size 5kB --force --quiet --json"
+        "ip link set lo up && {setup} && echo ready && \
+         {BINARY} run --clock stepped --nodes 8 --duration 3s --value-size 5kB --force --quiet --json"
     );
     let ended =
         Command::new("unshare").current_dir(home.path()).args(["-rn", "sh", "-c", &script]).output().ok()?;
@@ -127,7 +128,6 @@ fn on_loopback(setup: &str) -> Option<Value> {
 
 #[test]
 fn a_slow_kernel_changes_nothing_and_a_lossy_one_is_noticed() {
-    let _machine = share_machine();
     let Some(usual) = on_loopback("true") else {
         return not_run("no network namespace can be made");
     };
@@ -139,7 +139,8 @@ fn a_slow_kernel_changes_nothing_and_a_lossy_one_is_noticed() {
         ),
         None => not_run("this kernel cannot delay packets"),
     }
-    let firewall = "nft 'add table ip t; add chain ip t c { type filter hook input priority 0; }; add rule ip t c numgen inc mod 50 0 drop'";
+    let firewall = "nft 'add table ip t; add chain ip t c { type filter hook input priority 0; }; \
+                    add rule ip t c numgen inc mod 50 0 drop'";
     match on_loopback(firewall) {
         Some(lossy) => assert_eq!(lossy["verdict"]["reasons"][0]["code"], "kernel-drops"),
         None => not_run("this kernel has no firewall"),

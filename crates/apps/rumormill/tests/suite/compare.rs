@@ -9,11 +9,10 @@ use rand::{
 use rumormill_protocol::generator;
 use serde_json::Value;
 
-use crate::support::{BINARY, share_machine};
+use crate::support::BINARY;
 
 #[test]
 fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
-    let _machine = share_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
     let output = Command::new(BINARY)
         .current_dir(home.path())
@@ -92,8 +91,9 @@ fn bandwidth(variant: &Value) -> f64 {
     number(&variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"])
 }
 
-/// A model of push and pull. Nodes are neighbours on 4 random rings. Each meets one neighbour per second, and then both have the rumor if
-/// one had it. Returns the median time until all nodes have it, in seconds.
+/// A model of push and pull. Nodes are neighbours on 4 random rings.
+/// Each meets one neighbour per second, and then both have the rumor if one had it.
+/// Returns the median time until all nodes have it, in seconds.
 fn push_pull_seconds(nodes: usize) -> f64 {
     let mut random = generator(1);
     let mut neighbours = vec![Vec::new(); nodes];
@@ -220,13 +220,15 @@ fn repetitions_keep_the_ratio_and_merge_their_histograms() {
 #[test]
 fn a_digest_after_a_warm_boot_has_the_entropy_of_an_hour_of_writes() {
     let [digest] = &simulated(
-        "--variants digest --nodes 1000 --set workload.writes_per_second=0 --set phases.crash_rounds=0 --seconds 3 --set cluster.age=1h",
+        "--variants digest --nodes 1000 --set workload.writes_per_second=0 --set phases.crash_rounds=0 \
+         --seconds 3 --set cluster.age=1h",
     )[..] else {
         panic!("one variant")
     };
     // A node takes part in two exchanges per second.
     let bytes = number(&digest["bandwidth"]["by_cause_bytes_per_node_per_second"]["digest"]) / 2.0;
-    // Each version has a Poisson distribution with the mean 3.6, and so an entropy of 2.9 bits. Without compression it takes a byte.
+    // Each version has a Poisson distribution with the mean 3.6, and so an entropy of 2.9 bits.
+    // Without compression it takes a byte.
     assert!((1_000.0 * 2.9 / 8.0..500.0).contains(&bytes), "{bytes}");
     assert!(number(&digest["bandwidth"]["zstd_saved_share"]) > 0.4);
 }

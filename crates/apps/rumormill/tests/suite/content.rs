@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::support::{command, output, run, share_machine, simulate, words};
+use crate::support::{command, output, run, simulate, words};
 
 /// Node 4 misses a write, and the writer crashes. Nodes of `all-to-all` do not forward writes.
 const MISSED_WRITE: &str = r#"
@@ -78,7 +78,6 @@ fn writes_on_their_way_raise_no_alarm() {
 
 #[test]
 fn real_nodes_show_their_content_in_one_process_and_in_several() {
-    let _machine = share_machine();
     let home = TempDir::new().expect("a directory");
     for backend in ["--clock stepped", "--on local --processes 2"] {
         let options = "--nodes 4 --seconds 1 --set workload.writes_per_second=10 --set phases.warm_up=500ms";

@@ -17,7 +17,7 @@ use k8s_openapi::api::core::v1::PodSpec;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{BINARY, codes, not_run, share_machine};
+use crate::support::{BINARY, codes, not_run};
 
 /// Time limit between two lines of output. Generous, because the machine may be busy.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -67,7 +67,6 @@ fn assert_measured(output: &Output, result: &Value) {
 
 #[test]
 fn two_processes_run_one_cluster_with_faults() {
-    let _machine = share_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
     fs::write(
         home.path().join("s.toml"),
@@ -178,7 +177,6 @@ fn signal(signal: &str, process: &str) {
 
 #[test]
 fn agents_work_over_ipv6() {
-    let _machine = share_machine();
     if UdpSocket::bind((Ipv6Addr::LOCALHOST, 0)).is_err() {
         not_run("there is no IPv6 here");
         return;
@@ -197,7 +195,6 @@ fn agents_work_over_ipv6() {
 
 #[test]
 fn the_coordinator_forwards_the_log_of_each_agent() {
-    let _machine = share_machine();
     let mut coordinator = Coordinator::begin("127.0.0.1", &["--duration", "1s", "-v"]);
     let (_, log) = coordinator.end();
     for host in ["rumormill: a: ", "rumormill: b: "] {
@@ -210,7 +207,6 @@ fn the_coordinator_forwards_the_log_of_each_agent() {
 
 #[test]
 fn agents_end_by_themselves_when_the_coordinator_is_killed() {
-    let _machine = share_machine();
     let mut coordinator = Coordinator::begin("127.0.0.1", &LONG);
     coordinator.wait_for(": boot");
     signal("-KILL", &coordinator.process.id().to_string());
@@ -220,7 +216,6 @@ fn agents_end_by_themselves_when_the_coordinator_is_killed() {
 
 #[test]
 fn a_killed_agent_leaves_a_result_that_names_its_host() {
-    let _machine = share_machine();
     let kill_in = |phase| {
         // The late crash keeps the cool-down busy.
         let options = ["--seconds", "3", "--set=fault=[{at='2900ms',kind='crash',nodes=1}]"];
@@ -335,10 +330,10 @@ fn invalid_fleet_options_are_refused() {
     }
 }
 
-/// The limit of threads counts all processes of a user, and does not apply to root. So root runs the program as a user without processes.
+/// The limit of threads counts all processes of a user, and does not apply to root.
+/// So root runs the program as a user without processes.
 #[test]
 fn too_few_threads_or_descriptors_end_a_run_with_a_sentence() {
-    let _machine = share_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
     fs::set_permissions(home.path(), Permissions::from_mode(0o777)).expect("it is ours");
     // That user may not be allowed to enter the directory of the program.

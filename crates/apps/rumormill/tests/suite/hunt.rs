@@ -4,13 +4,12 @@ use std::{fs, path::Path};
 
 use serde_json::Value;
 
-use crate::support::{command, share_machine, words};
+use crate::support::{command, words};
 
 /// No search of these tests needs this time.
 const BUDGET: &str = "--budget 30m";
 
 fn hunt(home: &Path, options: &str, code: i32) -> String {
-    let _machine = share_machine();
     words(&mut command(home, &format!("hunt --quiet --out found {options}")), code)
 }
 
@@ -62,7 +61,6 @@ fn library(on_pause: &str) -> String {
 
 fn hunt_library(on_pause: &str) -> (String, String) {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let _machine = share_machine();
     let options = "hunt --quiet --out found --nodes 3 --faults pause --invariants false-deaths,writes";
     let text = words(command(home.path(), options).arg("--library").arg(library(on_pause)), 1);
     (text, fs::read_to_string(home.path().join("found/smallest.toml")).expect("a scenario"))

@@ -12,7 +12,7 @@ use std::{
 
 use serde_json::Value;
 
-use crate::support::{BINARY, share_machine};
+use crate::support::BINARY;
 
 /// A run that only ends when it is interrupted.
 const LONG: [&str; 9] = [
@@ -44,7 +44,6 @@ fn send(signal: &str, run: &Child) {
 
 /// Sends the signals when standard error shows this phase. Returns the exit code and the result.
 fn interrupt_in(phase: &str, signals: &[&str]) -> (Option<i32>, Value) {
-    let _machine = share_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
     let mut run = begin(home.path(), &LONG);
     let mut lines = BufReader::new(run.stderr.take().expect("it is piped")).lines();
@@ -115,7 +114,6 @@ fn wait_for_handler(process: &Child) {
 
 #[test]
 fn a_search_ends_without_an_answer() {
-    let _machine = share_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
     let arguments = ["hunt", "--protocol", "foca", "--nodes", "30", "--budget", "10m", "--out", "answer"];
     let hunt = begin(home.path(), &arguments);
@@ -156,7 +154,6 @@ fn a_library_without_answer_ends_with_all_its_processes() {
 
 #[test]
 fn a_run_under_nohup_ignores_sighup() {
-    let _machine = share_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
     let command = [BINARY].into_iter().chain(LONG);
     let mut run = Command::new("nohup")
@@ -180,7 +177,6 @@ fn a_run_under_nohup_ignores_sighup() {
 
 #[test]
 fn a_signal_ends_the_stepped_clock() {
-    let _machine = share_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
     let mut run = begin(home.path(), &["run", "--clock=stepped", "--nodes=30", "--duration=24h"]);
     let mut lines = BufReader::new(run.stderr.take().expect("it is piped")).lines();

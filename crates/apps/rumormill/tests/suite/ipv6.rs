@@ -9,7 +9,7 @@ use std::{
 
 use serde_json::Value;
 
-use crate::support::{self, BINARY, not_run, reserve_machine};
+use crate::support::{self, BINARY, not_run};
 
 fn result(directory: &Path) -> Value {
     let text = fs::read(directory.join("result.json")).expect("it is saved");
@@ -108,7 +108,6 @@ fn has_ipv6() -> bool {
 
 #[test]
 fn the_kernel_counts_the_same_bytes_for_real_nodes() {
-    let _machine = reserve_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
     // With --force, the program does not measure the machine with IPv4 packets.
     let counted =

@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use serde_json::Value;
 
-use crate::support::{self, share_machine};
+use crate::support::{self};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
 
@@ -26,7 +26,6 @@ fn home_with(question: &str) -> tempfile::TempDir {
 
 /// The output of a command that succeeds without a warning.
 fn league(home: &Path, arguments: &str) -> String {
-    let _machine = share_machine();
     let output = support::output(home, &format!("reproduce league --quiet {arguments}"));
     assert_eq!(String::from_utf8_lossy(&output.stderr), "");
     assert!(output.status.success());

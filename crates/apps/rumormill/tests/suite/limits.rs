@@ -39,7 +39,8 @@ fn wire(variant: &Value) -> f64 {
     wire
 }
 
-/// 100 kbit/s are 12.5 kB/s. Packets count when they leave, so the queue of a node adds nothing. Some acknowledgements of TCP do not wait in it.
+/// 100 kbit/s are 12.5 kB/s. Packets count when they leave, so the queue of a node adds nothing.
+/// Some acknowledgements of TCP do not wait in it.
 #[test]
 fn packets_that_wait_for_the_uplink_count_when_they_leave() {
     for (protocol, options) in [

@@ -9,7 +9,7 @@ use std::{
 
 use serde_json::Value;
 
-use crate::support::{command, output, share_machine};
+use crate::support::{command, output};
 
 /// A small cluster with a generous limit, so that only its capacity decides.
 const SMALL: &str = "--on sim --nodes 20 --require convergence-p99<=5s";
@@ -84,7 +84,8 @@ fn all_to_all_sustains_the_packets_that_a_cpu_can_handle() {
     assert!((0.75..=1.05).contains(&share), "{share}: {variant:#}");
 }
 
-/// Real Redis 7.2.11 sends 2,382 B for each copy of 100 B, and Valkey 146 B. Each of six nodes sends five copies of a sixth of the writes.
+/// Real Redis 7.2.11 sends 2,382 B for each copy of 100 B, and Valkey 146 B.
+/// Each of six nodes sends five copies of a sixth of the writes.
 #[test]
 fn redis_sustains_its_uplink_divided_by_the_full_header() {
     let options = "--on sim --nodes 6 --protocol redis --duration 10s --set workload.write_bytes=100";
@@ -318,7 +319,6 @@ fn report_makes_the_same_files_again_and_the_files_of_the_user_stay() {
 
 #[test]
 fn an_interruption_keeps_the_finished_steps_of_real_nodes() {
-    let _machine = share_machine();
     let home = home();
     let mut test = command(
         home.path(),

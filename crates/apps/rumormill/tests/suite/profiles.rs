@@ -9,19 +9,8 @@ const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
 /// The crates that `release` may lower, besides those in `crates/analysis`.
 const UNMEASURED_CRATES: [&str; 4] = ["config", "report", "scenario", "sweep"];
 
-/// Direct dependencies of the measured crates that only read settings, create certificates or directories, or serve the user.
-const UNMEASURED_LIBRARIES: [&str; 10] = [
-    "anyhow",
-    "axum",
-    "clap_complete",
-    "console",
-    "csv",
-    "indicatif",
-    "rcgen",
-    "tempfile",
-    "toml",
-    "tracing-subscriber",
-];
+/// Direct dependencies of the measured crates that only read settings.
+const UNMEASURED_LIBRARIES: [&str; 1] = ["toml"];
 
 /// Libraries that do the work of a direct dependency.
 const INDIRECT_LIBRARIES: [&str; 4] = ["libmimalloc-sys", "mio", "zstd-safe", "zstd-sys"];

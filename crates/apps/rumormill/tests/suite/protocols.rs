@@ -247,8 +247,9 @@ fn each_preset_and_many_faults_fit_each_protocol() {
     });
 }
 
-/// If many agents join together, some miss the announcement of a member. They learn of it when they first exchange tables. In 8 of
-/// 12 runs of the Go library (Serf 0.9.4) with 60 agents, this took 63 to 82 s.
+/// If many agents join together, some miss the announcement of a member.
+/// They learn of it when they first exchange tables.
+/// In 8 of 12 runs of the Go library (Serf 0.9.4) with 60 agents, this took 63 to 82 s.
 #[test]
 fn a_boot_lasts_until_all_agents_know_each_other() {
     let mut longest = 0.0_f64;

@@ -4,7 +4,7 @@ use std::{fs, path::Path, process::Output};
 
 use rumormill_scenario::PAPERS;
 
-use crate::support::{self, share_machine};
+use crate::support::{self};
 
 /// A published value that depends on `VALUE`. The true residue is e^(−traffic), about 0.2.
 const FILE: &str = r#"
@@ -23,7 +23,6 @@ published = [{ metric = "residue", VALUE }]
 "#;
 
 fn reproduce(home: &Path, arguments: &str) -> Output {
-    let _machine = share_machine();
     support::output(home, &format!("reproduce {arguments}"))
 }
 

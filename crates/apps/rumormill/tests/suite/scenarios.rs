@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use toml::{Table, Value};
 
-use crate::support::{output, share_machine};
+use crate::support::output;
 
 const NODES: i64 = 12;
 
@@ -104,7 +104,6 @@ fn shrunk(text: &str, pace: f64) -> String {
 
 #[test]
 fn each_scenario_file_runs_in_its_backends() {
-    let _machine = share_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
     let home = home.path();
     let mut runs = Vec::new();

@@ -5,7 +5,6 @@ use std::{
     io::{self, Write},
     path::Path,
     process::{Command, Output},
-    sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
     thread,
 };
 
@@ -13,19 +12,6 @@ use serde_json::Value;
 
 /// The path of the program.
 pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_rumormill");
-
-/// Tests run in parallel. This lock keeps real nodes and long simulations away from the few tests that need the cores for themselves.
-static MACHINE: RwLock<()> = RwLock::new(());
-
-/// For a test that runs real nodes, or keeps all cores busy. Call it only once in a test, because a second call can deadlock.
-pub(crate) fn share_machine() -> RwLockReadGuard<'static, ()> {
-    MACHINE.read().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// For a test that reads the kernel's counters, or runs many real clusters at the same time.
-pub(crate) fn reserve_machine() -> RwLockWriteGuard<'static, ()> {
-    MACHINE.write().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// Reports that this machine cannot run the present test, or a part of it. `.ci/run` lists these lines at its end.
 pub(crate) fn not_run(why: &str) {

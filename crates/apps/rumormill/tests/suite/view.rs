@@ -11,7 +11,7 @@ use std::{
 
 use serde_json::{Value, json};
 
-use crate::support::{command, share_machine};
+use crate::support::command;
 
 const SCENARIO: &str = r#"
 on = "sim"
@@ -118,7 +118,6 @@ fn the_page_opens_at_a_time_with_a_node_and_tells_its_story() {
 
 #[test]
 fn a_watched_run_of_real_nodes_can_be_viewed_again() {
-    let _machine = share_machine();
     let home = tempfile::tempdir().expect("a temporary directory");
     let watched = "run --preset writes --nodes 5 --seconds 4 --set phases.warm_up=100ms --watch --out kept";
     let mut run =

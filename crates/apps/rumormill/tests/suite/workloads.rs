@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use serde_json::Value;
 
-use crate::support::{codes, command, output, run, share_machine, words};
+use crate::support::{codes, command, output, run, words};
 
 /// Writes a file with this number of different lines of text, and returns its content.
 fn write_lines(home: &Path, name: &str, count: u64) -> String {
@@ -89,7 +89,6 @@ fn unusable_files_are_refused_and_short_ones_get_a_warning() {
 /// An agent with other values would have the same versions. Only the size of its store shows them.
 #[test]
 fn agents_boot_with_the_values_of_the_file() {
-    let _machine = share_machine();
     let home = tempfile::tempdir().expect("a directory");
     let text = write_lines(home.path(), "values", 30_000);
     assert!(text.len() > 2 << 20, "the values need several requests");
@@ -105,7 +104,8 @@ fn agents_boot_with_the_values_of_the_file() {
 #[test]
 fn a_state_that_melts_has_the_warning_drift() {
     let home = tempfile::tempdir().expect("a directory");
-    let scenario = "node.state = 'full'\ncluster = { nodes = 30, keys_per_node = 1, value_bytes = '1kB' }\nworkload.writes_per_second = 2";
+    let scenario = "node.state = 'full'\ncluster = { nodes = 30, keys_per_node = 1, value_bytes = '1kB' }\n\
+                    workload.writes_per_second = 2";
     let steady = run(home.path(), scenario, &[]);
     assert_eq!((number(&steady["workload"]["state_bytes_per_node"]), codes(&steady)), (1_000.0, vec![]));
     let melting = run(home.path(), scenario, &["--set", "workload.write_bytes=128"]);
@@ -170,7 +170,8 @@ fn run_has_no_faults_without_a_scenario() {
 fn nodes_that_restart_or_join_catch_up_if_only_the_writers_own_keys() {
     let home = tempfile::tempdir().expect("a directory");
     let scenario = "workload.name = 'config'\ncluster.nodes = 12\n\
-                    fault = [{ at = '1s', kind = 'restart', for = '5s', nodes = 2 }, { at = '9s', kind = 'join_storm', nodes = 2 }]";
+                    fault = [{ at = '1s', kind = 'restart', for = '5s', nodes = 2 }, \
+                    { at = '9s', kind = 'join_storm', nodes = 2 }]";
     let variant = run(home.path(), scenario, &[]);
     assert_eq!(codes(&variant), [""; 0]);
     assert!(number(&variant["workload"]["state_bytes_per_node"]) < 64_000.0 / 10.0);

@@ -87,8 +87,9 @@ fn loki_sends_everything_over_tcp_also_long_writes() {
     assert_eq!(variant.detection.undetected, 0);
 }
 
-/// memberlist forgets dead members. Serf reconnects to one of them every 30 s, Alertmanager to all of them every 10 s, and Grafana's dskit
-/// joins again if `rejoin_interval` is set. Docker Swarm and MetalLB look for missing members themselves.
+/// memberlist forgets dead members. Serf reconnects to one of them every 30 s,
+/// Alertmanager to all of them every 10 s, and Grafana's dskit joins again if `rejoin_interval` is set.
+/// Docker Swarm and MetalLB look for missing members themselves.
 #[test]
 fn a_partition_of_five_minutes_heals_only_if_nodes_reconnect() {
     for (protocol, rejoin, heals) in [

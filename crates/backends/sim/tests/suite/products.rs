@@ -85,8 +85,8 @@ fn docker_swarm_does_not_reconnect_to_the_old_name_of_a_restarted_node() {
     assert!(reconnects(r#"kind = "partition", nodes = [2], for = "20s""#) > 0.0);
 }
 
-/// Every 15 s, Alertmanager joins each `--cluster.peer` that is no member (`refresh` in `cluster/cluster.go`). A reconnect cannot heal this
-/// split, because the pods have new names and addresses.
+/// Every 15 s, Alertmanager joins each `--cluster.peer` that is no member (`refresh` in `cluster/cluster.go`).
+/// A reconnect cannot heal this split, because the pods have new names and addresses.
 #[test]
 fn alertmanager_joins_only_the_peers_that_it_misses() {
     let faults = r#"kind = "partition", nodes = [2, 3], for = "3m"},
@@ -119,7 +119,8 @@ fn weaviate_joins_again_only_while_members_are_missing() {
     assert_eq!(sent_by_cause(&run(HARMLESS, "node.expected_members=0"), "meet"), 0.0);
 }
 
-/// The digests of 40 chitchat nodes have about 1,800 bytes. Their first fragment fills a packet of 1,500 bytes (RFC 791, RFC 8200).
+/// The digests of 40 chitchat nodes have about 1,800 bytes.
+/// Their first fragment fills a packet of 1,500 bytes (RFC 791, RFC 8200).
 #[test]
 fn a_path_with_a_small_mtu_drops_fragmented_datagrams() {
     for (ip, longest, is_cut) in [(4, 1_400, true), (6, 1_400, true), (4, 1_472, false)] {

@@ -73,8 +73,8 @@ fn redis_needs_longer_for_an_election_than_valkey() {
     }
 }
 
-/// Replicas of Redis 7.2 that ask at the same time share the votes, and wait for four times the timeout. Real clusters did so in some of the
-/// runs.
+/// Replicas of Redis 7.2 that ask at the same time share the votes, and wait for four times the timeout.
+/// Real clusters did so in some of the runs.
 #[test]
 fn five_failovers_of_redis_are_refused_queries_for_one_second_or_for_nine() {
     let crash = r#"fault=[{at = "5s", kind = "crash", nodes = [0, 1, 2, 3, 4]}]"#;

@@ -98,8 +98,8 @@ fn loss_delays_tcp_without_false_deaths() {
     assert!(tables >= 2 * 100 - 4 && traffic_counters.handshakes_failed == 0, "{tables}");
 }
 
-/// Each sender has its own random numbers. So the number of lost packets has a binomial distribution over the nodes, and its variance is 90 %
-/// of the mean.
+/// Each sender has its own random numbers. So the number of lost packets
+/// has a binomial distribution over the nodes, and its variance is 90 % of the mean.
 #[test]
 fn different_senders_lose_different_packets() {
     let mut cluster = boot(100, 1, &NetworkConfig { loss: 0.1, ..near() });

@@ -135,8 +135,9 @@ fn the_causes_add_up_to_all_bytes() {
     assert!(traffic_counters.messages[Cause::Delta.index()] >= 20 * 29);
 }
 
-/// At 1 Mbit/s, a message of 62,500 bytes takes half a second. The connection takes 256 KiB immediately, which are 5 messages. With the
-/// defaults of rust-libp2p, the others leave the queue within 5 s or never.
+/// At 1 Mbit/s, a message of 62,500 bytes takes half a second.
+/// The connection takes 256 KiB immediately, which are 5 messages.
+/// With the defaults of rust-libp2p, the others leave the queue within 5 s or never.
 #[test]
 fn messages_in_the_queue_expire() {
     let arrived = |publish_queue_duration| {

@@ -82,8 +82,8 @@ fn mean_detection_us(protocol: &str, settings: &[&str]) -> f64 {
     sum_us as f64 / SEEDS.count() as f64
 }
 
-/// Nodes that join begin with empty windows, so they have only intervals that they have measured. A node checks its members once per
-/// second, so chitchat needs a high threshold to show the mean interval precisely.
+/// Nodes that join begin with empty windows, so they have only intervals that they have measured.
+/// A node checks its members once per second, so chitchat needs a high threshold to show the mean interval precisely.
 #[test]
 fn a_warm_boot_gives_phi_the_intervals_that_joined_nodes_measure() {
     for (protocol, settings) in [
@@ -99,7 +99,8 @@ fn a_warm_boot_gives_phi_the_intervals_that_joined_nodes_measure() {
     }
 }
 
-/// With the same seed, the rounds of chitchat have the same order after each warm-up. Observers late in this order have shorter intervals.
+/// With the same seed, the rounds of chitchat have the same order after each warm-up.
+/// Observers late in this order have shorter intervals.
 /// With one mean interval for all, the last observer would be 8 to 13 % too early.
 #[test]
 fn the_last_chitchat_node_needs_as_long_after_a_warm_boot_as_after_ten_minutes() {
@@ -113,8 +114,9 @@ fn the_last_chitchat_node_needs_as_long_after_a_warm_boot_as_after_ten_minutes()
     }
 }
 
-/// Cassandra waits for 18.4 intervals, which are 21 s. So gossip has 6 s to bring a heartbeat to all, and seldom needs longer. A window with
-/// few intervals has a random mean, so one of the 29 observers would nearly always be too early.
+/// Cassandra waits for 18.4 intervals, which are 21 s.
+/// So gossip has 6 s to bring a heartbeat to all, and seldom needs longer.
+/// A window with few intervals has a random mean, so one of the 29 observers would nearly always be too early.
 #[test]
 fn a_pause_of_15_seconds_is_seldom_a_death_among_30_cassandra_nodes() {
     let deaths: u64 =

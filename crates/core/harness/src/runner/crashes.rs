@@ -88,7 +88,7 @@ impl Run<'_, '_> {
 
     /// Crashes nodes, and waits until all others know it.
     fn crash(&mut self, victims: &[NodeId]) -> Result<(), Abort> {
-        self.carry_out(victims.iter().map(|&node| Dispatcher::crash(node)).collect())?;
+        self.apply_transitions(victims.iter().map(|&node| Dispatcher::crash(node)).collect())?;
         let deadline = self.cluster.now() + self.scenario.phases.cool_down;
         while self.cluster.now() < deadline
             && !(self.sent_transitions.is_empty() && self.recorder.are_crashes_known())
@@ -101,7 +101,7 @@ impl Run<'_, '_> {
     /// Restarts nodes, and waits until their traffic has ended and all nodes know each other again.
     fn restart(&mut self, victims: &[NodeId], idle: &TrafficWindow) -> Result<(), Abort> {
         self.catch_up()?;
-        self.carry_out(victims.iter().map(|&node| self.dispatcher.restart(node)).collect())?;
+        self.apply_transitions(victims.iter().map(|&node| self.dispatcher.restart(node)).collect())?;
         self.advance_periods(AFTERMATH_PERIODS)?;
         self.idle_until(|run, window| Ok(window.is_like(idle) && run.check_agreement()?)).map(drop)
     }
@@ -148,7 +148,7 @@ impl Run<'_, '_> {
     }
 
     /// Carries out steps at the earliest time. The recorder gets each one between the earlier and the later events.
-    fn carry_out(&mut self, steps: Vec<(Vec<(NodeId, Action)>, Transition)>) -> Result<(), Abort> {
+    fn apply_transitions(&mut self, steps: Vec<(Vec<(NodeId, Action)>, Transition)>) -> Result<(), Abort> {
         let at = self.cluster.earliest_action();
         for (actions, transition) in steps {
             self.sent_transitions.push_back((at, transition));

@@ -85,7 +85,7 @@ fn record(random: &mut Random, bytes: usize) -> String {
     }
     text.push_str(TAGS_START);
     text.push_str(&tags(random, service));
-    debug_assert!(text.len() + END.len() >= bytes, "the tags are too short for {bytes} B");
+    assert!(text.len() + END.len() >= bytes, "the tags are too short for {bytes} B");
     text.truncate(bytes - END.len());
     text.push_str(END);
     text

@@ -277,7 +277,10 @@ fn a_pause_is_no_failure_and_heals_after_its_end() {
 
 #[test]
 fn overlapping_pauses_end_with_the_last_one() {
-    let faults = r#"{at = "10s", kind = "pause", for = "9s", nodes = [3]}, {at = "12s", kind = "pause", for = "2s", nodes = [3]}"#;
+    let faults = concat!(
+        r#"{at = "10s", kind = "pause", for = "9s", nodes = [3]}, "#,
+        r#"{at = "12s", kind = "pause", for = "2s", nodes = [3]}"#
+    );
     let variant = run(faults);
     let healed: Vec<_> = variant.faults.iter().map(|report| report.healed_us).collect();
     assert_eq!(healed, [micros(HEARD), micros(Duration::from_secs(5) + HEARD)]);

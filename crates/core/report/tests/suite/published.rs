@@ -255,8 +255,8 @@ fn the_table_of_10_000_real_nodes_equals_the_kept_results() {
     is_shown(&table(&["scenario", "clock", "verdict", "bandwidth", "memory", "wall clock"], rows));
 }
 
-/// Over TCP, times differ by at most 15 %, and copies and bytes by at most 10 %. Over QUIC, all differ by at most 25 %, except the last node of
-/// long messages.
+/// Over TCP, times differ by at most 15 %, and copies and bytes by at most 10 %.
+/// Over QUIC, all differ by at most 25 %, except the last node of long messages.
 #[test]
 fn simulated_gossipsub_nodes_match_real_ones() {
     let mut rows = Vec::new();
@@ -324,7 +324,8 @@ type Read = fn(&VariantResult) -> f64;
 /// Formats a metric.
 type Show = fn(f64) -> String;
 
-/// Idle bytes differ by at most 25 %, and times by at most 15 %. A pause of 12 s kills no node, and all others notice one of 30 s.
+/// Idle bytes differ by at most 25 %, and times by at most 15 %.
+/// A pause of 12 s kills no node, and all others notice one of 30 s.
 #[test]
 fn simulated_cassandra_nodes_match_real_ones() {
     let sizes = [

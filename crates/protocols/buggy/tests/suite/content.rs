@@ -82,7 +82,10 @@ fn keys_that_all_nodes_erase_are_lost() {
 #[test]
 fn keys_whose_holders_have_all_crashed_are_not_lost() {
     // Only nodes 3 and 4 get the three new keys.
-    let faults = r#"fault=[{at = "0s", kind = "partition", for = "8s", nodes = [3, 4]}, {at = "5s", kind = "restart", for = "5s", nodes = [3, 4]}]"#;
+    let faults = concat!(
+        r#"fault=[{at = "0s", kind = "partition", for = "8s", nodes = [3, 4]}, "#,
+        r#"{at = "5s", kind = "restart", for = "5s", nodes = [3, 4]}]"#
+    );
     let more_keys = r#"write=[{at = "1s", node = 3, count = 8}, {at = "20s", node = 3}]"#;
     assert_eq!(contents(Bug::None, &[faults, more_keys]), found(0, 0));
 }

@@ -124,7 +124,8 @@ fn stderr_does_not_end_a_library() {
     simulate(&format!("sh -c {}", quoted(&noisy))).expect("it runs");
 }
 
-/// All nodes receive the write of node 0, and node 2 loses it again. A later run in the same process loses nothing if `later` is empty.
+/// All nodes receive the write of node 0, and node 2 loses it again.
+/// A later run in the same process loses nothing if `later` is empty.
 fn losing(later: &str) -> String {
     let script = r#"
         echo reports lost; echo reusable; loss="lost 2 0 1"

@@ -14,6 +14,10 @@ pub(super) const FIRST_BYTE: u8 = 0xc0;
 /// The bytes of a digest: the id of a write, and its round.
 const DIGEST_BYTES: usize = WIRE_ID_BYTES + 40;
 
+// The kinds of broadcast on the wire.
+const PUSH: u32 = 0;
+const PLUMTREE: u32 = 1;
+
 // The kinds of Plumtree's messages on the wire.
 const GOSSIP: u32 = 0;
 const IHAVE: u32 = 1;
@@ -58,12 +62,12 @@ impl SpreadMessage {
     /// Writes the message without its length.
     pub(super) fn put(&self, out: &mut impl Sink) {
         if let Self::Push(payload, round) = self {
-            put_numbers(out, &[0, 0]);
+            put_numbers(out, &[0, PUSH]);
             put_payload(out, payload);
             // Corrosion has the number of the cluster here.
             return out.put(&round.to_le_bytes());
         }
-        put_numbers(out, &[0, 1, 0]);
+        put_numbers(out, &[0, PLUMTREE, 0]);
         match self {
             Self::Push(..) => {}
             Self::Gossip(payload, round) => {
@@ -98,11 +102,11 @@ impl SpreadMessage {
         let mut reader = Reader::new(bytes);
         expect_zeros::<4>(&mut reader)?;
         let message = match number(&mut reader)? {
-            0 => {
+            PUSH => {
                 let payload = payload(&mut reader)?;
                 Self::Push(payload, u16::from_le_bytes(reader.array()?))
             }
-            1 => {
+            PLUMTREE => {
                 expect_zeros::<4>(&mut reader)?;
                 let message = Self::read_plumtree(&mut reader)?;
                 expect_zeros::<2>(&mut reader)?;

@@ -10,6 +10,19 @@ use crate::roster::MAX_MEMBERS;
 /// declared dead.
 const RETURNS_BITS: u32 = 16;
 
+// The kinds of messages on the wire. Those up to `FORWARDED_ACK` have a probe number.
+const PING: u8 = 0;
+const ACK: u8 = 1;
+const PING_REQ: u8 = 2;
+const INDIRECT_PING: u8 = 3;
+const INDIRECT_ACK: u8 = 4;
+const FORWARDED_ACK: u8 = 5;
+const ANNOUNCE: u8 = 6;
+const FEED: u8 = 7;
+const GOSSIP: u8 = 8;
+const BROADCAST: u8 = 9;
+const TURN_UNDEAD: u8 = 10;
+
 /// A member's identity in foca.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Peer {
@@ -68,17 +81,21 @@ impl Codec<Peer> for Format {
     fn encode_header(&mut self, header: &Header<Peer>, buffer: impl BufMut) -> Result<(), DecodeError> {
         let mut out = Vec::new();
         let (kind, number, third) = match &header.message {
-            Message::Ping(number) => (0, Some(number), None),
-            Message::Ack(number) => (1, Some(number), None),
-            Message::PingReq { target, probe_number } => (2, Some(probe_number), Some(target)),
-            Message::IndirectPing { origin, probe_number } => (3, Some(probe_number), Some(origin)),
-            Message::IndirectAck { target, probe_number } => (4, Some(probe_number), Some(target)),
-            Message::ForwardedAck { origin, probe_number } => (5, Some(probe_number), Some(origin)),
-            Message::Announce => (6, None, None),
-            Message::Feed => (7, None, None),
-            Message::Gossip => (8, None, None),
-            Message::Broadcast => (9, None, None),
-            Message::TurnUndead => (10, None, None),
+            Message::Ping(number) => (PING, Some(number), None),
+            Message::Ack(number) => (ACK, Some(number), None),
+            Message::PingReq { target, probe_number } => (PING_REQ, Some(probe_number), Some(target)),
+            Message::IndirectPing { origin, probe_number } => {
+                (INDIRECT_PING, Some(probe_number), Some(origin))
+            }
+            Message::IndirectAck { target, probe_number } => (INDIRECT_ACK, Some(probe_number), Some(target)),
+            Message::ForwardedAck { origin, probe_number } => {
+                (FORWARDED_ACK, Some(probe_number), Some(origin))
+            }
+            Message::Announce => (ANNOUNCE, None, None),
+            Message::Feed => (FEED, None, None),
+            Message::Gossip => (GOSSIP, None, None),
+            Message::Broadcast => (BROADCAST, None, None),
+            Message::TurnUndead => (TURN_UNDEAD, None, None),
         };
         out.push(kind);
         out.extend(number);
@@ -94,19 +111,19 @@ impl Codec<Peer> for Format {
     fn decode_header(&mut self, buffer: impl Buf) -> Result<Header<Peer>, DecodeError> {
         read(buffer, |reader| {
             let kind = reader.u8()?;
-            let probe_number = if kind <= 5 { reader.u8()? } else { 0 };
+            let probe_number = if kind <= FORWARDED_ACK { reader.u8()? } else { 0 };
             let message = match kind {
-                0 => Message::Ping(probe_number),
-                1 => Message::Ack(probe_number),
-                2 => Message::PingReq { target: Peer::read(reader)?, probe_number },
-                3 => Message::IndirectPing { origin: Peer::read(reader)?, probe_number },
-                4 => Message::IndirectAck { target: Peer::read(reader)?, probe_number },
-                5 => Message::ForwardedAck { origin: Peer::read(reader)?, probe_number },
-                6 => Message::Announce,
-                7 => Message::Feed,
-                8 => Message::Gossip,
-                9 => Message::Broadcast,
-                10 => Message::TurnUndead,
+                PING => Message::Ping(probe_number),
+                ACK => Message::Ack(probe_number),
+                PING_REQ => Message::PingReq { target: Peer::read(reader)?, probe_number },
+                INDIRECT_PING => Message::IndirectPing { origin: Peer::read(reader)?, probe_number },
+                INDIRECT_ACK => Message::IndirectAck { target: Peer::read(reader)?, probe_number },
+                FORWARDED_ACK => Message::ForwardedAck { origin: Peer::read(reader)?, probe_number },
+                ANNOUNCE => Message::Announce,
+                FEED => Message::Feed,
+                GOSSIP => Message::Gossip,
+                BROADCAST => Message::Broadcast,
+                TURN_UNDEAD => Message::TurnUndead,
                 other => return Err(DecodeError::Tag(other)),
             };
             let src = Peer::read(reader)?;

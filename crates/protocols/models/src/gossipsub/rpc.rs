@@ -22,6 +22,33 @@ const ID_BYTES: usize = 20;
 /// The data of a message begins with its id, so it is at least this long. A real message has its content there.
 pub(super) const DATA_BYTES_MIN: usize = ID_BYTES;
 
+// The field numbers of an RPC, each followed by those of its content.
+const SUBSCRIPTION: u8 = 1;
+const SUBSCRIPTION_FLAG: u8 = 1;
+const SUBSCRIPTION_TOPIC: u8 = 2;
+const MESSAGE: u8 = 2;
+const MESSAGE_DATA: u8 = 2;
+const MESSAGE_TOPIC: u8 = 4;
+const CONTROL: u8 = 3;
+
+// The field numbers of a control message, each followed by those of its content.
+const IHAVE: u8 = 1;
+const IHAVE_TOPIC: u8 = 1;
+const IHAVE_IDS: u8 = 2;
+const IWANT: u8 = 2;
+const IWANT_IDS: u8 = 1;
+const GRAFT: u8 = 3;
+const GRAFT_TOPIC: u8 = 1;
+const PRUNE: u8 = 4;
+const PRUNE_TOPIC: u8 = 1;
+const PRUNE_BACKOFF: u8 = 3;
+const IDONTWANT: u8 = 5;
+const IDONTWANT_IDS: u8 = 1;
+
+/// A tag has the wire type in its lowest bits, and the field number above them.
+const WIRE_TYPE_BITS: u32 = 3;
+const WIRE_TYPE_MASK: u8 = (1 << WIRE_TYPE_BITS) - 1;
+
 /// The wire type of a field that begins with its length.
 const WITH_LENGTH: u8 = 2;
 
@@ -79,39 +106,39 @@ impl Rpc {
     fn write(&self, out: &mut impl Sink) {
         match self {
             Self::Subscribe(topic, is_subscribed) => {
-                put_tag(out, 1, 2 + field(TOPIC_BYTES));
-                put_number(out, 1, u64::from(*is_subscribed));
-                put_topic(out, 2, *topic);
+                put_tag(out, SUBSCRIPTION, 2 + field(TOPIC_BYTES));
+                put_number(out, SUBSCRIPTION_FLAG, u64::from(*is_subscribed));
+                put_topic(out, SUBSCRIPTION_TOPIC, *topic);
             }
             Self::Publish(post) => {
                 let data = post.bytes as usize;
-                put_tag(out, 2, post.length());
-                put_tag(out, 2, data);
+                put_tag(out, MESSAGE, post.length());
+                put_tag(out, MESSAGE_DATA, data);
                 put_id(out, post.id);
                 put_content(out, data - DATA_BYTES_MIN);
-                put_topic(out, 4, post.topic);
+                put_topic(out, MESSAGE_TOPIC, post.topic);
             }
             Self::IHave(topic, ids) => {
-                put_control(out, 1, field(TOPIC_BYTES) + ids.len() * field(ID_BYTES));
-                put_topic(out, 1, *topic);
-                put_ids(out, 2, ids);
+                put_control(out, IHAVE, field(TOPIC_BYTES) + ids.len() * field(ID_BYTES));
+                put_topic(out, IHAVE_TOPIC, *topic);
+                put_ids(out, IHAVE_IDS, ids);
             }
             Self::IWant(ids) => {
-                put_control(out, 2, ids.len() * field(ID_BYTES));
-                put_ids(out, 1, ids);
+                put_control(out, IWANT, ids.len() * field(ID_BYTES));
+                put_ids(out, IWANT_IDS, ids);
             }
             Self::Graft(topic) => {
-                put_control(out, 3, field(TOPIC_BYTES));
-                put_topic(out, 1, *topic);
+                put_control(out, GRAFT, field(TOPIC_BYTES));
+                put_topic(out, GRAFT_TOPIC, *topic);
             }
             Self::Prune(topic, seconds) => {
-                put_control(out, 4, field(TOPIC_BYTES) + 1 + varint_len(*seconds));
-                put_topic(out, 1, *topic);
-                put_number(out, 3, *seconds);
+                put_control(out, PRUNE, field(TOPIC_BYTES) + 1 + varint_len(*seconds));
+                put_topic(out, PRUNE_TOPIC, *topic);
+                put_number(out, PRUNE_BACKOFF, *seconds);
             }
             Self::IDontWant(ids) => {
-                put_control(out, 5, ids.len() * field(ID_BYTES));
-                put_ids(out, 1, ids);
+                put_control(out, IDONTWANT, ids.len() * field(ID_BYTES));
+                put_ids(out, IDONTWANT_IDS, ids);
             }
         }
     }
@@ -124,7 +151,7 @@ const fn field(bytes: usize) -> usize {
 
 /// Begins a field with this many bytes.
 fn put_tag(out: &mut impl Sink, number: u8, bytes: usize) {
-    out.put(&[(number << 3) | WITH_LENGTH]);
+    out.put(&[(number << WIRE_TYPE_BITS) | WITH_LENGTH]);
     put_varint(out, bytes as u64);
 }
 
@@ -135,13 +162,13 @@ fn put_topic(out: &mut impl Sink, number: u8, topic: u8) {
 }
 
 fn put_number(out: &mut impl Sink, field: u8, number: u64) {
-    out.put(&[field << 3]);
+    out.put(&[field << WIRE_TYPE_BITS]);
     put_varint(out, number);
 }
 
 /// Begins a control message of this kind, with this many bytes.
 fn put_control(out: &mut impl Sink, kind: u8, bytes: usize) {
-    put_tag(out, 3, field(bytes));
+    put_tag(out, CONTROL, field(bytes));
     put_tag(out, kind, bytes);
 }
 
@@ -184,28 +211,34 @@ impl Wire for Rpc {
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let (part, mut reader) = open(&mut Reader::new(bytes))?;
         let rpc = match part {
-            1 => {
-                let is_subscribed = read_number(&mut reader, 1)? == 1;
-                Self::Subscribe(read_topic(&mut reader, 2)?, is_subscribed)
+            SUBSCRIPTION => {
+                let is_subscribed = read_number(&mut reader, SUBSCRIPTION_FLAG)? == 1;
+                Self::Subscribe(read_topic(&mut reader, SUBSCRIPTION_TOPIC)?, is_subscribed)
             }
-            2 => {
-                let mut data = expect(&mut reader, 2)?;
+            MESSAGE => {
+                let mut data = expect(&mut reader, MESSAGE_DATA)?;
                 let bytes = data.remaining();
                 if bytes > MESSAGE_BYTES_MAX {
                     return Err(DecodeError::TooLong);
                 }
-                let topic = read_topic(&mut reader, 4)?;
+                let topic = read_topic(&mut reader, MESSAGE_TOPIC)?;
                 let id = read_id(&mut data)?;
                 Self::Publish(Post { id, topic, bytes: bytes as u32 })
             }
-            3 => {
+            CONTROL => {
                 let (kind, mut control) = open(&mut reader)?;
                 let rpc = match kind {
-                    1 => Self::IHave(read_topic(&mut control, 1)?, read_ids(&mut control, 2)?),
-                    2 => Self::IWant(read_ids(&mut control, 1)?),
-                    3 => Self::Graft(read_topic(&mut control, 1)?),
-                    4 => Self::Prune(read_topic(&mut control, 1)?, read_number(&mut control, 3)?),
-                    5 => Self::IDontWant(read_ids(&mut control, 1)?),
+                    IHAVE => Self::IHave(
+                        read_topic(&mut control, IHAVE_TOPIC)?,
+                        read_ids(&mut control, IHAVE_IDS)?,
+                    ),
+                    IWANT => Self::IWant(read_ids(&mut control, IWANT_IDS)?),
+                    GRAFT => Self::Graft(read_topic(&mut control, GRAFT_TOPIC)?),
+                    PRUNE => Self::Prune(
+                        read_topic(&mut control, PRUNE_TOPIC)?,
+                        read_number(&mut control, PRUNE_BACKOFF)?,
+                    ),
+                    IDONTWANT => Self::IDontWant(read_ids(&mut control, IDONTWANT_IDS)?),
                     other => return Err(DecodeError::Tag(other)),
                 };
                 control.finish()?;
@@ -221,11 +254,11 @@ impl Wire for Rpc {
 /// Reads a field with a length. Returns its number and its content.
 fn open<'a>(reader: &mut Reader<'a>) -> Result<(u8, Reader<'a>), DecodeError> {
     let tag = reader.u8()?;
-    if tag & 7 != WITH_LENGTH {
+    if tag & WIRE_TYPE_MASK != WITH_LENGTH {
         return Err(DecodeError::Tag(tag));
     }
     let content = reader.bytes(usize::MAX)?;
-    Ok((tag >> 3, Reader::new(content)))
+    Ok((tag >> WIRE_TYPE_BITS, Reader::new(content)))
 }
 
 /// Reads a field that must have this number.
@@ -238,7 +271,7 @@ fn expect<'a>(reader: &mut Reader<'a>, number: u8) -> Result<Reader<'a>, DecodeE
 
 fn read_number(reader: &mut Reader<'_>, field: u8) -> Result<u64, DecodeError> {
     match reader.u8()? {
-        tag if tag == field << 3 => reader.varint(),
+        tag if tag == field << WIRE_TYPE_BITS => reader.varint(),
         tag => Err(DecodeError::Tag(tag)),
     }
 }

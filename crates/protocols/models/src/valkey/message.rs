@@ -14,6 +14,18 @@ const LIGHT_HEADER_BYTES: usize = 16;
 /// Length of the data of a `PUBLISH` message, besides the channel and the text.
 const PUBLISH_BYTES: usize = 8;
 
+// The kinds of messages in the encoding of this model.
+const PING: u8 = 0;
+const PONG: u8 = 1;
+const MEET: u8 = 2;
+const FAIL: u8 = 3;
+const PUBLISH: u8 = 4;
+const ASK_VOTE: u8 = 5;
+const VOTE: u8 = 6;
+const UPDATE: u8 = 7;
+const NOTICE: u8 = 8;
+const LIGHT_PUBLISH: u8 = 9;
+
 /// A message on the cluster bus.
 ///
 /// The encoding has the length of a real message, but not its layout.
@@ -95,16 +107,16 @@ impl BusMessage {
 
     fn kind(&self) -> u8 {
         match &self.body {
-            BusBody::Ping(_) => 0,
-            BusBody::Pong(_) => 1,
-            BusBody::Meet(_) => 2,
-            BusBody::Fail(_) => 3,
-            BusBody::Publish(..) => 4,
-            BusBody::AskVote => 5,
-            BusBody::Vote => 6,
-            BusBody::Update(..) => 7,
-            BusBody::Notice(_) => 8,
-            BusBody::LightPublish(..) => 9,
+            BusBody::Ping(_) => PING,
+            BusBody::Pong(_) => PONG,
+            BusBody::Meet(_) => MEET,
+            BusBody::Fail(_) => FAIL,
+            BusBody::Publish(..) => PUBLISH,
+            BusBody::AskVote => ASK_VOTE,
+            BusBody::Vote => VOTE,
+            BusBody::Update(..) => UPDATE,
+            BusBody::Notice(_) => NOTICE,
+            BusBody::LightPublish(..) => LIGHT_PUBLISH,
         }
     }
 }
@@ -171,16 +183,16 @@ impl Wire for BusMessage {
             primary: NodeId(reader.varint_u32()?),
         };
         let body = match kind {
-            0 => BusBody::Ping(gossip(&mut reader)?),
-            1 => BusBody::Pong(gossip(&mut reader)?),
-            2 => BusBody::Meet(gossip(&mut reader)?),
-            3 => BusBody::Fail(NodeId(reader.varint_u32()?)),
-            4 => BusBody::Publish(dot(&mut reader)?, reader.varint_u32()?),
-            5 => BusBody::AskVote,
-            6 => BusBody::Vote,
-            7 => BusBody::Update(NodeId(reader.varint_u32()?), reader.varint_u32()?),
-            8 => BusBody::Notice(gossip(&mut reader)?),
-            9 => BusBody::LightPublish(dot(&mut reader)?, reader.varint_u32()?),
+            PING => BusBody::Ping(gossip(&mut reader)?),
+            PONG => BusBody::Pong(gossip(&mut reader)?),
+            MEET => BusBody::Meet(gossip(&mut reader)?),
+            FAIL => BusBody::Fail(NodeId(reader.varint_u32()?)),
+            PUBLISH => BusBody::Publish(dot(&mut reader)?, reader.varint_u32()?),
+            ASK_VOTE => BusBody::AskVote,
+            VOTE => BusBody::Vote,
+            UPDATE => BusBody::Update(NodeId(reader.varint_u32()?), reader.varint_u32()?),
+            NOTICE => BusBody::Notice(gossip(&mut reader)?),
+            LIGHT_PUBLISH => BusBody::LightPublish(dot(&mut reader)?, reader.varint_u32()?),
             other => return Err(DecodeError::Tag(other)),
         };
         Ok(Self { sender, body })

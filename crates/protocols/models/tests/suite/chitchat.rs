@@ -167,7 +167,8 @@ fn both_sides_of_a_partition_find_each_other_again() {
     assert_eq!(only(&world.versions(1)), 1);
 }
 
-/// A node of chitchat 0.13.0 that knew 1,444 others answered. With one more, it panicked, because less than 100 bytes were left for writes.
+/// A node of chitchat 0.13.0 that knew 1,444 others answered.
+/// With one more, it panicked, because less than 100 bytes were left for writes.
 #[test]
 fn a_datagram_has_room_for_1445_nodes() {
     assert_eq!([false, true].map(Chitchat::nodes_max), [1_445, 1_146]);

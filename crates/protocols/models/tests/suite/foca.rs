@@ -97,8 +97,8 @@ fn copies(method: BroadcastMethod, nodes: u32) -> f64 {
     (world.sent_by_cause[Cause::Delta.index()] - before) as f64 / f64::from(nodes * nodes)
 }
 
-/// Corrosion sends each write ⌊4 · log10(nodes + 1)⌋ times to 3 members, or once to 3 · log10(nodes) members in a tree. PRUNEs remove
-/// some of these.
+/// Corrosion sends each write ⌊4 · log10(nodes + 1)⌋ times to 3 members,
+/// or once to 3 · log10(nodes) members in a tree. PRUNEs remove some of these.
 #[test]
 fn plumtree_sends_a_fraction_of_the_copies_that_corrosion_sends_by_default() {
     let [push, plumtree] =
@@ -107,8 +107,9 @@ fn plumtree_sends_a_fraction_of_the_copies_that_corrosion_sends_by_default() {
     assert!(plumtree > 1.0 && plumtree <= 6.0, "{plumtree}");
 }
 
-/// Corrosion's `bcast_interval` is 500 ms. A write waits for it at its writer, and then at each node that forwards it. The first 3 members
-/// receive the write after 0 to 500 ms, which is 250 ms on average.
+/// Corrosion's `bcast_interval` is 500 ms.
+/// A write waits for it at its writer, and then at each node that forwards it.
+/// The first 3 members receive the write after 0 to 500 ms, which is 250 ms on average.
 #[test]
 fn nodes_collect_writes_for_500_ms_before_they_push_them() {
     let settings = FocaSettings { broadcast: BroadcastMethod::Push, ..FocaSettings::default() };

@@ -113,7 +113,8 @@ fn a_node_asks_for_a_message_that_it_missed() {
     assert_eq!(reached(&world, message), 29);
 }
 
-/// `mcache_gossip` of the specification of gossipsub 1.0: a node announces the messages of the last 3 heartbeats. It keeps those of the last 5.
+/// `mcache_gossip` of the specification of gossipsub 1.0: a node announces the messages of the last 3 heartbeats.
+/// It keeps those of the last 5.
 #[test]
 fn a_node_announces_a_message_at_three_heartbeats() {
     let mut world = warm(100);
@@ -192,7 +193,8 @@ proptest! {
     }
 }
 
-/// As in Ethereum's sampling of blobs, each node has 8 of 128 topics, and a few have all. So each writer has a peer for each topic.
+/// As in Ethereum's sampling of blobs, each node has 8 of 128 topics, and a few have all.
+/// So each writer has a peer for each topic.
 #[test]
 fn subscribers_of_a_topic_get_its_messages_and_others_do_not() {
     let all = (380..400).map(NodeId).collect();

@@ -287,8 +287,8 @@ fn a_zone_without_bridges_is_cut_off_unless_nodes_then_ignore_zones() {
     }
 }
 
-/// memberlist sends gossip to a dead member for 30 s, and then forgets it. Grafana's dskit has `rejoin_interval` for this case, and
-/// Alertmanager has `--cluster.reconnect-interval`.
+/// memberlist sends gossip to a dead member for 30 s, and then forgets it.
+/// Grafana's dskit has `rejoin_interval` for this case, and Alertmanager has `--cluster.reconnect-interval`.
 #[test]
 fn without_serf_a_split_cluster_stays_split_unless_nodes_join_again() {
     let alone = MemberlistSettings::default();
@@ -351,7 +351,8 @@ fn without_serf_a_node_that_missed_a_write_gets_it_with_a_push_pull() {
     assert_eq!(world.times(Event::Refused { number: 1, refusal: Refusal::ValueLength }).len(), 1);
 }
 
-/// memberlist starts its probes with Go's `time.Ticker`. While a program does not read the ticks, the ticker keeps one and drops the others.
+/// memberlist starts its probes with Go's `time.Ticker`.
+/// While a program does not read the ticks, the ticker keeps one and drops the others.
 /// Later ticks come at the same times as without the delay.
 #[test]
 fn a_delayed_node_probes_once_for_all_missed_ticks_and_then_at_the_usual_times() {

@@ -73,8 +73,9 @@ fn without_a_majority_of_the_primaries_nothing_fails() {
     assert_eq!(primary(&world, 0), Some(0));
 }
 
-/// Valkey 8.1 orders the elections after simultaneous failures (valkey-io/valkey#1018). Before, replicas competed for the same votes, and had to
-/// wait for a minute after each lost election. Some never took over, because their data became too old.
+/// Valkey 8.1 orders the elections after simultaneous failures (valkey-io/valkey#1018).
+/// Before, replicas competed for the same votes, and had to wait for a minute after each lost election.
+/// Some never took over, because their data became too old.
 #[test]
 fn elections_in_order_replace_many_primaries_sooner() {
     let slowest = |ranks_failovers| {

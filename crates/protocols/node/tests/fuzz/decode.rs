@@ -1,8 +1,8 @@
 use rumormill_node::{Body, Compression, Message, Names};
 use rumormill_protocol::{MAX_MESSAGE_BYTES, Wire};
 
-/// Any bytes are rejected or read. A message that was read can be encoded again. It then has the predicted length, and reads back as
-/// the same message.
+/// Any bytes are rejected or read. A message that was read can be encoded again.
+/// It then has the predicted length, and reads back as the same message.
 pub(crate) fn decode(bytes: &[u8]) {
     let Ok(message) = Message::decode(bytes) else { return };
     for names in [Names::Full, Names::Roster(100)] {

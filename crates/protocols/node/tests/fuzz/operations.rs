@@ -21,8 +21,9 @@ const OUTPUTS_BESIDES: usize = 64 * 1_024;
 /// The number of operations in one run.
 const OPERATIONS: usize = 200;
 
-/// A node receives random inputs in any order: messages of any content from many peers, connections that open and close, writes, and
-/// time. It does not panic, sends nothing that others would reject, and answers each input with a limited number of outputs.
+/// A node receives random inputs in any order: messages of any content from many peers,
+/// connections that open and close, writes, and time. It does not panic,
+/// sends nothing that others would reject, and answers each input with a limited number of outputs.
 pub(crate) fn operations(bytes: &[u8]) {
     let mut reader = Reader::new(bytes);
     let Ok(settings) = reader.u8() else { return };

@@ -9,8 +9,9 @@ use rumormill_protocol::{
     Command, Contact, MAX_MESSAGE_BYTES, NodeId, Protocol, Start, Status, Time, Wire, put_varint,
 };
 
-/// The greatest allocation for each byte of a message before compression. An update takes 2 bytes on the wire and 48 in memory, and up
-/// to three times as much while its list grows. A write takes 3 bytes on the wire, and less memory for each of them.
+/// The greatest allocation for each byte of a message before compression.
+/// An update takes 2 bytes on the wire and 48 in memory, and up to three times as much while its list grows.
+/// A write takes 3 bytes on the wire, and less memory for each of them.
 const BYTES_PER_BYTE: u64 = 80;
 
 /// The greatest allocation for any message, and the greatest one before anything is read.

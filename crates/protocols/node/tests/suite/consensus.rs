@@ -23,7 +23,8 @@ fn propose(slot: u64, value: u8) -> Command {
     Command::Propose { slot, value: Arc::from([value; 16]) }
 }
 
-/// The nodes that settled each slot. Asserts that no node settled a slot twice, and that no two nodes settled on different values.
+/// The nodes that settled each slot.
+/// Asserts that no node settled a slot twice, and that no two nodes settled on different values.
 fn settled(world: &World) -> BTreeMap<u64, BTreeSet<NodeId>> {
     let mut nodes = BTreeMap::<u64, BTreeSet<NodeId>>::new();
     let mut values = BTreeMap::new();
@@ -83,7 +84,8 @@ fn a_minority_settles_nothing_and_learns_what_the_majority_settled() {
     assert_eq!(settled(&world)[&1].len(), 50);
 }
 
-/// In a ring a wave takes 75 hops of 5 ms. That is longer than a proposer waits for a single answer, which is ten gossip intervals.
+/// In a ring a wave takes 75 hops of 5 ms.
+/// That is longer than a proposer waits for a single answer, which is ten gossip intervals.
 #[test]
 fn a_proposer_waits_as_long_as_answers_arrive() {
     let gossip_interval = Duration::from_millis(20);

@@ -9,8 +9,8 @@ mod packed_inputs;
 
 use allocation_counter::measure;
 
-/// The greatest amount of memory that a node or a reader may use for one of these short inputs. A table grows to 10 MiB if a message
-/// names the last possible number, and growing copies it.
+/// The greatest amount of memory that a node or a reader may use for one of these short inputs.
+/// A table grows to 10 MiB if a message names the last possible number, and growing copies it.
 const BYTES_AT_MOST: u64 = 64 << 20;
 
 /// Runs a target with all its inputs.

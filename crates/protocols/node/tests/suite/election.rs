@@ -23,7 +23,8 @@ fn ids(range: std::ops::Range<u32>) -> Vec<NodeId> {
     range.map(NodeId).collect()
 }
 
-/// The leader that each node follows, by its events so far. Asserts that terms rise and that no two live nodes lead at the same time.
+/// The leader that each node follows, by its events so far.
+/// Asserts that terms rise and that no two live nodes lead at the same time.
 /// `crashed` lists the times of crashes, ascending.
 fn followed(world: &World, crashed: &[(NodeId, Time)]) -> BTreeMap<NodeId, NodeId> {
     let mut followed = BTreeMap::new();

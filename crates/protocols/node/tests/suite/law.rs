@@ -6,8 +6,8 @@ use crate::world::World;
 use rumormill_node::{Config, Peers};
 use rumormill_protocol::{Event, NodeId};
 
-/// Mean and standard error of the time from a crash to the first suspicion, in seconds, over many crashes. The crashes in one cluster
-/// share the phases of its nodes. So the error follows from the means of the clusters.
+/// Mean and standard error of the time from a crash to the first suspicion, in seconds, over many crashes.
+/// The crashes in one cluster share the phases of its nodes. So the error follows from the means of the clusters.
 fn first_suspicions(config: &Config, nodes: u32) -> (f64, f64) {
     const CLUSTERS: u32 = 10;
     let mut means = Vec::new();
@@ -33,14 +33,15 @@ fn first_suspicions(config: &Config, nodes: u32) -> (f64, f64) {
     (mean, (variance / count).sqrt())
 }
 
-/// Each of d probers visits d peers in turn, one per period and at an independent phase. So the first probe after a crash comes d/(d +
-/// 1) periods after it on average: that is the least of d uniform times in [0, d). The prober judges it one period after its start.
+/// Each of d probers visits d peers in turn, one per period and at an independent phase.
+/// So the first probe after a crash comes d/(d + 1) periods after it on average:
+/// that is the least of d uniform times in [0, d). The prober judges it one period after its start.
 fn law(probers: f64) -> f64 {
     probers / (probers + 1.0) + 1.0
 }
 
-/// Each link has a probe once in d periods, as in the formula. But a node probes only in every second period, so the link whose turn has
-/// come waits for up to one more period on average.
+/// Each link has a probe once in d periods, as in the formula. But a node probes only in every second period,
+/// so the link whose turn has come waits for up to one more period on average.
 #[test]
 fn sticky_partners_notice_a_crash_as_the_formula_predicts() {
     for partners in [4, 8] {

@@ -84,8 +84,8 @@ fn a_helper_reports_a_missing_ack_after_four_fifths_of_its_time() {
     assert_eq!(nacks(&say_until(&mut helper, ms(5_000))), [], "it was answered");
 }
 
-/// Section 4.1 of the paper: a failed probe adds 1 to the health score, and so does each of its three helpers that sends no nack. The score
-/// is at most 8. A probe lasts for one period more than the score.
+/// Section 4.1 of the paper: a failed probe adds 1 to the health score, and so does each of its three helpers
+/// that sends no nack. The score is at most 8. A probe lasts for one period more than the score.
 #[test]
 fn a_node_without_acks_and_nacks_probes_less_often() {
     for (lifeguard, periods) in [(Lifeguard::ALL, [1, 5, 9]), (Lifeguard::OFF, [1, 1, 1])] {
@@ -198,7 +198,8 @@ fn a_suspicion_lasts_until_enough_others_confirm_it() {
         };
         emitted.iter().find(died).map(|(at, _)| at.since(Time::ZERO).as_millis()).expect("it dies")
     };
-    // With eight members, SWIM's suspicion lasts 4 · 1 s, and Max is 6 times that. Partners need Min = 1.55 · 4 s, and 10 ms for a last ping.
+    // With eight members, SWIM's suspicion lasts 4 · 1 s, and Max is 6 times that.
+    // Partners need Min = 1.55 · 4 s, and 10 ms for a last ping.
     assert_eq!(death(&[2], Lifeguard::OFF), 4_000);
     assert_eq!(death(&[2, 3, 4, 5], Lifeguard::ALL), 6_210);
     let confirmed_twice = death(&[2, 3, 3, 2], Lifeguard { probe: false, ..Lifeguard::ALL });
@@ -311,7 +312,10 @@ fn many_updates_take_few_floods() {
     (2..8).for_each(|peer| node.handle_link(Time::ZERO, NodeId(peer), LinkEvent::Up));
     let is_flood = |outputs: &[Output<Message>]| {
         let news = outputs.iter().filter(|output| {
-            matches!(output, Output::Send { message: Message { body: Body::Updates(updates), .. }, .. } if updates.iter().any(|update| update.member == NodeId(7) && update.accuser.is_none()))
+            let Output::Send { message: Message { body: Body::Updates(updates), .. }, .. } = output else {
+                return false;
+            };
+            updates.iter().any(|update| update.member == NodeId(7) && update.accuser.is_none())
         });
         news.count() > 2
     };

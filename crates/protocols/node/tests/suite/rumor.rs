@@ -72,8 +72,8 @@ fn writes_take_as_many_periods_as_rumors_in_the_model() {
     }
 }
 
-/// Each writer writes several keys in a row, so that rumors of later writes overtake earlier ones. One version per writer must not hide
-/// a gap.
+/// Each writer writes several keys in a row, so that rumors of later writes overtake earlier ones.
+/// One version per writer must not hide a gap.
 #[test]
 fn a_rumor_that_overtakes_an_earlier_one_hides_no_gap() {
     const KEYS: [&str; 4] = ["a", "b", "c", "d"];

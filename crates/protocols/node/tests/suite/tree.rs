@@ -8,8 +8,8 @@ use rumormill_protocol::{Cause, Event, NodeId};
 
 const NODES: u32 = 100;
 
-/// Writes once in each of many intervals. Returns for each write the time until all live nodes had it, and the number of values sent
-/// for each node that lacked it.
+/// Writes once in each of many intervals. Returns for each write the time until all live nodes had it,
+/// and the number of values sent for each node that lacked it.
 fn spread(world: &mut World, writes: u32, interval: Duration) -> (Vec<Duration>, f64) {
     let live = world.live().count();
     let before = world.events.len();
@@ -48,8 +48,8 @@ fn along_a_tree_each_node_receives_a_write_once_and_immediately() {
     assert!(took.iter().all(|took| *took < Duration::from_secs(1)), "{took:?}");
 }
 
-/// Writes at short intervals, so that several writes are under way at any time. Returns the sorted times until all nodes had each write, and the
-/// number of values sent for each node that lacked it.
+/// Writes at short intervals, so that several writes are under way at any time.
+/// Returns the sorted times until all nodes had each write, and the number of values sent for each node that lacked it.
 fn stream(world: &mut World, writes: u32, interval: Duration) -> (Vec<Duration>, f64) {
     let before = world.events.len();
     let values = world.values;
@@ -102,7 +102,8 @@ fn a_tree_stays_shallow_while_partners_change() {
     stream(&mut world, 2_700, Duration::from_millis(100));
     let (took, copies) = stream(&mut world, 300, Duration::from_millis(100));
     assert!(copies < 1.1, "{copies}");
-    // A tree of 100 nodes with three children each has at least 4 levels. With three more, its nodes are at most 14 hops of 5 ms apart.
+    // A tree of 100 nodes with three children each has at least 4 levels.
+    // With three more, its nodes are at most 14 hops of 5 ms apart.
     assert!(took[270] <= Duration::from_millis(70), "{took:?}");
     assert!(took.iter().all(|took| *took < Duration::from_millis(500)), "{took:?}");
 }

@@ -352,7 +352,7 @@ mod tests {
         fn is_reported(&self, first: Dot, second: Dot) -> bool {
             let has_seen = |dot: &Dot, other: Dot| self.histories[dot].contains(&other);
             let histories = &self.histories;
-            debug_assert!(histories.contains_key(&first));
+            assert!(histories.contains_key(&first));
             self.reported.iter().flatten().any(|(left, right)| {
                 let stands = |left, right| {
                     has_seen(left, first)
