@@ -63,7 +63,7 @@ def check():
     print_table(before, now)
     if found := problems(before, now):
         print("\n".join(found))
-        print(f"`callgrind_annotate {PROFILES}/NAME` lists the functions of a benchmark.")
+        print(f"`callgrind_annotate --auto=no FILE` lists the functions of a benchmark. The files are in {PROFILES}.")
         print(f"If this is deliberate, {MOVE}.")
         return 1
     print(f"None of {len(now)} benchmarks needs {RISE_PERCENT_MAX} % more instructions than at the baseline.")
@@ -180,15 +180,12 @@ def count(tree, program, name, iterations):
     """The instructions of all iterations. Each benchmark has its own process, so that it meets the same heap each time."""
     profile = tree / PROFILES / re.sub(r"\W", "-", name)
     profile.parent.mkdir(parents=True, exist_ok=True)
-    # callgrind numbers the dumps that it writes before the program ends.
-    dump = profile.with_suffix(".1")
-    dump.unlink(missing_ok=True)
-    options = [f"--zero-before={COUNTED_FUNCTION}", f"--dump-after={COUNTED_FUNCTION}", f"--callgrind-out-file={profile}"]
-    output("valgrind", "--tool=callgrind", "--quiet", *options, program, str(iterations), name)
-    if not dump.exists():
+    options = ["--tool=callgrind", "--quiet", f"--toggle-collect={COUNTED_FUNCTION}", f"--callgrind-out-file={profile}"]
+    output("valgrind", *options, program, str(iterations), name)
+    instructions = int(re.search(r"^totals: (\d+)", profile.read_text(), re.M)[1])
+    if instructions == 0:
         raise CannotCount(f"valgrind did not find the function {COUNTED_FUNCTION}: build without stripping symbols")
-    dump.replace(profile)
-    return int(re.search(r"^totals: (\d+)", profile.read_text(), re.M)[1])
+    return instructions
 
 
 def output(*command, directory=ROOT):

@@ -27,7 +27,7 @@ fn main() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// valgrind counts from the call of this function to its return. The script finds the function by its name.
+/// valgrind counts only inside this function, and only its thread. The script finds the function by its name.
 #[inline(never)]
 fn counted(operation: &mut Operation, iterations: u32) {
     for _ in 0..iterations {

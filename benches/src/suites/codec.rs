@@ -38,7 +38,6 @@ pub fn all() -> Vec<Benchmark> {
         benchmarks.push(encode("compress", case, Compression::Zstd));
         benchmarks.push(decode("decompress", case, Compression::Zstd));
     }
-    // The node notices that random values will not shrink, and runs no zstd.
     benchmarks.push(encode("compress", RANDOM_DELTA, Compression::Zstd));
     benchmarks
 }

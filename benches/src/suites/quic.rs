@@ -20,7 +20,8 @@ fn handshake() -> impl FnMut() -> NodePair {
 }
 
 fn write() -> impl FnMut() {
-    const TRIAL_WRITES: u64 = 100;
+    // quinn updates its keys once at a random packet among the first 1,000. That must not fall into a count.
+    const TRIAL_WRITES: u64 = 2_000;
 
     let mut pair = NodePair::connect(&PairTemplate::default());
     let packets_before = pair.sent_packets();
