@@ -45,6 +45,9 @@ def main():
     choice.add_argument("--self-test", action="store_true")
     options = parser.parse_args()
     try:
+        # A hook of git sets these variables. They would point the commands for BASELINE_TREE at the user's repository.
+        for name in output("git", "rev-parse", "--local-env-vars").split():
+            os.environ.pop(name, None)
         if options.self_test:
             return self_test()
         if options.move_baseline is not None:
@@ -115,6 +118,12 @@ def is_baseline(value):
 def baseline_counts(baseline):
     """The counts of the baseline with the tools of this machine."""
     different = {name: version for name, version in tools().items() if baseline["tools"].get(name) != version}
+    is_shallow = output("git", "rev-parse", "--is-shallow-repository") == "true"
+    if not is_shallow and baseline["commit"] not in output("git", "rev-list", "HEAD").split():
+        raise CannotCount(
+            "the history of this branch lacks the commit of the baseline: "
+            f"run git fetch origin {baseline['commit']} and merge it. After a rebase or a squash, use --move-baseline"
+        )
     if not different:
         return baseline["counts"]
     for name, version in different.items():
@@ -207,7 +216,7 @@ def move_baseline(why):
     baselines = read_baselines() if BASELINES.exists() else []
     commit, date = output("git", "show", "--no-patch", "--format=%H %cs").split()
     baseline = {"commit": commit, "date": date, "why": why, "tools": tools(), "counts": count_tree(ROOT)}
-    if baselines:
+    if baselines and baselines[-1]["tools"] == baseline["tools"]:
         print_table(baselines[-1]["counts"], baseline["counts"])
     baselines.append(baseline)
     CHART.write_text(chart(baselines), encoding="utf-8")

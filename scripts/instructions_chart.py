@@ -23,7 +23,7 @@ def chart(baselines):
     width = 2 * MARGIN + COLUMNS * CELL_WIDTH
     height = HEADER_HEIGHT + math.ceil(len(names) / COLUMNS) * CELL_HEIGHT
     caption = (
-        f"Each dot is a baseline, from {first['date']} to {last['date']}. A hollow dot has other tools than the one before. "
+        f"Each dot is a baseline, from {first['date']} to {last['date']}. A hollow dot has other tools, which change counts too. "
         "The numbers are the last count, and its change since the first."
     )
     parts = [

@@ -97,7 +97,7 @@ def recipe(home):
         if outcome.code == 2 and "namespaces" in outcome.log:
             print(f"NOT RUN: {what}: {outcome.log}", file=sys.stderr)
         elif outcome.code == 3 and "is saturated" in outcome.summary:
-            print(f"NOT JUDGED: {what}: {outcome.summary}", file=sys.stderr)
+            print(f"NOT RUN: {what}: {outcome.summary}", file=sys.stderr)
         else:
             expect(what, outcome)
 

@@ -30,11 +30,14 @@ PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
 SKIPPED = {"extending.md", "hosts.md", "library.md", "programs.md"}
 # Only ends a command that hangs.
 LIMIT_SECONDS = 900
-# Limits and regressions (1) depend on the size, and verdicts (3) on the machine. Other exit codes end the block.
+# Limits and regressions (1) depend on the size, and verdicts (3) on the machine. Any other failure ends the block.
 PRELUDE = """
-set -o pipefail
-trap 'case $? in 1 | 3) ;; *) exit ;; esac' ERR
-rumormill() { "$RUMORMILL" "$@"; }
+set -eo pipefail
+rumormill() {
+    local code=0
+    "$RUMORMILL" "$@" || code=$?
+    ((code == 1 || code == 3)) || return "$code"
+}
 # Other checks build the program and run its tests.
 cargo() { :; }
 git() { :; }
@@ -78,7 +81,7 @@ def check(heading: str, section: str) -> list[str]:
                 is_skipped = is_skipped or code == 2 and "namespaces" in output
                 if is_skipped and hints != ["skip"]:
                     report.append(f"NOT RUN: {heading}: a command needs a program or rights that this machine lacks")
-                state = "skip" if is_skipped else "ok  " if code in (0, 1, 3) else "FAIL"
+                state = "skip" if is_skipped else "ok  " if code == 0 else "FAIL"
                 report.append(f"{state} {heading}: {commands.splitlines()[0]}")
                 report += output.splitlines() if state == "FAIL" else []
             elif not language and output:

@@ -70,11 +70,13 @@ def main():
         return 0
     outdated = [key for key, value in found.items() if value and key not in known]
     if outdated:
-        print(f"Outdated, because older code measured them: {', '.join(outdated)}")
+        print(f"NOT RUN: kept results: older code measured {', '.join(outdated)}")
+    if lacking := [key for key, value in found.items() if not value]:
+        print(f"NOT RUN: kept results: this program cannot run {', '.join(lacking)} without the feature iroh")
     changed = [key for key, value in found.items() if value and key in known and known[key] != value]
     for key in changed:
         print(f"{key}: the kept values come from other code. Run .ci/checks/check-kept.py --renew {key.split('/')[0]}")
-    print(f"{len(found)} kept results checked, {len(changed)} do not fit")
+    print(f"{len(found) - len(outdated) - len(lacking)} kept results checked, {len(changed)} do not fit")
     return 1 if changed else 0
 
 

@@ -94,7 +94,7 @@ class Repository:
     def dead_paths(self, name, line):
         # The targets of links are checked as links.
         if name.endswith(".md"):
-            line = re.sub(r"\]\([^)]*\)", "]", line)
+            line = LINK.sub("]", line)
         for path, anchor in PATH.findall(line):
             path = path.rstrip("./")
             if NOT_TRACKED.search(path) or path in FOREIGN:

@@ -18,12 +18,12 @@ jobs:
           - steps: format lints structure workflows rustdoc
           - steps: tests real-run
           - steps: instructions benchmarks
-          - steps: slow-tests results laws guides
-          - steps: programs libraries action
+          - steps: slow-tests laws guides
+          - steps: programs libraries
           - steps: report playground prometheus
           - steps: hosts slurm
-          # It needs cgroup v1. Runners with v2 report that it did not run.
-          - steps: kubernetes
+          # Parts of these report that they did not run: without cgroup v1, without the feature iroh, or on a busy machine.
+          - steps: results action kubernetes
             require: none
     runs-on: ubuntu-latest
     timeout-minutes: 40
@@ -35,6 +35,11 @@ jobs:
       - run: |
           rustup toolchain install 1.95 --profile minimal --component rustfmt --component clippy
           rustup default 1.95
+      - if: contains(matrix.steps, 'libraries')
+        uses: actions/setup-go@v5
+        with:
+          go-version: stable
+          cache: false
       - name: Allow the user namespaces that the tests create
         run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run ${{ matrix.steps }}

@@ -144,8 +144,7 @@ fn follow(node: &NodeHandle, chitchat: &Chitchat, writer: &ChitchatId, version: 
     (*version + 1..=before).for_each(|version| node.lost(id, count_of(writer, version)));
 }
 
-/// chitchat does not export its encoding, but its `ChannelTransport` encodes and decodes
-/// each message, and reports the length.
+/// chitchat does not export its encoding, but its `ChannelTransport` encodes and decodes each message, and reports the length.
 /// So a datagram of rumormill has this length, and begins with the number of a message in `SENT`.
 struct Network(NodeHandle);
 

@@ -52,14 +52,22 @@ pub(crate) fn finished_result(
 
     let directory = directory.within(run)?;
     let read = |name: &str| Ok(read_text_inside(directory.path(), name).ok().map(String::into_bytes));
-    let records = match read_exports(&result, read) {
+    let exports = read_exports(&result, read);
+    let is_complete = exports.as_ref().is_ok_and(|exports| exports.missing.is_empty());
+    let records = match exports {
         Ok(exports) => exports.records,
         Err(_) => vec![Record::default(); result.variants.len()],
     };
+
     let earlier = result.clone();
     plan.judge_limits(&mut result);
     if result != earlier {
-        save::update(&directory, &result, &records)?;
+        if is_complete {
+            save::update(&directory, &result, &records)?;
+        } else {
+            // Files from incomplete records would replace intact ones.
+            directory.write(RESULT, result::json(&result)?.as_bytes())?;
+        }
     }
     Ok(Some((result, records)))
 }

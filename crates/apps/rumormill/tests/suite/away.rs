@@ -45,14 +45,17 @@ phases = { measure = "60s", cool_down = "10s" }
 "#;
     // Nodes dial a dead member every 10 s. An update or a write can then miss some uniform peers. These wait up to 10 s
     // for a comparison of member tables, and 5 s for one of versions. The writes go on for longer than all three.
-    const SPLIT_HEALED_US: u64 = 25_000_000;
-    for (scenario, seeds, limit_us) in [(ASLEEP, 1..4, 10_000_000), (SPLIT, 1..8, SPLIT_HEALED_US)] {
+    const USUAL_US: u64 = 10_000_000;
+    const SPLIT_MAX_US: u64 = 25_000_000;
+    for (scenario, seeds, limit_us) in [(ASLEEP, 1..4, USUAL_US), (SPLIT, 1..8, SPLIT_MAX_US)] {
+        let mut times_us = Vec::new();
         for result in results(scenario, &[], seeds) {
             let fault = &result["faults"][0];
-            let healed_us = count(&fault["healed_us"]);
-            let agreed_us = count(&fault["agreed_us"]);
-            assert!(healed_us < limit_us && agreed_us < limit_us, "{healed_us}, {agreed_us}");
+            times_us.push(count(&fault["healed_us"]).max(count(&fault["agreed_us"])));
         }
+        assert!(times_us.iter().all(|&time_us| time_us < limit_us), "{times_us:?}");
+        // About one seed in 50 needs a comparison.
+        assert!(times_us.iter().filter(|&&time_us| time_us >= USUAL_US).count() <= 1, "{times_us:?}");
     }
 }
 

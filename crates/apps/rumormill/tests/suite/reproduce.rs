@@ -4,7 +4,7 @@ use std::{fs, path::Path, process::Output};
 
 use rumormill_scenario::PAPERS;
 
-use crate::support::{self};
+use crate::support;
 
 /// A published value that depends on `VALUE`. The true residue is e^(−traffic), about 0.2.
 const FILE: &str = r#"
