@@ -22,9 +22,9 @@ import subprocess
 import sys
 import time
 
-CHECKS = pathlib.Path(__file__).resolve().parent
-HOSTS_SH, SLURM_SH = CHECKS / "hosts.sh", TESTS / "slurm.sh"
-DEMO = CHECKS.parent / "scenarios" / "fleet-demo.toml"
+HERE = pathlib.Path(__file__).resolve().parent
+HOSTS_SH, SLURM_SH = HERE / "hosts.sh", HERE / "slurm.sh"
+DEMO = HERE.parents[1] / "scenarios" / "fleet-demo.toml"
 HOSTS = 4
 # A check is ended if it runs longer than its measured phase and this time.
 CHECK_SECONDS_MAX = 280
@@ -359,7 +359,7 @@ def loss(args):
 
 def distance(args):
     """Puts one host far away from the coordinator. The round trip must show in no time of the result."""
-    program = with_other_second_host(args, f'{sys.executable} {CHECKS / "far.py"} {ROUND_TRIP_MS} {args.program} "$@"')
+    program = with_other_second_host(args, f'{sys.executable} {HERE / "far.py"} {ROUND_TRIP_MS} {args.program} "$@"')
     variant = Run(args, ["run", *SMALL, "--rate", "20", "--seconds", "6", *ssh_options(program)]).measured()
     fleet = variant["fleet"]
     expect(fleet["agents"][1]["clock"][0]["round_trip_us"] >= ROUND_TRIP_MS * 1_000, "the host is not far away")

@@ -16,7 +16,7 @@ import sys
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-CHECKS = re.compile(r"^#\[cfg\(test\)\]\nmod \w+ \{", re.M)
+TESTS = re.compile(r"^#\[cfg\(test\)\]\nmod \w+ \{", re.M)
 BACKEND = re.compile(r"\bBackendKind::(Sim|Local|Fleet|Programs)\b")
 # The names of backends in scenarios, the backends, and their list.
 BACKEND_PATHS = ["core/scenario/src/backend.rs", "backends/", "apps/rumormill/src/backends"]
@@ -68,7 +68,7 @@ def module(path):
 
 def without_comments(text):
     """The code of a file without comments, visibilities, and the tests at its end."""
-    return re.sub(r"//.*|\bpub\(in [^)]*\)", "", CHECKS.split(text)[0])
+    return re.sub(r"//.*|\bpub\(in [^)]*\)", "", TESTS.split(text)[0])
 
 
 def targets(name, text, code):
