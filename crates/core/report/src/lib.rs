@@ -2,8 +2,8 @@
 //! Each file format has its own module. The crate does no I/O.
 //!
 //! Read `study` first. From one run or many, it makes the summary sentence, the table of metrics, and the checklist
-//! of `--require`. [`comparison`] and [`matrix`] show them in the terminal, [`html`] on a page, and [`Picture`] on a
-//! slide. [`exports`] creates the files, and [`read_exports`] reads them back.
+//! of `--require`. The functions [`comparison`] and [`matrix`] show them in the terminal, [`html`] on a page, and
+//! [`Picture`] on a slide. The function [`exports`] creates the files, and [`read_exports`] reads them back.
 
 mod answers;
 mod bars;

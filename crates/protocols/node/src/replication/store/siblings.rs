@@ -1,8 +1,8 @@
 //! Shared keys: which of their writes are present, and which are in conflict.
 //!
-//! The log of a writer holds its latest write to a key with a context: the writes of others that it superseded,
-//! and those that the writer's earlier writes to the key superseded (dotted version vectors; Preguiça
-//! and others, "Dotted Version Vectors", arXiv:1011.5808, without what other writers' logs contain).
+//! The log of a writer holds its latest write to a key with a context. The context lists the writes of others that
+//! this write or the writer's earlier ones superseded. These are dotted version vectors, without the parts that the logs
+//! of other writers contain (Preguiça and others, "Dotted Version Vectors", arXiv:1011.5808).
 //! Logs of different writers arrive in any order. So a write waits until all writes of its context are known,
 //! all writes of their contexts, and so on. Only then the node knows what the write superseded.
 //! Usually the writes arrive in that order, and none waits.
