@@ -1,17 +1,19 @@
 //! Repeats published results, and compares them with the publications.
 
+use std::path::Path;
+
 use anyhow::Context;
 use rumormill_harness::{Error, Registry};
+use rumormill_metrics::stem;
 use rumormill_report::Index;
 use rumormill_scenario::{PAPERS, RUMORMILL};
-use rumormill_sweep::{Plan, SweepProgress};
+use rumormill_sweep::{Plan, SweepProgress, files::read_scenario};
 use serde::Deserialize;
 use tracing::info;
 
 use crate::{
     Store,
     published::{Paper, Reproduction, papers_page},
-    scenario_file,
     store::keep,
 };
 
@@ -51,10 +53,21 @@ impl PaperFile {
     }
 
     fn find(name: &str) -> Result<Self, Error> {
-        let unknown =
-            || Error::BadInput(format!("{name} is no published result: rumormill reproduce lists them"));
-        let file = scenario_file::find(name, &PAPERS)?.ok_or_else(unknown)?;
-        Self::new(&file.name, &file.text)
+        if let Some((_, text)) = PAPERS.iter().find(|(own, _)| *own == name) {
+            return Self::new(name, text);
+        }
+        let path = Path::new(name);
+        if path.extension().is_none_or(|extension| extension != "toml") {
+            return Err(Error::BadInput(format!(
+                "{name} is no published result: rumormill reproduce lists them"
+            )));
+        }
+        let text = read_scenario(path).map_err(|why| Error::BadInput(format!("{name}: {why}")))?;
+        let Some(stem) = stem(path) else {
+            let problem = "the file name must not begin with a dot or contain control characters";
+            return Err(Error::BadInput(format!("{}: {problem}", name.escape_debug())));
+        };
+        Self::new(stem, &text)
     }
 
     /// The feature that this program lacks.

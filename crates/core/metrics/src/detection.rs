@@ -16,7 +16,7 @@ use crate::{
     Basis,
     Better::{Lower, Neither},
     Family, Item, Level,
-    Level::{Compared, Full, Main, Matrix, Subject},
+    Level::{Compared, Full, Listed, Main, Matrix, Subject},
     Metric, MetricSpec, MetricValue, Percentiles, Section, Summary, VariantResult, ZoneDetection,
     field::{Readable, field},
     metric::Cases,
@@ -286,7 +286,7 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(FALSE_SUSPICIONS)
         .with(FALSE_DEATHS)
         .with(NODE_ROW.named("false-dead-several", "False deaths of live nodes by several nodes")
-            .one(field!(detection.false_deaths_by_several), Count, Lower, Full))
+            .one(field!(detection.false_deaths_by_several), Count, Lower, Listed))
         .with(FALSE_DEATHS_OF_HEALTHY)
         .with(PAIR_ROW.named("false-dead-both-healthy", "False deaths of nodes without a fault, at observers without a fault")
             .one(field!(detection.false_deaths_of_healthy_at_healthy), Count, Lower, Full))

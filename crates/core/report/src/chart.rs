@@ -10,7 +10,6 @@ mod distribution;
 pub(crate) mod frame;
 mod lines;
 mod map;
-mod pauses;
 mod percentiles;
 mod plain;
 mod rounds;
@@ -20,6 +19,7 @@ mod slide;
 mod study;
 mod svg;
 mod timeline;
+mod trade_off;
 
 use rumormill_metrics::{Record, VariantResult};
 
@@ -31,7 +31,6 @@ pub(crate) use convergence::convergence;
 pub(crate) use distribution::distribution;
 pub(crate) use frame::time;
 pub use lines::LineChart;
-pub use pauses::{PauseGroup, PauseRow, pause_chart};
 pub(crate) use percentiles::percentiles;
 pub(crate) use rounds::rounds;
 pub use scale::Scale;
@@ -40,6 +39,7 @@ pub(crate) use study::{histogram_charts, is_informative, main_charts, metric_cha
 pub use svg::Svg;
 pub(crate) use svg::escape;
 pub(crate) use timeline::{causes_over_time, timelines};
+pub(crate) use trade_off::trade_off_charts;
 
 /// The maximum number of variants in a chart, which is the number of colours.
 pub const VARIANTS_MAX: usize = 16;

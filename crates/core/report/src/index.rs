@@ -45,6 +45,9 @@ pub struct IndexEntry {
     pub repetition: u64,
     /// Seed of the run.
     pub seed: u64,
+    /// Whether the scenario changes no key of `[node]`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_default_settings: bool,
     /// Verdict of the run. `None` until it has finished.
     pub verdict: Option<VerdictStatus>,
     /// The variants of the run. Empty until it has finished.
@@ -70,6 +73,9 @@ pub struct VariantOutline {
     /// The clock of real nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock: Option<Clock>,
+    /// Whether the nodes are rumormill's model of another implementation.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_model: bool,
     /// A sentence that says what the model of a product or of QUIC leaves out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leaves_out: Option<String>,
@@ -193,13 +199,26 @@ impl IndexEntry {
             let value = serde_json::from_str(text).map_or_else(|_| text.into(), Value::Number);
             values.insert(key.to_owned(), value);
         }
-        Self { directory, cell, values, repetition, seed, verdict: None, variants: Vec::new() }
+        Self {
+            directory,
+            cell,
+            values,
+            repetition,
+            seed,
+            has_default_settings: false,
+            verdict: None,
+            variants: Vec::new(),
+        }
     }
 
     /// Adds the metrics of a finished run, and others.
     pub fn finish_with(&mut self, result: &RunResult, others: &[Metric]) {
         let mut listed: Vec<_> = metrics().iter().filter(|metric| metric.level >= Level::Listed).collect();
         listed.extend(others);
+        self.has_default_settings = result
+            .changed_settings
+            .as_ref()
+            .is_some_and(|changed| !changed.iter().any(|setting| setting.starts_with("node.")));
         self.verdict = Some(result.verdict.status);
         self.variants = result.variants.iter().map(|variant| outline(variant, &listed)).collect();
     }
@@ -235,6 +254,7 @@ fn outline(variant: &VariantResult, metrics: &[&Metric]) -> VariantOutline {
         machine_delay_us: variant.verdict.machine_delay_us,
         time_uncertainty_us: variant.fleet.as_ref().map(|fleet| fleet.time_uncertainty_us),
         clock: variant.clock,
+        is_model: variant.follows.is_some() && !variant.is_library(),
         leaves_out: variant.leaves_out.clone(),
         metrics: shown,
         bounds,

@@ -54,7 +54,6 @@ mod workload;
 mod zones;
 
 pub use answers::{damage_sentence, worst_anomaly_sentence};
-pub use chart::{PauseGroup, PauseRow, pause_chart};
 pub use comparison::comparison;
 pub use conditions::Conditions;
 pub use distribution::Distribution;

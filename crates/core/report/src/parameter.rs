@@ -128,6 +128,11 @@ impl Parameter {
         self.key.starts_with("node.")
     }
 
+    /// Whether the key is a rule by which the nodes of an epidemic act.
+    pub(crate) fn is_of_epidemic(&self) -> bool {
+        ["fanout", "stop", "k"].contains(&self.key.as_str())
+    }
+
     /// The position of a value on an axis.
     pub fn number(&self, value: &str) -> Option<f64> {
         Quantity::read(&self.key, value).map(|quantity| quantity.number)

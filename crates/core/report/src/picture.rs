@@ -5,8 +5,9 @@ use rumormill_metrics::{Metric, Record, RunResult, VariantResult, VerdictStatus}
 use crate::{
     Distribution, Header, Index, MergedHistograms,
     answers::{index_header, result_header},
-    chart::{Drawing, distribution, histogram_charts, main_charts, metric_charts, slide},
+    chart::{Drawing, distribution, histogram_charts, main_charts, metric_charts, slide, trade_off_charts},
     clock,
+    header::capitalised,
     study::Study,
 };
 
@@ -19,6 +20,8 @@ pub struct Picture {
     pub histogram: Option<Distribution>,
     /// Draws these metrics instead.
     pub metrics: Vec<Metric>,
+    /// Draws the second of these metrics against the first one instead.
+    pub axes: Option<[Metric; 2]>,
 }
 
 impl Picture {
@@ -39,6 +42,9 @@ impl Picture {
         variants: &[VariantResult],
         records: &[Record],
     ) -> Option<String> {
+        if let Some([x, y]) = &self.axes {
+            header.finding = capitalised(&format!("{} against {}", y.name, x.name));
+        }
         header.finding = self.title.clone().unwrap_or(header.finding);
         if index.runs.iter().any(|run| run.verdict != Some(VerdictStatus::Valid)) {
             header.conditions += ". Some metrics are not valid: the report tells why";
@@ -48,6 +54,9 @@ impl Picture {
             |drawings: Vec<Drawing<'_>>| slide(&header, index.clock().map_or("", clock::meaning), &drawings);
         if let Some(histogram) = self.histogram {
             return draw(vec![Box::new(move |size| distribution(histogram, variants, records, size))]);
+        }
+        if let Some(axes) = &self.axes {
+            return draw(trade_off_charts(&study, axes));
         }
         if !self.metrics.is_empty() {
             return draw(self.metrics.iter().flat_map(|metric| metric_charts(&study, metric)).collect());

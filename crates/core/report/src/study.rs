@@ -2,7 +2,7 @@
 //!
 //! Without a parameter, `ratio` compares the variants. One parameter gives a `curve`, and two give a `map`.
 //! With limits and `node.*` parameters, `choice` finds the cheapest settings.
-//! `table` and `limits` are the same for all shapes.
+//! `table` and `limits` are the same for all shapes. `trade_off` sets two metrics of any study against each other.
 
 pub(crate) mod choice;
 pub(crate) mod curve;
@@ -10,6 +10,7 @@ pub(crate) mod limits;
 pub(crate) mod map;
 pub(crate) mod ratio;
 pub(crate) mod table;
+pub(crate) mod trade_off;
 
 use rumormill_metrics::{
     Metric, MetricSpec, Statistic, bandwidth::WIRE, convergence, detection, epidemic, throughput::SKIPPED,

@@ -29,6 +29,8 @@ settings! {
         passive_view_capacity: usize = 30, Range::whole(1, 1_024);
         /// Time between two exchanges of remembered members by one node.
         shuffle_interval: Duration = Duration::from_secs(60), Range::INTERVAL;
+        /// Maximum size of a message in bytes. A value must be 112 bytes shorter.
+        max_message_size: usize = 4_096, Range::whole(512, 65_536);
     }
 }
 
@@ -41,8 +43,7 @@ impl Settings for IrohSettings {
             sends_single_writes: true,
             writes_are_events: true,
             may_lose_writes: true,
-            write_bytes_max: Some(self.config().max_message_size - WRITE_OVERHEAD_BYTES_MAX - KEY_BYTES),
-            follows: Some("iroh-gossip 0.101"),
+            write_bytes_max: Some(self.max_message_size - WRITE_OVERHEAD_BYTES_MAX - KEY_BYTES),
             ..ProtocolTraits::default()
         }
     }
@@ -56,7 +57,7 @@ impl IrohSettings {
             shuffle_interval: self.shuffle_interval,
             ..HyparviewConfig::default()
         };
-        Config { membership, ..Config::default() }
+        Config { membership, max_message_size: self.max_message_size, ..Config::default() }
     }
 }
 
@@ -71,8 +72,8 @@ const CLOSE_DELAY: Duration = Duration::from_millis(20);
 const WRITE_OVERHEAD_BYTES_MAX: usize = 100;
 /// The room for the key of a write. The keys of a workload are shorter.
 const KEY_BYTES: usize = 12;
-/// The longest message that is encoded or decoded.
-const MESSAGE_BYTES_MAX: usize = 8_192;
+/// The longest message that is decoded.
+const MESSAGE_BYTES_MAX: usize = 65_536;
 /// Size of the length field before each message.
 const PREFIX_BYTES: usize = 4;
 /// Number of low bits of the write counter that count the writes. The higher bits are the generation of the node.
@@ -106,10 +107,9 @@ pub struct IrohMessage {
 
 impl IrohMessage {
     fn new(message: Message<Peer>) -> Option<Self> {
-        let mut scratch = [0; MESSAGE_BYTES_MAX];
-        let encoded = postcard::to_slice(&message, &mut scratch).ok()?;
+        let encoded = postcard::to_stdvec(&message).ok()?;
         // The library hides the types of its messages, but their numbers are on the wire.
-        let cause = match encoded {
+        let cause = match encoded[..] {
             [0, 0 | 1 | 4, ..] => Cause::Meet,
             [0, 2 | 3, ..] => Cause::Members,
             [0, ..] => Cause::Leave,
@@ -126,9 +126,7 @@ impl IrohMessage {
 impl Wire for IrohMessage {
     fn encode(&self, out: &mut Vec<u8>) -> Sizes {
         out.extend_from_slice(&((self.bytes - PREFIX_BYTES) as u32).to_be_bytes());
-        let mut scratch = [0; MESSAGE_BYTES_MAX];
-        let encoded = postcard::to_slice(&self.message, &mut scratch);
-        out.extend_from_slice(encoded.expect("it was encoded when it was made"));
+        out.extend(postcard::to_stdvec(&self.message).expect("it was encoded when it was made"));
         self.sizes()
     }
 
@@ -299,7 +297,7 @@ impl Iroh {
     }
 
     fn put(&mut self, now: Time, number: u64, key: &str, value: &[u8]) {
-        let bytes_max = self.settings.config().max_message_size - WRITE_OVERHEAD_BYTES_MAX;
+        let bytes_max = self.settings.max_message_size - WRITE_OVERHEAD_BYTES_MAX;
         if key.len() + value.len() > bytes_max {
             self.outputs.push_back(Output::Event(Event::Refused { number, refusal: Refusal::ValueLength }));
             return;

@@ -29,13 +29,20 @@ Examples:
   rumormill report sizes --picture slide.png --title 'Deltas scale, and full state does not'
   rumormill report compare-300 --picture slide.pdf --chart bandwidth
   rumormill report runs/20260101T120000Z-matrix --picture matrix.svg --metric duplicates,convergence-99
+  rumormill report settings --picture trade-off.svg --x bandwidth --y convergence-p99
 
 A picture has 16:9, the finding as its title, and the conditions. One list gives lines, and two lists give a map. With
 --metric, a map becomes two charts with lines, each at the middle value of the other list.
 
+With --x and --y, each variant has a mark for each of its settings (node.*), and a line through the best ones. A ring
+marks the default. Other lists, such as network.loss, give one chart for each value.
+
 Without --picture, the command writes the page, summary.csv and the other files again, from result.json, histograms/
 and series.csv.
 Exit codes: 0 done, 2 the directory has no readable result.";
+
+const TOO_FEW_POINTS: &str =
+    "--x and --y need two valid variants or cells that have both metrics in summary.csv";
 
 #[derive(Debug, Args)]
 pub(crate) struct ReportArgs {
@@ -54,6 +61,12 @@ pub(crate) struct ReportArgs {
     /// With --picture and several variants or lists: draws these metrics, such as bandwidth,convergence
     #[arg(long, value_name = "NAMES", value_delimiter = ',', requires = "picture")]
     pub(crate) metric: Vec<String>,
+    /// With --picture and --y: the metric on the horizontal axis of a trade-off, such as bandwidth
+    #[arg(long, value_name = "METRIC", requires_all = ["picture", "y"], conflicts_with_all = ["chart", "metric"])]
+    pub(crate) x: Option<String>,
+    /// With --picture and --x: the metric on the vertical axis, such as convergence-p99
+    #[arg(long, value_name = "METRIC", requires = "x", conflicts_with_all = ["chart", "metric"])]
+    pub(crate) y: Option<String>,
 }
 
 fn distribution(name: &str) -> anyhow::Result<Distribution> {
@@ -76,6 +89,10 @@ pub(crate) fn run(args: &ReportArgs) -> Result<u8, Error> {
         title: args.title.clone(),
         histogram: args.chart,
         metrics: metrics("--metric", &args.metric)?,
+        axes: [metrics("--x", args.x.as_slice())?, metrics("--y", args.y.as_slice())?]
+            .concat()
+            .try_into()
+            .ok(),
     };
     match (index, &args.picture) {
         (None, None) => {
@@ -86,6 +103,7 @@ pub(crate) fn run(args: &ReportArgs) -> Result<u8, Error> {
         (None, Some(file)) => {
             let StoredRun { result, kept, .. } = StoredRun::read(path)?;
             let why = match (args.chart, kept.missing.first()) {
+                _ if args.x.is_some() => TOO_FEW_POINTS,
                 _ if !args.metric.is_empty() => {
                     "--metric needs two variants or cells that have the metric: leave it out, or use --chart"
                 }
@@ -110,17 +128,19 @@ pub(crate) fn run(args: &ReportArgs) -> Result<u8, Error> {
         }
         (Some(index), None) => remake_all(path, index),
         (Some(index), Some(file)) => {
-            if let Some(missing) = picture.metrics.iter().find(|metric| !index.has(metric)) {
+            let axes = ["--x", "--y"].into_iter().zip(picture.axes.iter().flatten());
+            let mut chosen = picture.metrics.iter().map(|metric| ("--metric", metric)).chain(axes);
+            if let Some((option, missing)) = chosen.find(|(_, metric)| !index.has(metric)) {
                 let problem =
-                    format!("--metric {}: no run has it. summary.csv lists those that exist", missing.name);
+                    format!("{option} {}: no run has it. summary.csv lists those that exist", missing.name);
                 return Err(Error::BadInput(problem));
             }
             let merged = read_merged_histograms(&index, |name| results::read(path, name).ok().flatten());
-            let why = args
-                .chart
-                .map_or("a chart needs two valid variants or cells with a value above 0", |chart| {
-                    chart.without_samples()
-                });
+            let why = match args.chart {
+                Some(chart) => chart.without_samples(),
+                None if args.x.is_some() => TOO_FEW_POINTS,
+                None => "a chart needs two valid variants or cells with a value above 0",
+            };
             save(file, picture.of_index(&index, &merged), why)
         }
     }?;
@@ -129,9 +149,10 @@ pub(crate) fn run(args: &ReportArgs) -> Result<u8, Error> {
 
 /// Writes the files of a load test again, or saves its charts.
 fn remake_load_test(file: &Path, args: &ReportArgs) -> Result<(), Error> {
-    if args.chart.is_some() || !args.metric.is_empty() {
+    if args.chart.is_some() || !args.metric.is_empty() || args.x.is_some() {
         return Err(Error::BadInput(
-            "a load test has one pair of charts: use --picture without --chart and --metric".to_owned(),
+            "a load test has one pair of charts: use --picture without --chart, --metric, --x and --y"
+                .to_owned(),
         ));
     }
     let result = rumormill_load::files::read(file)?;

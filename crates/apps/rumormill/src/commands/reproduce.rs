@@ -5,17 +5,12 @@ use std::path::PathBuf;
 use clap::Args;
 use rumormill_harness::{Error, Registry};
 use rumormill_protocol::text::paragraph;
-use rumormill_reproduce::{
-    Agreement, Store, agreeing, found,
-    league::{self, Ranking, Selection, throughput},
-    papers,
-};
+use rumormill_reproduce::{Agreement, Store, agreeing, papers};
 
 use crate::{
     exit_code::{DONE, LIMIT_BROKEN},
     monitor::Monitor,
     options::JobsOption,
-    picture::{check_chart_name, save_chart},
     terminal::output,
 };
 
@@ -24,11 +19,6 @@ Examples:
   rumormill reproduce                  lists the published results
   rumormill reproduce demers-push      repeats one of them
   rumormill reproduce --all
-  rumormill reproduce league --quick   compares gossip libraries in 5 minutes
-  rumormill reproduce league my.toml   asks them your own question: a scenario file with a table [question]
-  rumormill reproduce league pause --picture pause.svg
-  rumormill reproduce league --protocols foca --out kept --overwrite
-  rumormill reproduce found foca       finds the smallest fault that breaks a library, with its own code
   rumormill reproduce my-paper.toml    a scenario file with a table [paper]
 
 Most results take at most 3 minutes on 2 cores. Exit code 1: a value is outside its tolerance, and the file gives no reason.";
@@ -56,15 +46,6 @@ pub(crate) struct ReproduceArgs {
     /// Measures nothing, and uses the metrics that --out wrote to this directory
     #[arg(long, value_name = "DIR", conflicts_with = "out")]
     kept: Option<PathBuf>,
-    /// With league: only clusters of up to 1,000 nodes
-    #[arg(long)]
-    quick: bool,
-    /// With league: measures only the libraries with these protocols. The others keep the metrics that --out has
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', conflicts_with = "kept")]
-    protocols: Vec<String>,
-    /// With league: writes the chart of the question pause to this file (.svg, .pdf or .png). A Markdown page links to it
-    #[arg(long, value_name = "FILE")]
-    picture: Option<PathBuf>,
     /// Shows no progress
     #[arg(short, long)]
     quiet: bool,
@@ -75,40 +56,14 @@ pub(crate) struct ReproduceArgs {
 /// Repeats the results that are asked for, and returns the exit code.
 pub(crate) fn run(args: &ReproduceArgs, registry: &Registry) -> Result<u8, Error> {
     args.parallel.apply();
-    if args.names.first().is_none_or(|first| first != league::NAME) {
-        refuse_league_options(args)?;
+    if args.list || (args.names.is_empty() && !args.all) {
+        output::print(&list()?)?;
+        return Ok(DONE);
     }
     let store = Store { out: args.out.clone(), overwrite: args.overwrite, kept: args.kept.clone() };
-    match &args.names[..] {
-        [] if args.list || !args.all => output::print(&list()?)?,
-        [first, questions @ ..] if first == league::NAME => show_league(questions, args, &store, registry)?,
-        [first, libraries @ ..] if first == found::NAME => show_found(libraries, args, &store, registry)?,
-        _ => return show_papers(args, &store, registry),
-    }
-    Ok(DONE)
-}
-
-fn refuse_league_options(args: &ReproduceArgs) -> Result<(), Error> {
-    let options = [
-        ("--quick", args.quick),
-        ("--protocols", !args.protocols.is_empty()),
-        ("--picture", args.picture.is_some()),
-    ];
-    match options.iter().find(|(_, is_given)| *is_given) {
-        Some((option, _)) => Err(Error::BadInput(format!("{option} works only with league: leave it out"))),
-        None => Ok(()),
-    }
-}
-
-/// Repeats published results, and returns the exit code.
-fn show_papers(args: &ReproduceArgs, store: &Store, registry: &Registry) -> Result<u8, Error> {
-    if let Some(name) = args.names.iter().find(|name| [league::NAME, found::NAME].contains(&name.as_str())) {
-        let problem = "runs in a command of its own: rumormill reproduce";
-        return Err(Error::BadInput(format!("{name} {problem} {name}")));
-    }
     let mut monitor = Monitor::open(args.quiet)?;
-    let results = papers::reproduce(&args.names, store, registry, &mut monitor, |result| {
-        print_early(args, &format!("{}\n", result.text()))
+    let results = papers::reproduce(&args.names, &store, registry, &mut monitor, |result| {
+        if args.markdown { Ok(()) } else { output::print(&format!("{}\n", result.text())) }
     })?;
     if args.markdown {
         output::print(&papers::page(&results))?;
@@ -119,59 +74,6 @@ fn show_papers(args: &ReproduceArgs, store: &Store, registry: &Registry) -> Resu
     Ok(if is_fine { DONE } else { LIMIT_BROKEN })
 }
 
-fn show_league(
-    questions: &[String],
-    args: &ReproduceArgs,
-    store: &Store,
-    registry: &Registry,
-) -> Result<(), Error> {
-    args.picture.as_deref().map(check_chart_name).transpose()?;
-    let selection = Selection { quick: args.quick, protocols: args.protocols.clone() };
-    let mut monitor = Monitor::open(args.quiet)?;
-    let others: Vec<_> = questions.iter().filter(|question| *question != throughput::NAME).cloned().collect();
-    let mut rankings = Vec::new();
-    if questions.is_empty() || !others.is_empty() {
-        rankings = league::rank(&others, &selection, store, registry, &mut monitor, |ranking| {
-            print_early(args, &format!("{}\n", ranking.text()))
-        })?;
-    }
-    let has_load_test = others.len() < questions.len() || (questions.is_empty() && !args.quick);
-    let sustained =
-        if has_load_test { Some(throughput::rank(&selection, store, registry, &mut monitor)?) } else { None };
-    if args.markdown {
-        let link = args.picture.as_ref().map(|file| file.to_string_lossy());
-        output::print(&league::page(&rankings, sustained.as_ref(), link.as_deref(), store, registry)?)?;
-    } else if let Some(sustained) = sustained {
-        output::print(&sustained.text())?;
-    }
-    let Some(file) = &args.picture else { return Ok(()) };
-    let Some(chart) = rankings.iter().find_map(Ranking::chart) else {
-        return Err(Error::BadInput("--picture: no answer has a chart: add the question pause".to_owned()));
-    };
-    save_chart(file, chart)
-}
-
-fn show_found(
-    libraries: &[String],
-    args: &ReproduceArgs,
-    store: &Store,
-    registry: &Registry,
-) -> Result<(), Error> {
-    let mut monitor = Monitor::open(args.quiet)?;
-    let findings = found::search(libraries, store, registry, &mut monitor, |finding| {
-        print_early(args, &finding.text())
-    })?;
-    if args.markdown {
-        output::print(&found::section(&findings))?;
-    }
-    Ok(())
-}
-
-/// Prints one answer before the others are measured, unless a Markdown page has them all at the end.
-fn print_early(args: &ReproduceArgs, text: &str) -> Result<(), Error> {
-    if args.markdown { Ok(()) } else { output::print(text) }
-}
-
 /// The published results with their findings.
 fn list() -> Result<String, Error> {
     let listed = papers::list()?;
@@ -180,13 +82,5 @@ fn list() -> Result<String, Error> {
     for papers::Listed { name, paper } in listed {
         list += &paragraph(&format!("{name:width$}  "), &format!("{} ({})", paper.finding, paper.source));
     }
-    list += &paragraph(
-        &format!("{:width$}  ", league::NAME),
-        "The same scenarios with several gossip libraries.",
-    );
-    list += &paragraph(
-        &format!("{:width$}  ", found::NAME),
-        "The smallest fault that breaks each library, with its own code.",
-    );
     Ok(list)
 }

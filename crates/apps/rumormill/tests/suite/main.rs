@@ -21,7 +21,6 @@ mod interruption;
 mod ipv6;
 mod junit;
 mod layers;
-mod league;
 mod limits;
 mod lists;
 mod load;

@@ -74,6 +74,10 @@ impl Frame {
         self.svg.line(class, (self.left, self.y(value)), (self.right, self.y(value)));
     }
 
+    pub(super) const fn left(&self) -> f64 {
+        self.left
+    }
+
     pub(super) const fn right(&self) -> f64 {
         self.right
     }

@@ -16,9 +16,8 @@ const INK: &str = "#1c2024";
 const SOFT: &str = "#545b63";
 
 /// The attributes for each class that files contain. `COLOUR` and `DASHES` are those of the variant.
-const CLASSES: [(&str, &str); 19] = [
+const CLASSES: [(&str, &str); 18] = [
     ("title", r#"fill="INK" font-size="18" font-weight="bold""#),
-    ("words", r#"fill="INK" font-size="13.5""#),
     ("small", r#"fill="SOFT" font-size="11.5""#),
     ("label", r#"fill="INK" font-size="13" font-weight="bold""#),
     ("tick", r#"fill="SOFT" font-size="11.5""#),
@@ -39,11 +38,14 @@ const CLASSES: [(&str, &str); 19] = [
 ];
 
 /// Classes whose attributes also depend on the variant.
-const VARIANT_CLASSES: [(&str, &str); 4] = [
+const VARIANT_CLASSES: [(&str, &str); 7] = [
     (
         "line",
         r#"fill="none" stroke="COLOUR" stroke-width="2" stroke-linejoin="round" stroke-dasharray="DASHES""#,
     ),
+    ("solid", r#"fill="none" stroke="COLOUR" stroke-width="2" stroke-linejoin="round""#),
+    ("dashed", r#"fill="none" stroke="COLOUR" stroke-width="2" stroke-dasharray="3 3""#),
+    ("hint", r#"fill="COLOUR" font-size="10""#),
     ("spot", r#"fill="COLOUR" stroke="COLOUR" stroke-width="2""#),
     ("dot", r##"fill="#ffffff" stroke="COLOUR" stroke-width="2""##),
     ("range", r#"fill="none" stroke="COLOUR" stroke-width="1""#),

@@ -125,6 +125,14 @@ impl Svg {
         ));
     }
 
+    pub(super) fn circle(&mut self, class: &str, centre: (f64, f64), radius: f64) {
+        self.put(&format!(
+            r#"<circle class="{class}" cx="{}" cy="{}" r="{radius}"/>"#,
+            px(centre.0),
+            px(centre.1)
+        ));
+    }
+
     /// Marks the mean of a variant. Each variant has its own shape, because charts are often printed without colours.
     /// Lower bounds are open shapes.
     pub(super) fn marker(&mut self, variant: usize, is_bound: bool, at: (f64, f64), title: &str, data: &str) {
@@ -177,6 +185,11 @@ impl Svg {
         let y = px(at.1);
         let inside = &svg.body;
         self.put(&format!(r#"<g transform="translate({x} {y})">{inside}</g>"#));
+    }
+
+    /// Draws another chart of the same size over this one, in pale colours.
+    pub(super) fn overlay_pale(&mut self, svg: &Self) {
+        self.put(&format!(r#"<g opacity="0.4">{}</g>"#, svg.body));
     }
 
     /// The chart as a file.

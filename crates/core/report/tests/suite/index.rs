@@ -21,6 +21,7 @@ fn run(cell: &str, repetition: u64, verdict: VerdictStatus, metrics: &[(&str, f6
         machine_delay_us: None,
         time_uncertainty_us: None,
         clock: None,
+        is_model: false,
         leaves_out: None,
         metrics,
         bounds: Default::default(),
@@ -296,4 +297,55 @@ fn names_of_cells_are_escaped() {
     let page = file(&index, "index.html");
     assert!(page.contains("href=\"./javascript:alert(1)&quot;/report.html\"") && !page.contains("<b>"));
     assert!(file(&index, "metrics.csv").contains("\"'=cmd,<b>\""));
+}
+
+/// A run with this bandwidth in B/s, and this convergence in ms.
+fn trade(cell: &str, bandwidth: f64, convergence_ms: f64) -> IndexEntry {
+    run(cell, 1, VerdictStatus::Valid, &[(WIRE, bandwidth), (T100, convergence_ms * 1e3)])
+}
+
+fn trade_off_chart(runs: Vec<IndexEntry>, paths: [&str; 2]) -> Option<String> {
+    let axes = paths.map(|path| Metric::find(path).expect("a metric"));
+    Picture { axes: Some(axes), ..Picture::default() }.of_index(&index(runs), &MergedHistograms::default())
+}
+
+#[test]
+fn the_best_settings_are_the_pareto_front_of_the_valid_and_finished_runs() {
+    let mut runs = vec![
+        trade("node.fanout=1", 50.0, 1.0),
+        trade("node.fanout=2", 100.0, 9.0),
+        IndexEntry { has_default_settings: true, ..trade("node.fanout=3", 300.0, 5.0) },
+        trade("node.fanout=4", 200.0, 5.0),
+        trade("node.fanout=5", 400.0, 2.0),
+        run("node.fanout=6", 1, VerdictStatus::Invalid, &[(WIRE, 1.0), (T100, 1.0)]),
+    ];
+    runs[0].variants[0].bounds.insert(T100.to_owned());
+    let chart = trade_off_chart(runs, [WIRE, T100]).expect("a chart");
+    assert_eq!(said(&chart, "data-best"), ["false", "true", "true", "false", "true"]);
+    assert_eq!(said(&chart, "data-default"), ["false", "false", "false", "true", "false"]);
+    assert!(!chart.contains("dasharray"));
+}
+
+#[test]
+fn more_is_better_on_the_axis_of_reliability() {
+    let paths = [WIRE, "convergence.reliability"];
+    let runs = [(1.0, 0.5), (2.0, 0.9), (3.0, 0.8)].map(|(wire, share)| {
+        run(&format!("node.fanout={wire}"), 1, VerdictStatus::Valid, &[(WIRE, wire), (paths[1], share)])
+    });
+    let chart = trade_off_chart(runs.to_vec(), paths).expect("a chart");
+    assert_eq!(said(&chart, "data-best"), ["true", "true", "false"]);
+}
+
+#[test]
+fn settings_compete_only_within_their_protocol_and_network() {
+    let mut runs = vec![
+        trade("protocol=foca, network.loss=0", 1.0, 1.0),
+        trade("protocol=foca, network.loss=0.05", 2.0, 2.0),
+        trade("protocol=serf, network.loss=0", 3.0, 3.0),
+    ];
+    runs[2].variants[0].is_model = true;
+    assert_eq!(trade_off_chart(runs[..1].to_vec(), [WIRE, T100]), None);
+    let chart = trade_off_chart(runs, [WIRE, T100]).expect("a chart");
+    assert_eq!(said(&chart, "data-best"), ["true"; 3]);
+    assert!(chart.contains("Packet loss 5 %") && chart.contains("dasharray"));
 }

@@ -8,7 +8,7 @@ use rumormill_report::{Detail, comparison};
 
 const README: &str = include_str!("../../../../../README.md");
 const METRICS: &str = include_str!("../../../../../docs/results/measurements.md");
-const REAL_NODES: &str = include_str!("../../../../../scenarios/league/real-nodes.md");
+const REAL_NODES: &str = include_str!("../../../../../docs/results/models.md");
 
 /// The text of a kept result.
 macro_rules! kept {
@@ -48,7 +48,7 @@ fn table(head: &[&str], rows: impl IntoIterator<Item = String>) -> String {
 
 fn is_shown(table: &str) {
     let is_found = METRICS.contains(table.trim()) || REAL_NODES.contains(table.trim());
-    assert!(is_found, "docs/results/measurements.md or scenarios/league/real-nodes.md should show:\n{table}");
+    assert!(is_found, "docs/results/measurements.md or docs/results/models.md should show:\n{table}");
 }
 
 #[test]

@@ -1,0 +1,250 @@
+//! One metric against another. Each variant has a mark for each setting, and a line through the best ones.
+
+use rumormill_metrics::Metric;
+
+use super::{
+    Chart, Drawing, Size, VARIANTS_MAX, colour, colours,
+    frame::{Axis, Frame, in_unit},
+    scale::Scale,
+    svg::{Anchor, Svg, text_width},
+};
+use crate::{
+    header::capitalised,
+    study::{
+        Study, group_by,
+        trade_off::{Contender, Panel, Setting, panels, setting_parameters},
+    },
+};
+
+/// From this ratio of the largest to the smallest value on, an axis is logarithmic.
+const LOG_SCALE_RATIO: f64 = 10.0;
+const RING_RADIUS: f64 = 8.5;
+/// Length of the arrow of a lower bound.
+const ARROW_LENGTH: f64 = 12.0;
+const LABEL_HEIGHT: f64 = 12.0;
+const KEY_ROW_HEIGHT: f64 = 18.0;
+/// Length of the line before a name in the key.
+const KEY_LINE_LENGTH: f64 = 30.0;
+const KEY_GAP: f64 = 5.0;
+/// The least height of the plot above the key.
+const PLOT_HEIGHT_MIN: f64 = 200.0;
+
+/// The parts that all charts of a study have in common.
+#[derive(Clone)]
+struct Layout {
+    metrics: [Metric; 2],
+    scales: [Scale; 2],
+    /// The name of each contender that is drawn, with the number of its colour.
+    colours: Vec<(String, usize)>,
+    caption: String,
+}
+
+/// A chart for each combination of the parameters that are no settings. There is none with fewer than two valid rows.
+pub(crate) fn trade_off_charts<'a>(study: &Study<'_>, metrics: &[Metric; 2]) -> Vec<Drawing<'a>> {
+    let panels = panels(study, metrics);
+    let contenders: Vec<_> = panels.iter().flat_map(|panel| &panel.contenders).collect();
+    let settings: Vec<_> = contenders.iter().flat_map(|contender| &contender.settings).collect();
+    if settings.len() < 2 {
+        return Vec::new();
+    }
+    let names: Vec<_> =
+        group_by(&contenders, |contender| contender.name.clone()).into_iter().map(|(name, _)| name).collect();
+    let mut caption = caption(study, &contenders, &settings);
+    if names.len() > VARIANTS_MAX {
+        caption += &format!(" The chart has the first {VARIANTS_MAX} of {} variants.", names.len());
+    }
+    let numbers = colours(names.iter().take(VARIANTS_MAX).map(String::as_str));
+    let layout = Layout {
+        metrics: metrics.clone(),
+        scales: [0, 1].map(|axis| scale(&settings, axis, &metrics[axis])),
+        colours: names.into_iter().zip(numbers).collect(),
+        caption,
+    };
+    let drawing = |panel: Panel| -> Drawing<'a> {
+        let layout = layout.clone();
+        Box::new(move |size| Some(layout.draw(&panel, size)))
+    };
+    panels.into_iter().map(drawing).collect()
+}
+
+fn scale(settings: &[&Setting], axis: usize, metric: &Metric) -> Scale {
+    let (factor, _) = in_unit(metric.unit);
+    let means = settings.iter().map(|setting| setting.mean(axis) * factor);
+    let scale = Scale::fitting(
+        0.9 * means.clone().fold(f64::INFINITY, f64::min),
+        means.fold(0.0, f64::max),
+        LOG_SCALE_RATIO,
+    );
+    if settings.iter().any(|setting| setting.estimates[axis].is_bound) {
+        scale.with_room_above()
+    } else {
+        scale
+    }
+}
+
+/// The meaning of each kind of mark that the charts have.
+fn caption(study: &Study<'_>, contenders: &[&Contender], settings: &[&Setting]) -> String {
+    let has = |kind: fn(&Setting) -> bool| settings.iter().any(|setting| kind(setting));
+    let nouns: Vec<_> = setting_parameters(study).iter().map(|parameter| parameter.noun()).collect();
+    let lines = format!(
+        "A line joins the best settings of a variant. Labels name the {}.",
+        nouns.join(", then the ")
+    );
+    let omitted = format!(
+        "{} of {} rows lack a valid value.",
+        study.rows().count() - settings.len(),
+        study.rows().count()
+    );
+    let sentences = [
+        (!nouns.is_empty(), lines.as_str()),
+        (has(|setting| !setting.is_best), "Other settings are pale."),
+        (has(|setting| setting.is_default), "A ring marks the default."),
+        (contenders.iter().any(|contender| contender.is_model), "A dashed line marks a model."),
+        (has(|setting| setting.breaks_limit), "An open mark breaks a limit."),
+        (has(Setting::is_bound), "An arrow marks a lower bound."),
+        (
+            has(|setting| setting.estimates.iter().any(|estimate| estimate.margin().is_some())),
+            "Thin lines are 95 % confidence intervals.",
+        ),
+        (settings.len() < study.rows().count(), omitted.as_str()),
+    ];
+    sentences.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text).collect::<Vec<_>>().join(" ")
+}
+
+impl Layout {
+    fn draw(&self, panel: &Panel, size: Size) -> Chart {
+        let drawn: Vec<_> = self
+            .colours
+            .iter()
+            .filter_map(|(name, number)| {
+                Some((panel.contenders.iter().find(|own| own.name == *name)?, *number))
+            })
+            .collect();
+        let key = key(&drawn, size.width);
+        let height = (size.height - key.height()).max(PLOT_HEIGHT_MIN);
+        let names = [0, 1].map(|axis| {
+            self.metrics[axis].label.clone()
+                + if matches!(self.scales[axis], Scale::Log(..)) { ", log scale" } else { "" }
+        });
+        let [x, y] = [0, 1].map(|axis| Axis {
+            scale: self.scales[axis],
+            label: in_unit(self.metrics[axis].unit).1,
+            name: &names[axis],
+        });
+        let mut frame = Frame::new(&x, &y, Size { height, ..size });
+        for &(contender, number) in &drawn {
+            let best = contender.settings.iter().filter(|setting| setting.is_best);
+            let points: Vec<_> = best.map(|setting| self.place(&frame, setting)).collect();
+            frame.svg.path(&line_class(contender, number), &points);
+        }
+        for &(contender, number) in &drawn {
+            for setting in &contender.settings {
+                self.draw_setting(&mut frame, &contender.name, setting, number);
+            }
+        }
+        self.add_labels(&mut frame, &drawn);
+        // A slide grows until the name of each axis fits.
+        let width = names.iter().map(|name| 0.8 * text_width(name)).fold(size.width, f64::max);
+        let mut svg = Svg::new(width, height + key.height());
+        svg.nest((0.0, 0.0), &frame.svg);
+        svg.nest((0.0, height), &key);
+        Chart {
+            kind: "trade-off",
+            title: capitalised(&panel.conditions),
+            caption: self.caption.clone(),
+            legend: Vec::new(),
+            svg,
+        }
+    }
+
+    fn place(&self, frame: &Frame, setting: &Setting) -> (f64, f64) {
+        frame.to_pixels([0, 1].map(|axis| setting.mean(axis) * in_unit(self.metrics[axis].unit).0).into())
+    }
+
+    fn draw_setting(&self, frame: &mut Frame, name: &str, setting: &Setting, number: usize) {
+        let (x, y) = self.place(frame, setting);
+        let [across, up] =
+            [0, 1].map(|axis| setting.estimates[axis].times(in_unit(self.metrics[axis].unit).0));
+        let thin = format!("range {}", colour(number));
+        let mut pale = Svg::new(frame.svg.width(), frame.svg.height());
+        if across.is_bound {
+            pale.arrow(&thin, (x, y), (x + RING_RADIUS + ARROW_LENGTH, y));
+        } else {
+            pale.line(&thin, (frame.x(across.interval.low), y), (frame.x(across.interval.high), y));
+        }
+        if up.is_bound {
+            pale.arrow(&thin, (x, y), (x, y - RING_RADIUS - ARROW_LENGTH));
+        } else {
+            pale.line(&thin, (x, frame.y(up.interval.low)), (x, frame.y(up.interval.high)));
+        }
+        let values = [0, 1].map(|axis| setting.estimates[axis].shown(self.metrics[axis].unit)).join(", ");
+        let title = format!("{}: {values}", format!("{name} {}", setting.label).trim_end());
+        let data = format!(r#"data-best="{}" data-default="{}""#, setting.is_best, setting.is_default);
+        let layer = if setting.is_best { &mut frame.svg } else { &mut pale };
+        layer.marker(number, setting.breaks_limit, (x, y), &title, &data);
+        frame.svg.overlay_pale(&pale);
+        if setting.is_default {
+            frame.svg.circle(&thin, (x, y), RING_RADIUS);
+        }
+    }
+
+    /// Writes the label of each setting beside its mark, unless it would touch another mark or label.
+    fn add_labels(&self, frame: &mut Frame, drawn: &[(&Contender, usize)]) {
+        let mut marks = Vec::new();
+        for (contender, number) in drawn {
+            marks.extend(
+                contender.settings.iter().map(|setting| (self.place(frame, setting), setting, *number)),
+            );
+        }
+        marks.sort_by_key(|(_, setting, _)| !setting.is_best);
+        // The centre and half the width of each mark and label.
+        let mut taken: Vec<_> = marks.iter().map(|(place, ..)| (*place, RING_RADIUS)).collect();
+        for ((x, y), setting, number) in marks.into_iter().filter(|(_, setting, _)| !setting.label.is_empty())
+        {
+            let half_width = 0.4 * text_width(&setting.label);
+            let distance = RING_RADIUS + half_width + 1.0;
+            let is_free = |centre: &f64| {
+                (frame.left() + half_width..frame.right() - half_width).contains(centre)
+                    && taken.iter().all(|(other, half)| {
+                        (centre - other.0).abs() >= half_width + half || (y - other.1).abs() >= LABEL_HEIGHT
+                    })
+            };
+            if let Some(centre) = [x + distance, x - distance].into_iter().find(is_free) {
+                frame.svg.text(
+                    &format!("hint {}", colour(number)),
+                    Anchor::Middle,
+                    (centre, y - 2.0),
+                    &setting.label,
+                );
+                taken.push(((centre, y), half_width));
+            }
+        }
+    }
+}
+
+fn line_class(contender: &Contender, number: usize) -> String {
+    format!("{} {}", if contender.is_model { "dashed" } else { "solid" }, colour(number))
+}
+
+/// The line, the mark and the name of each contender, in rows of this width.
+fn key(drawn: &[(&Contender, usize)], width: f64) -> Svg {
+    let mut places = Vec::new();
+    let mut x = 0.0;
+    let mut y = KEY_ROW_HEIGHT / 2.0;
+    for (contender, _) in drawn {
+        let length = KEY_LINE_LENGTH + text_width(&contender.name) + 3.0 * KEY_GAP;
+        if x > 0.0 && x + length > width {
+            x = 0.0;
+            y += KEY_ROW_HEIGHT;
+        }
+        places.push((x, y));
+        x += length;
+    }
+    let mut svg = Svg::new(width, y + KEY_ROW_HEIGHT / 2.0);
+    for (&(contender, number), (x, y)) in drawn.iter().zip(places) {
+        svg.line(&line_class(contender, number), (x, y), (x + KEY_LINE_LENGTH, y));
+        svg.marker(number, false, (x + KEY_LINE_LENGTH / 2.0, y), "", "");
+        svg.text("step", Anchor::Start, (x + KEY_LINE_LENGTH + KEY_GAP, y + 4.0), &contender.name);
+    }
+    svg
+}
