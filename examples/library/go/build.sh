@@ -11,16 +11,17 @@
 # With GO111MODULE=off, it is the directory of Debian's package, such as /usr/share/gocode/src/github.com/hashicorp/memberlist. Then GOPATH
 # needs the libraries that it imports.
 #
-# For any other library, the FILEs are your adapter.
+# For any other library, the FILEs are your adapter. SOURCES can also be a module of your own whose go.mod requires the library.
 set -euo pipefail
 
 main() {
-    local here sources out home library files=("${@:3}")
+    local here entries sources out home library files=("${@:3}")
     if (($# < 2)); then
         sed -n 's/^#   //p' "$0" >&2
         return 2
     fi
     here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+    entries=$here/../../../league/entries
     sources=$1 out=$(realpath -m "$2")
     home=$(mktemp -d)
     # The variable is expanded here, because it no longer exists when the trap runs.
@@ -36,13 +37,13 @@ main() {
     if ((${#files[@]} == 0)); then
         files=("$here/transport.go")
         case $library in
-            */serf) files+=("$here/serf/serf.go") ;;
+            */serf) files+=("$entries/serf/serf.go") ;;
             */moby/*) files+=("$here/networkdb/networkdb.go") ;;
             */loki/*)
                 files+=("$here/dskit/dskit.go")
                 open_transport "$copy/vendor/github.com/grafana/dskit/kv/memberlist/tcp_transport.go"
                 ;;
-            *) files+=("$here/memberlist.go") ;;
+            *) files+=("$entries/memberlist/memberlist.go") ;;
         esac
     fi
     mkdir "$copy/rumormill"
@@ -51,6 +52,8 @@ main() {
     if [[ ${GO111MODULE:-} == off ]]; then
         export GOPATH=$home:${GOPATH:-}
     fi
+    # An overlay cannot change a toolchain that Go has downloaded by itself.
+    export GOTOOLCHAIN=local
     seed_runtime "$here/random/random.go"
     go build -trimpath -overlay "$home/overlay.json" -o "$out" ./rumormill
 }

@@ -223,6 +223,7 @@ impl Process {
 
 /// Runs nodes until rumormill ends. `member` is a node, and a crash drops it with its runtime.
 /// Nodes that know each other first run for the duration `boot` in a cluster of their own, which they join through node 0.
+/// The key `node.boot` replaces this duration.
 pub fn run<F>(boot: Duration, member: impl Fn(NodeHandle) -> F)
 where
     F: Future<Output = ()> + Send + 'static,
@@ -236,7 +237,7 @@ where
         let words: Vec<&str> = line.split(' ').collect();
         // The nodes that know each other come first.
         if begin.is_none() && matches!(*words, ["run", _] | ["start", _, _, _, "join", ..]) {
-            boot_all(&mut nodes, boot);
+            boot_all(&mut nodes, duration("boot", boot));
             begin = Some(now());
         }
         match *words {

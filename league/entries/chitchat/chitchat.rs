@@ -1,5 +1,6 @@
 //! Runs chitchat as nodes of rumormill, without changes. The settings are the defaults of the library.
 
+#[path = "../../../examples/library/rust/rumormill.rs"]
 mod rumormill;
 
 use std::{
@@ -23,12 +24,8 @@ use chitchat::{
 use rumormill::{NodeHandle, UserCommand};
 use tokio::{sync::mpsc, time::interval};
 
-/// In this time, nodes learn the interval between heartbeats.
-/// The interval that they assume at first then changes the mean by less than a tenth.
+/// In this time, nodes join and learn the interval between heartbeats.
 const BOOT: Duration = Duration::from_secs(120);
-
-/// Real nodes use their start time in milliseconds as generation.
-const FIRST_START: u64 = 1_766_448_000_123;
 
 fn main() {
     rumormill::lacks("suspected");
@@ -39,7 +36,7 @@ fn main() {
 async fn member(node: NodeHandle) {
     let defaults = FailureDetectorConfig::default();
     let address = rumormill::address(node.id);
-    let me = ChitchatId::new(format!("n{}", node.id), FIRST_START + u64::from(node.generation), address);
+    let me = ChitchatId::new(format!("n{}", node.id), first_start_ms(node.id) + u64::from(node.generation), address);
     // The library has no default. This is the value of Quickwit.
     let gossip_interval = rumormill::duration("gossip_interval", Duration::from_secs(1));
     let config = ChitchatConfig {
@@ -61,7 +58,8 @@ async fn member(node: NodeHandle) {
         marked_for_deletion_grace_period: Duration::from_secs(15 * 60),
         catchup_callback: None,
         extra_liveness_predicate: None,
-        protocol_version: ProtocolVersion::V0,
+        protocol_version: ProtocolVersion::from_code(rumormill::setting("protocol_version", 0))
+            .unwrap_or_else(|| rumormill::fail("node.protocol_version must be 0 or 1")),
     };
     let handle = spawn_chitchat(config, Vec::new(), &Network(node.clone())).await.expect("the network works");
     let chitchat = handle.chitchat();
@@ -116,8 +114,16 @@ async fn member(node: NodeHandle) {
     }
 }
 
+/// Real nodes use their start time as generation. These times lie within a minute. Equal ones would compress too well.
+fn first_start_ms(node: usize) -> u64 {
+    const DECEMBER_2025_MS: u64 = 1_766_448_000_000;
+    const PRIME: u64 = 7_919;
+    DECEMBER_2025_MS + node as u64 * PRIME % 60_000
+}
+
 fn member_of(id: &ChitchatId) -> (usize, u32) {
-    (rumormill::node_at(id.gossip_advertise_addr), (id.generation_id - FIRST_START) as u32)
+    let node = rumormill::node_at(id.gossip_advertise_addr);
+    (node, (id.generation_id - first_start_ms(node)) as u32)
 }
 
 /// Each write increases the version of its writer. A restarted writer begins again, so each generation has its own counts.

@@ -37,6 +37,7 @@ func start(node *Node) Member {
 	Setting("push_pull_interval", &m.config.PushPullInterval)
 	Setting("retransmit_mult", &m.config.RetransmitMult)
 	Setting("suspicion_mult", &m.config.SuspicionMult)
+	Setting("user_event_size_limit", &c.UserEventSizeLimit)
 	go m.watch(events)
 	var err error
 	if m.serf, err = serf.Create(c); err != nil {
@@ -59,7 +60,9 @@ func (m *member) Booted(nodes int) {
 // Put sends a user event that begins with its writer and its count.
 func (m *member) Put(count uint64, key string, value []byte) {
 	id := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint32(nil, uint32(m.ID)), count)
-	m.serf.UserEvent("write", append(append(id, key+"="...), value...), false)
+	if err := m.serf.UserEvent("write", append(append(id, key+"="...), value...), false); err != nil {
+		fail("Serf refuses a write: %v", err)
+	}
 }
 
 func (m *member) watch(events chan serf.Event) {

@@ -92,3 +92,4 @@ type write string
 func (write) Invalidates(memberlist.Broadcast) bool { return false }
 func (w write) Message() []byte                     { return []byte(w) }
 func (write) Finished()                             {}
+func (write) UniqueBroadcast()                      {}

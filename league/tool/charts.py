@@ -1,0 +1,64 @@
+"""Joins the kept runs of all entries to a study, which `rumormill report` draws."""
+
+import json
+import pathlib
+import tempfile
+
+from . import models, programs, results, scenarios
+from .entries import DEFAULT
+
+# By the name of the picture: the scenario, the metrics of both axes, and the title.
+PICTURES = {
+    "crash": ("crash", "bandwidth", "detection", "Detection of a crash against idle bandwidth"),
+    "pauses": ("pauses", "false-dead", "detection", "Detection of a crash against false deaths, with 15 pauses of 2 to 30 s"),
+    "pauses-several": ("pauses", "false-dead-several", "detection", "Only the false deaths that several nodes believed at one time"),
+    **{name: (name, "bandwidth", "convergence", f"Convergence against bandwidth: {name}") for name in scenarios.WORKLOADS},
+}
+
+
+def draw(picture, entries):
+    """The text of an SVG file."""
+    scenario, x, y, title = PICTURES[picture]
+    with tempfile.TemporaryDirectory() as home:
+        pathlib.Path(home, "index.json").write_text(json.dumps(study(scenario, entries)))
+        file = pathlib.Path(home, "picture.svg")
+        programs.output(picture, [programs.rumormill(), "report", home, "--picture", file, "--x", x, "--y", y, "--title", title])
+        return file.read_text()
+
+
+def study(scenario, entries):
+    """The content of index.json. Each entry is a variant."""
+    runs = [(entry, run) for entry in entries for cell in entry.cells([scenario]) for run in results.read(cell)]
+    facts = ["Virtual time", "100 nodes", f"links of {scenarios.content(scenario)['network']['latency']}"]
+    if scenario in scenarios.WORKLOADS:
+        facts.append("with the limit that each write reaches all nodes")
+    return {
+        "scenario": scenario,
+        "repetitions": scenarios.SEEDS,
+        "conditions": {"facts": facts},
+        "runs": [
+            {
+                "directory": str(number),
+                "cell": f"network.loss={run.loss}, node.setting={run.setting}",
+                "values": {},
+                "repetition": run.seed,
+                "seed": run.seed,
+                "has_default_settings": run.setting == DEFAULT,
+                "verdict": run.verdict,
+                "variants": [variant(entry, run, scenario)],
+            }
+            for number, (entry, run) in enumerate(runs)
+        ],
+    }
+
+
+def variant(entry, run, scenario):
+    paths = {name: scenarios.METRICS[name][0] for name in scenarios.ALL[scenario] if name in run.metrics}
+    return {
+        "name": models.label(entry),
+        "is_model": bool(entry.model_evidence),
+        "verdict": run.verdict,
+        "metrics": {path: run.metrics[name] for name, path in paths.items()},
+        "bounds": [path for name, path in paths.items() if name in run.bounds],
+        "limits": [{"limit": "missing <= 0", "kept": not run.metrics.get("missing")}],
+    }

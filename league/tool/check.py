@@ -1,0 +1,50 @@
+"""Repeats runs, and compares them with the kept ones."""
+
+import statistics
+
+from . import measure, results, scenarios
+
+# If runs do not repeat exactly, two means can differ by this share, plus twice the range of the new runs.
+TOLERANCE = 0.15
+# Rare events, such as a lost write, can also differ by this number.
+COUNT_TOLERANCE = 1
+
+
+def repeat(cells):
+    """Returns a sentence for each difference."""
+    if problems := results.outdated(cells):
+        return problems
+    for cell, runs in measure.measure_all(cells):
+        kept = results.read(cell)
+        difference = next(exact_differences(kept, runs), None)
+        if difference and not must_repeat(cell, kept[0].toolchain, runs[0].toolchain):
+            difference = next(large_differences(kept, runs), None)
+        if difference:
+            problems.append(f"{cell}: {difference}. The kept runs have the commit {kept[0].commit[:8]}. {results.advice(cell)}")
+    print(f"{len(cells) - len(problems)} of {len(cells)} cells agree with their results")
+    return problems
+
+
+def must_repeat(cell, kept_toolchain, toolchain):
+    if cell.entry.repeats_exactly and cell.entry.toolchain and kept_toolchain != toolchain:
+        print(f"NOT RUN: the hashes of {cell}: they need {kept_toolchain}, not {toolchain}. The check compares the figures")
+        return False
+    return cell.entry.repeats_exactly
+
+
+def exact_differences(kept, runs):
+    for old, new in zip(kept, runs, strict=True):
+        for field in ("seed", "loss", "event_hash", "verdict", "metrics", "bounds"):
+            if getattr(old, field) != getattr(new, field):
+                yield f"seed {new.seed} has the {field} {getattr(new, field)} instead of {getattr(old, field)}"
+
+
+def large_differences(kept, runs):
+    for loss in sorted({run.loss for run in runs}):
+        # The other metrics of a load test depend on its distance from the edge.
+        for name in ["sustained"] if "sustained" in runs[0].metrics else runs[0].metrics:
+            old, new = ([run.metrics.get(name, 0) for run in side if run.loss == loss] for side in (kept, runs))
+            is_count = name in scenarios.METRICS and not scenarios.METRICS[name][1]
+            allowed = TOLERANCE * statistics.mean(new) + 2 * (max(new) - min(new)) + (COUNT_TOLERANCE if is_count else 0)
+            if abs(statistics.mean(old) - statistics.mean(new)) > allowed:
+                yield f"the mean of {name} is {statistics.mean(new):g} instead of {statistics.mean(old):g}"

@@ -1,0 +1,129 @@
+"""Measures cells with `rumormill run` and `rumormill load`, one on each core."""
+
+import concurrent.futures
+import json
+import os
+import pathlib
+import queue
+import tempfile
+import time
+
+from . import programs, results, scenarios
+from .common import LeagueError, short_hash
+
+# Exit codes with a result: done, a limit is broken, and a run is not valid.
+WITH_RESULT = (0, 1, 3)
+
+
+def renew(cells):
+    """Replaces each file of results as soon as all its cells are measured. A failed cell leaves its file as it is."""
+    measured = {}
+    for cell, runs in measure_all(cells):
+        measured[cell] = runs
+        siblings = cell.entry.cells([cell.scenario])
+        if all(sibling in measured for sibling in siblings):
+            results.write(cell.entry, cell.scenario, [run for sibling in siblings for run in measured[sibling]])
+
+
+def measure_all(cells):
+    """Yields each cell with its runs. If cells fail, it raises an error after all others."""
+    programs.rumormill()
+    toolchains = {entry: build(entry) for entry in dict.fromkeys(cell.entry for cell in cells)}
+    begun = time.monotonic()
+    failed = []
+    pool = pool_of_cores()
+    try:
+        futures = {pool.submit(measure, cell, toolchains[cell.entry]): cell for cell in cells}
+        for number, future in enumerate(concurrent.futures.as_completed(futures), 1):
+            cell = futures[future]
+            progress = f"[{number}/{len(cells)}, {(time.monotonic() - begun) / 60:.1f} min]"
+            try:
+                runs = future.result()
+            except LeagueError as error:
+                print(progress, error, flush=True)
+                failed.append(cell)
+            else:
+                print(progress, cell, flush=True)
+                yield cell, runs
+    finally:
+        pool.shutdown(wait=False, cancel_futures=True)
+    if failed:
+        raise LeagueError(f"{len(failed)} of {len(cells)} cells failed, first {failed[0]}: repair the entry, or give a reason in `cannot`")
+
+
+def pool_of_cores():
+    """A thread on each core. rumormill and a library answer each other in turn, which is faster on one core."""
+    if not hasattr(os, "sched_getaffinity"):
+        return concurrent.futures.ThreadPoolExecutor(os.cpu_count())
+    cores = queue.SimpleQueue()
+    for core in os.sched_getaffinity(0):
+        cores.put(core)
+    return concurrent.futures.ThreadPoolExecutor(cores.qsize(), initializer=lambda: os.sched_setaffinity(0, [cores.get()]))
+
+
+def build(entry):
+    """Builds the adapter, and returns the version of its toolchain."""
+    if entry.build:
+        print(f"Building {entry.name}", flush=True)
+        programs.output(f"the build of {entry.name}", ["sh", "-c", entry.build], entry.folder)
+    return programs.output(f"the toolchain of {entry.name}", ["sh", "-c", entry.toolchain], entry.folder).strip()
+
+
+def measure(cell, toolchain):
+    command, read = ("load", read_load_test) if cell.scenario == scenarios.LOAD_TEST else ("run", read_study)
+    origin = dict(setting=cell.setting, version=cell.entry.version, toolchain=toolchain, scenario_hash=cell.scenario_hash())
+    with tempfile.TemporaryDirectory() as home:
+        out = pathlib.Path(home, "result")
+        arguments = [command, scenarios.file(cell.scenario), *cell.options(), "--jobs=1", "--quiet", "--out", out]
+        programs.output(cell, [programs.rumormill(), *arguments], cell.entry.folder, WITH_RESULT)
+        return [results.Run(**origin, **fields) for fields in read(cell, out)]
+
+
+def read_study(cell, directory):
+    paths = {name: scenarios.METRICS[name][0] for name in scenarios.ALL[cell.scenario]}
+    for run in json.loads((directory / "index.json").read_text())["runs"]:
+        result = json.loads((directory / run["directory"] / "result.json").read_text())
+        [outline] = run["variants"]
+        [variant] = result["variants"]
+        if run["verdict"] != "valid":
+            raise LeagueError(f"{cell}: the run is {run['verdict']}. {result['verdict']['reasons'][0]['text']}")
+        if outline.get("is_model") and not cell.entry.model_evidence:
+            raise LeagueError(f"{cell}: the protocol {cell.entry.protocol} is a model, so the entry needs `model_evidence`")
+        metrics = {name: round(outline["metrics"][path], 4) for name, path in paths.items() if path in outline["metrics"]}
+        for name in (paths.keys() & {"detection", "convergence"}) - metrics.keys():
+            raise LeagueError(f"{cell}: the run has no {name}")
+        yield dict(
+            loss=float(run["values"].get("network.loss", 0)),
+            seed=run["seed"],
+            commit=result["environment"]["commit"],
+            event_hash=variant["event_hash"],
+            verdict=run["verdict"],
+            warnings=sorted({warning["code"] for warning in variant["verdict"]["warnings"]}),
+            metrics=metrics,
+            bounds=[name for name, path in paths.items() if path in outline.get("bounds", [])],
+        )
+
+
+def read_load_test(_cell, directory):
+    result = json.loads((directory / "load.json").read_text())
+    [variant] = result["variants"]
+    rate = variant["sustained_writes_per_second"]
+    steps = [
+        {
+            "sustained": step["offered_per_second"],
+            "convergence-p99": (step["convergence_p99"] or {"us": 0})["us"],
+            "bandwidth": round(step["bandwidth_bytes_per_second"], 4),
+            "skipped": round(step["skipped_share"] or 0, 4),
+        }
+        for step in variant["steps"]
+    ]
+    yield dict(
+        loss=0.0,
+        seed=result["seed"],
+        commit=result["environment"]["commit"],
+        event_hash=short_hash(steps),
+        verdict=variant["limited_by"],
+        warnings=[] if variant["confirmed"] else ["unconfirmed"],
+        metrics=next((step for step in reversed(steps) if step["sustained"] == rate), {"sustained": rate}),
+        bounds=[],
+    )

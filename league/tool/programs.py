@@ -1,0 +1,51 @@
+"""Starts rumormill and other programs."""
+
+import functools
+import os
+import shutil
+import subprocess
+import threading
+
+from .common import ROOT, LeagueError
+
+running = set()
+stopped = threading.Event()
+lock = threading.Lock()
+
+
+@functools.cache
+def rumormill():
+    """The absolute path of the program."""
+    name = os.environ.get("RUMORMILL")
+    if not name:
+        print("Building rumormill with the feature iroh. The first build takes about 10 minutes", flush=True)
+        output("cargo", ["cargo", "build", "--quiet", "--release", "--locked", "--features", "iroh"])
+        name = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "release/rumormill"
+    path = shutil.which(name)
+    if not path:
+        raise LeagueError(f"{name} is no program: set RUMORMILL to the path of rumormill")
+    return os.path.abspath(path)
+
+
+def output(subject, arguments, directory=ROOT, codes=(0,), text=""):
+    """Runs a program with this input, and returns its output. An exit code outside of `codes` is an error about `subject`."""
+    pipe = subprocess.PIPE
+    with lock:
+        if stopped.is_set():
+            raise LeagueError("interrupted")
+        process = subprocess.Popen(arguments, cwd=directory, stdin=pipe, stdout=pipe, stderr=pipe, errors="replace")
+        running.add(process)
+    printed, errors = process.communicate(text)
+    with lock:
+        running.remove(process)
+    if process.returncode not in codes:
+        raise LeagueError(f"{subject}: exit code {process.returncode}\n{(errors or printed).strip()}")
+    return printed
+
+
+def stop_all():
+    """Ends the programs that run, and starts no more."""
+    with lock:
+        stopped.set()
+        for process in running:
+            process.terminate()

@@ -1,0 +1,80 @@
+"""Markdown tables of kept runs."""
+
+import statistics
+
+from . import models, results, scenarios
+from .entries import DEFAULT
+
+# For each unit: the factors of its multiples, with their symbols.
+MULTIPLES = {
+    "B": [(1, "B"), (1e3, "kB"), (1e6, "MB")],
+    "B/s": [(1, "B/s"), (1e3, "kB/s"), (1e6, "MB/s")],
+    "us": [(1e3, "ms"), (1e6, "s")],
+    "%": [(0.01, "%")],
+    "writes/s": [(1, "writes/s")],
+    "": [(1, "")],
+}
+LOAD_UNITS = {"sustained": "writes/s", "convergence-p99": "us", "bandwidth": "B/s", "skipped": "%"}
+# Student's t for a confidence interval of 95 %, by the number of runs.
+STUDENT_T = {2: 12.706, 3: 4.303}
+
+
+def plain(text):
+    """A stranger's text as one line, without HTML, links and the borders of cells."""
+    return " ".join(text.split()).replace("<", "&lt;").replace("[", "&#91;").replace("|", "&#124;")
+
+
+def table(head, rows, alignment="--:"):
+    lines = [head, ["---", *[alignment] * (len(head) - 1)], *rows]
+    return "\n".join(f"| {' | '.join(line)} |" for line in lines)
+
+
+def figure(runs, name, unit):
+    """The mean of a metric with three digits. Times and bytes have their confidence interval."""
+    values = [run.metrics[name] for run in runs if name in run.metrics]
+    if not values:
+        return "–"
+    mean = float(f"{statistics.mean(values):.3g}")
+    factor, symbol = max((multiple for multiple in MULTIPLES[unit] if multiple[0] <= mean), default=MULTIPLES[unit][0])
+    text = f"{mean / factor:,g} {symbol}".strip()
+    if any(name in run.bounds for run in runs):
+        return f"&gt; {text}"
+    if unit in ("", "%") or len(set(values)) == 1:
+        return text
+    percent = round(100 * STUDENT_T[len(values)] * statistics.stdev(values) / len(values) ** 0.5 / mean)
+    return f"{text} ±{percent} %" if percent else text
+
+
+def of_cells(scenario, heading, named_cells):
+    """A row for each pair of a name and a cell, and for each loss."""
+    rows = []
+    if scenario == scenarios.LOAD_TEST:
+        for name, cell in named_cells:
+            [run] = results.read(cell)
+            figures = [figure([run], *metric) for metric in LOAD_UNITS.items()]
+            if not run.metrics.get("sustained"):
+                figures[0] = "no rate"
+            elif run.warnings:
+                figures[0] += ", not confirmed"
+            rows.append([name, *figures, plain(run.verdict)])
+        return table([heading, *LOAD_UNITS, "limited by"], rows)
+    for loss in scenarios.losses(scenario):
+        for name, cell in named_cells:
+            runs = [run for run in results.read(cell) if run.loss == loss]
+            figures = [figure(runs, metric, scenarios.METRICS[metric][1]) for metric in scenarios.ALL[scenario]]
+            rows.append([f"{name}, {100 * loss:g} % loss" if loss else name, *figures])
+    return table([heading, *scenarios.ALL[scenario]], rows)
+
+
+def of_defaults(scenario, entries):
+    cells = [cell for entry in entries for cell in entry.cells([scenario]) if cell.setting == DEFAULT]
+    return of_cells(scenario, "default settings", [(models.label(cell.entry), cell) for cell in cells])
+
+
+def left_out(scenario, entries):
+    """A list of the entries that cannot run a scenario, with their reasons."""
+    names = {}
+    for entry in entries:
+        if scenario in entry.cannot:
+            names.setdefault(plain(entry.cannot[scenario]), []).append(entry.name)
+    return "\n".join(f"- Without {' and '.join(group)}: {reason}" for reason, group in names.items())
