@@ -1,12 +1,11 @@
 #!/usr/bin/env python3
-"""Checks that the kept values in docs/results/papers.md and docs/results/comparison.md fit the program.
+"""Checks that the kept values in docs/results/papers.md fit the program.
 
     .ci/checks/check-kept.py                  checks all
-    .ci/checks/check-kept.py --renew [NAME...]  measures these results again, or all, and makes both documents from them
-    .ci/checks/check-kept.py --renew league --protocols NAME,...   measures only the libraries with these protocols again
+    .ci/checks/check-kept.py --renew [NAME...]  measures these results again, or all, and makes the page from them
 
 Measuring again takes an hour. The check takes seconds, because the same simulated run always has the same packets, events and metrics. A small
-run of each scenario and of each library has a fingerprint in bench-results/fingerprints.json. If it differs, the code has changed since then.
+run of each scenario has a fingerprint in bench-results/fingerprints.json. If it differs, the code has changed since then.
 Then measure the result again. If there is no time for it, delete the fingerprint: the check then lists the result as outdated, until somebody
 measures it.
 
@@ -31,14 +30,11 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
 KEPT = ROOT / "bench-results"
 FINGERPRINTS = KEPT / "fingerprints.json"
-LEAGUE = "league"
-# The program runs in the directory of the documents, because the page links to the chart with this path.
-DOCUMENTS = ROOT / "docs/results"
-CHART = "../images/pause-and-crash.svg"
+PAGE = ROOT / "docs/results/papers.md"
 # The size of the small runs, and the repetitions of an epidemic.
 NODES, REPETITIONS = 50, 20
 # The tables of a file that are not about a single run.
-SWEEP_TABLES = {"paper", "question", "matrix", "repetitions"}
+SWEEP_TABLES = {"paper", "matrix", "repetitions"}
 # These metrics depend on the machine.
 MACHINE_METRICS = {"cpu_seconds", "peak_rss_bytes"}
 
@@ -46,21 +42,16 @@ MACHINE_METRICS = {"cpu_seconds", "peak_rss_bytes"}
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--renew", action="store_true", help="measure again")
-    parser.add_argument("--protocols", help="with --renew league: the protocols to measure, with commas between them")
-    parser.add_argument("names", nargs="*", metavar="NAME", help="a result of rumormill reproduce, or league")
+    parser.add_argument("names", nargs="*", metavar="NAME", help="a result of rumormill reproduce")
     options = parser.parse_args()
     runs = small_runs()
-    names = options.names or [*(path.stem for path in sorted((ROOT / "scenarios/papers").glob("*.toml"))), LEAGUE]
-    chosen = {key: run for key, run in runs.items() if key.split("/")[0] in names}
-    if unknown := set(names) - {key.split("/")[0] for key in runs}:
+    names = options.names or list(runs)
+    if unknown := set(names) - runs.keys():
         parser.error(f"unknown results: {', '.join(sorted(unknown))}")
-    if options.protocols:
-        if not options.renew or names != [LEAGUE]:
-            parser.error("--protocols works only with --renew league")
-        chosen = {key: run for key, run in chosen.items() if run["protocol"] in options.protocols.split(",")}
+    chosen = {name: runs[name] for name in names}
     known = json.loads(FINGERPRINTS.read_text()) if FINGERPRINTS.exists() else {}
     if options.renew:
-        measure(names, options.protocols)
+        measure(names)
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         found = dict(zip(chosen, pool.map(fingerprint, chosen, chosen.values())))
     if options.renew:
@@ -75,27 +66,19 @@ def main():
         print(f"NOT RUN: kept results: this program cannot run {', '.join(lacking)} without the feature iroh")
     changed = [key for key, value in found.items() if value and key in known and known[key] != value]
     for key in changed:
-        print(f"{key}: the kept values come from other code. Run .ci/checks/check-kept.py --renew {key.split('/')[0]}")
+        print(f"{key}: the kept values come from other code. Run .ci/checks/check-kept.py --renew {key}")
     print(f"{len(found) - len(outdated) - len(lacking)} kept results checked, {len(changed)} do not fit")
     return 1 if changed else 0
 
 
 def small_runs():
-    """A small scenario for each published result, and for each library of the comparison."""
+    """A small scenario for each published result."""
     runs = {path.stem: tomllib.loads(path.read_text()) for path in sorted((ROOT / "scenarios/papers").glob("*.toml"))}
     for scenario in runs.values():
         for key, values in scenario.get("matrix", {}).items():
             if "." in key and key != "cluster.nodes" and not key.startswith("fault."):
                 table, name = key.split(".", 1)
                 scenario.setdefault(table, {})[name] = values[0]
-    # This question has writes, loss and failure detection.
-    loss = (ROOT / "scenarios/league/loss.toml").read_text()
-    for library in tomllib.loads((ROOT / "scenarios/league/libraries.toml").read_text())["library"]:
-        scenario = tomllib.loads(loss) | {"protocol": library["protocol"], "node": library.get("node", {})}
-        if "zone_routing" in scenario["node"]:
-            scenario["topology"] = "three-zones"
-        runs[f"{LEAGUE}/{library['name']}"] = scenario
-    for name, scenario in runs.items():
         for key in SWEEP_TABLES & scenario.keys():
             del scenario[key]
         scenario.setdefault("cluster", {})["nodes"] = NODES
@@ -106,7 +89,7 @@ def small_runs():
 
 def kept_metrics(name):
     """The paths of the metrics that the kept result has."""
-    place = KEPT / LEAGUE / "loss" if name.startswith(LEAGUE) else KEPT / "papers" / name
+    place = KEPT / "papers" / name
     [variant] = json.loads((place / "index.json").read_text())["runs"][0]["variants"]
     return sorted(variant["metrics"].keys() - MACHINE_METRICS)
 
@@ -132,18 +115,14 @@ def fingerprint(name, scenario):
     return hashlib.sha256(json.dumps(measured).encode()).hexdigest()[:16]
 
 
-def measure(names, protocols):
-    """Measures results again, and writes the documents that show them."""
-    papers = [name for name in names if name != LEAGUE]
-    for chosen, out in ((papers, KEPT / "papers"), ([LEAGUE] if LEAGUE in names else [], KEPT)):
-        if chosen:
-            reproduce(*chosen, "--out", out, "--overwrite", *(["--protocols", protocols] if protocols else []))
-    (DOCUMENTS / "papers.md").write_text(reproduce("--all", "--markdown", "--kept", KEPT / "papers"))
-    (DOCUMENTS / "comparison.md").write_text(reproduce(LEAGUE, "--markdown", "--kept", KEPT, "--picture", CHART))
+def measure(names):
+    """Measures results again, and writes the page that shows them."""
+    reproduce(*names, "--out", KEPT / "papers", "--overwrite")
+    PAGE.write_text(reproduce("--all", "--markdown", "--kept", KEPT / "papers"))
 
 
 def reproduce(*arguments):
-    done = subprocess.run([PROGRAM, "reproduce", *arguments], cwd=DOCUMENTS, stdout=subprocess.PIPE, text=True, check=False)
+    done = subprocess.run([PROGRAM, "reproduce", *arguments], stdout=subprocess.PIPE, text=True, check=False)
     # Exit code 1: a value differs from the published one. The document shows it.
     if done.returncode not in (0, 1):
         sys.exit(f"rumormill reproduce ended with exit code {done.returncode}")
