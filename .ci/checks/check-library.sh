@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Checks the examples of --library in Python, JavaScript, Rust (chitchat) and Go (memberlist). The same seed must give the same result.
 #
-# RUMORMILL names the program [target/release/rumormill]. The Go example needs Go 1.25 or later. Without it, the script installs Go with
-# micromamba into a temporary directory. GO_SOURCES names a directory with the sources of memberlist, such as /usr/share/gocode.
+# RUMORMILL names the program [target/release/rumormill]. The Go example needs Go 1.25 or later.
+# GO_SOURCES names a directory with the sources of memberlist, such as /usr/share/gocode.
 # Without it, the script downloads Debian's packages. It reports the examples that it cannot run.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
@@ -21,10 +21,10 @@ main() {
     else
         skip JavaScript "node is not installed"
     fi
-    cargo build --quiet --release --locked --manifest-path examples/library/rust/Cargo.toml --target-dir "$home/rust"
+    cargo build --quiet --release --locked --manifest-path league/entries/chitchat/Cargo.toml --target-dir "$home/rust"
     repeatable Rust "$home/rust/release/chitchat-nodes"
-    if ! go_is_new_enough && ! install_go >&2; then
-        skip Go "Go 1.25 or later is missing, and micromamba cannot install it"
+    if ! go_is_new_enough; then
+        skip Go "Go 1.25 or later is missing"
     elif [[ -z ${GO_SOURCES:-} ]] && ! download_sources >&2; then
         skip Go "the sources of memberlist are missing, and apt-get cannot download them"
     else
@@ -70,7 +70,7 @@ gossipsub() {
 
 memberlist() {
     export GO111MODULE=off CGO_ENABLED=0 GOPATH=${GO_SOURCES:-$home/usr/share/gocode}
-    go test ./examples/library/go
+    go test examples/library/go/rumormill{,_test}.go
     examples/library/go/build.sh "$GOPATH/src/github.com/hashicorp/memberlist" "$home/memberlist" --repair
     repeatable Go "$home/memberlist"
 }
@@ -78,10 +78,6 @@ memberlist() {
 go_is_new_enough() {
     local version
     version=$(go version 2>/dev/null) && [[ $version =~ go1\.([0-9]+) ]] && ((BASH_REMATCH[1] >= 25))
-}
-
-install_go() {
-    timeout 120 micromamba create --quiet --yes --prefix "$home/go" --channel conda-forge 'go>=1.25' && PATH=$home/go/bin:$PATH
 }
 
 # Unpacks Debian's packages of memberlist and everything that it imports, without installing them.

@@ -26,7 +26,7 @@ DOCUMENT = re.compile(r"(?<![\w/.-])([A-Za-z][\w-]{2,}\.md)\b")
 LINK = re.compile(r"\]\(([^)\s]+)[^)]*\)|\b(?:href|src)=\"([^\"]+)\"|^\[[^\]]+\]: +(\S+)")
 FENCE = re.compile(r"^ *```.*?^ *```", re.M | re.S)
 # A fragment becomes a part of a generated page, so its links start there.
-FRAGMENTS = {"scenarios/league/real-nodes.md": "docs/results/comparison.md"}
+FRAGMENTS = {"league/page.template": "docs/results/comparison.md"}
 # Documents that the program, a script or a test writes.
 WRITTEN_DOCUMENTS = {"comment.md", "notes.md", "report.md", "result.md", "summary.md"}
 # Paths that are right, although this repository does not have them.

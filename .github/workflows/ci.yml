@@ -19,7 +19,7 @@ jobs:
           - steps: tests real-run
           - steps: instructions benchmarks
           - steps: slow-tests laws guides
-          - steps: programs libraries
+          - steps: programs libraries league
           - steps: report playground prometheus
           - steps: hosts slurm
           # Parts of these report that they did not run: without cgroup v1, without the feature iroh, or on a busy machine.
@@ -38,7 +38,8 @@ jobs:
       - if: contains(matrix.steps, 'libraries')
         uses: actions/setup-go@v5
         with:
-          go-version: stable
+          # The hashes of the league need this version.
+          go-version: 1.26.8
           cache: false
       - name: Allow the user namespaces that the tests create
         run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0

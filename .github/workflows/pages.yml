@@ -1,4 +1,5 @@
-# Publishes the simulator as a web page. The repository needs "GitHub Actions" as the source of its pages (Settings, Pages).
+# Publishes the simulator as a web page, and the league below it.
+# The repository needs "GitHub Actions" as the source of its pages (Settings, Pages).
 name: pages
 
 on:
@@ -27,8 +28,9 @@ jobs:
           rustup toolchain install 1.95 --profile minimal --target wasm32-unknown-unknown
           rustup default 1.95
           sudo apt-get update -qq
-          sudo apt-get install -y -qq --no-install-recommends clang
+          sudo apt-get install -y -qq --no-install-recommends clang pandoc
       - run: scripts/playground.sh
+      - run: league/run site site/league
       - uses: actions/upload-pages-artifact@v3
         with:
           path: site

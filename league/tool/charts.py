@@ -29,7 +29,7 @@ def draw(picture, entries):
 def study(scenario, entries):
     """The content of index.json. Each entry is a variant."""
     runs = [(entry, run) for entry in entries for cell in entry.cells([scenario]) for run in results.read(cell)]
-    facts = ["Virtual time", "100 nodes", f"links of {scenarios.content(scenario)['network']['latency']}"]
+    facts = ["Virtual time", "100 nodes", f"links of {scenarios.content(scenario)['network']['latency'].replace('ms', ' ms')}"]
     if scenario in scenarios.WORKLOADS:
         facts.append("with the limit that each write reaches all nodes")
     return {
@@ -39,7 +39,8 @@ def study(scenario, entries):
         "runs": [
             {
                 "directory": str(number),
-                "cell": f"network.loss={run.loss}, node.setting={run.setting}",
+                # The default has a ring, so it needs no label.
+                "cell": f"network.loss={run.loss}, node.setting={'' if run.setting == DEFAULT else run.setting}",
                 "values": {},
                 "repetition": run.seed,
                 "seed": run.seed,

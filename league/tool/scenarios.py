@@ -26,7 +26,7 @@ METRICS = {
 WORKLOADS = ["services", "config", "blocks"]
 # These scenarios run with each setting of a grid.
 CHARTS = {
-    "crash": ["bandwidth", "detection", "unnoticed"],
+    "crash": ["bandwidth", "detection", "unnoticed", "false-dead"],
     "pauses": ["detection", "false-dead", "false-dead-several"],
     **dict.fromkeys(WORKLOADS, ["bandwidth", "convergence", "delivery-p99", "missing", "skipped", "false-dead"]),
 }

@@ -423,6 +423,15 @@ func (n *Node) hasStopped() bool {
 	return n.isStopped
 }
 
+// WaitOutPause waits while this node is paused, and returns whether it was. The timers of a paused node continue.
+func (n *Node) WaitOutPause() bool {
+	n.cluster.mu.Lock()
+	defer n.cluster.mu.Unlock()
+	wasPaused := n.isPaused
+	n.wait()
+	return wasPaused
+}
+
 // Waits while this node is paused. The caller holds the lock.
 func (n *Node) wait() {
 	for n.isPaused && !n.isStopped {

@@ -2,6 +2,7 @@
 package main
 
 import (
+	"errors"
 	"math"
 	"math/rand"
 	"net"
@@ -42,6 +43,10 @@ func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return Address(t.ID).IP, Address(t.ID).Port, nil
 }
 func (t *transport) WriteTo(data []byte, to string) (time.Time, error) {
+	// A stopped process begins no probe. This one would have timed out already, and the error ends it without a suspicion.
+	if t.WaitOutPause() {
+		return time.Now(), errors.New("the node was paused")
+	}
 	_, err := t.Socket.WriteTo(data, Address(NodeAt(to)))
 	return time.Now(), err
 }

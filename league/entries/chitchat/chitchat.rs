@@ -1,4 +1,4 @@
-//! Runs chitchat as nodes of rumormill, without changes. The settings are the defaults of the library.
+//! Runs chitchat as nodes of rumormill, without changes.
 
 #[path = "../../../examples/library/rust/rumormill.rs"]
 mod rumormill;

@@ -41,6 +41,7 @@ func start(node *Node) Member {
 	Setting("push_pull_interval", &c.PushPullInterval)
 	Setting("retransmit_mult", &c.RetransmitMult)
 	Setting("suspicion_mult", &c.SuspicionMult)
+	Setting("udp_buffer_size", &c.UDPBufferSize)
 	m.writes = memberlist.TransmitLimitedQueue{RetransmitMult: c.RetransmitMult, NumNodes: func() int { return m.list.NumMembers() }}
 	m.pushPullInterval = c.PushPullInterval
 	var err error

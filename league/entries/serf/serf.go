@@ -37,6 +37,8 @@ func start(node *Node) Member {
 	Setting("push_pull_interval", &m.config.PushPullInterval)
 	Setting("retransmit_mult", &m.config.RetransmitMult)
 	Setting("suspicion_mult", &m.config.SuspicionMult)
+	Setting("udp_buffer_size", &m.config.UDPBufferSize)
+	Setting("disable_coordinates", &c.DisableCoordinates)
 	Setting("user_event_size_limit", &c.UserEventSizeLimit)
 	go m.watch(events)
 	var err error

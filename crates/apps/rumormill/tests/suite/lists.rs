@@ -210,3 +210,30 @@ fn usual_mistakes_get_their_hint() {
         assert!(refused.status.code() == Some(2) && text.contains(hint), "{line}: {text}");
     }
 }
+
+/// A shorter period of SWIM costs more bytes, and detects a crash earlier. So no period beats another.
+#[test]
+fn a_trade_off_marks_the_default_and_the_models() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let report = |options: &str, code| {
+        words(&mut command(home.path(), &format!("report out --picture p.svg {options}")), code)
+    };
+    for (options, is_model) in
+        [("foca --set node.probe_period", false), ("memberlist --set node.probe_interval", true)]
+    {
+        study(
+            home.path(),
+            &format!(
+                "run --preset idle --nodes 20 --set phases.crash_rounds=1 --set phases.cool_down=2m --protocol {options}=1s,2s,4s"
+            ),
+            0,
+        );
+        report("--x bandwidth --y detection", 0);
+        let svg = fs::read_to_string(home.path().join("p.svg")).expect("it was made");
+        assert_eq!(svg.matches(r#"data-best="true""#).count(), 3, "{svg}");
+        assert_eq!(svg.matches(r#"data-default="true""#).count(), 1, "{svg}");
+        assert_eq!(svg.contains("dasharray"), is_model, "{svg}");
+    }
+    report("--x bandwidth", 2);
+    report("--x bandwidth --y convergence", 2);
+}

@@ -18,7 +18,7 @@ const OWNERS: [&[&str]; VARIANTS_MAX] = [
     &["serf"],
     &["nomad"],
     &["valkey"],
-    &["iroh"],
+    &["iroh", "iroh-gossip"],
     &["loki"],
     &["swarm"],
     &["corrosion"],

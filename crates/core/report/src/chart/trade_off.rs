@@ -27,7 +27,7 @@ const KEY_ROW_HEIGHT: f64 = 18.0;
 const KEY_LINE_LENGTH: f64 = 30.0;
 const KEY_GAP: f64 = 5.0;
 /// The least height of the plot above the key.
-const PLOT_HEIGHT_MIN: f64 = 200.0;
+const PLOT_HEIGHT_MIN: f64 = 380.0;
 
 /// The parts that all charts of a study have in common.
 #[derive(Clone)]

@@ -1,0 +1,55 @@
+#!/usr/bin/env python3
+"""Plants mistakes in a copy of the entry foca, and expects that `league/run check` finds each one.
+
+RUMORMILL names the program [target/release/rumormill].
+"""
+
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
+ENTRY = "entries/foca/entry.toml"
+RESULTS = "entries/foca/results/crash.jsonl"
+
+# An edit has a file, an old text and a new text.
+OTHER_HASH = (RESULTS, '"event_hash": "', '"event_hash": "0')
+OTHER_FIGURE = (RESULTS, '"bandwidth": ', '"bandwidth": 1')
+INEXACT = (ENTRY, "notes =", "repeats_exactly = false\nnotes =")
+# The edits, the exit code, and a part of the message.
+CASES = [
+    ([OTHER_HASH], 1, "event_hash"),
+    ([OTHER_FIGURE], 1, "metrics"),
+    ([INEXACT, OTHER_HASH], 0, ""),
+    ([INEXACT, OTHER_FIGURE], 1, "the mean of bandwidth"),
+    ([("scenarios/crash.toml", 'latency = "', 'latency = "1')], 1, "outdated"),
+    ([(ENTRY, "[grid]", "[node]\ngossip_members = 2\n[grid]")], 1, "outdated"),
+    ([(ENTRY, "[grid]", "[grid]\nseventh = {}")], 2, "at most 6"),
+    ([(ENTRY, "default = {}", "default = { gossip_members = 2 }")], 2, "default = {}"),
+    ([(ENTRY, 'version = "', 'version = "1')], 2, "does not pin"),
+    ([(RESULTS, '"seed"', "seed")], 2, "damaged"),
+]
+
+
+def check_copy(edits):
+    with tempfile.TemporaryDirectory() as home:
+        league = pathlib.Path(home, "league")
+        shutil.copytree(ROOT / "league", league, ignore=shutil.ignore_patterns("target", "node_modules"))
+        shutil.copy(ROOT / "Cargo.lock", home)
+        for name, old, new in edits:
+            text = (league / name).read_text()
+            assert old in text, f"{name} lacks {old}"
+            (league / name).write_text(text.replace(old, new))
+        command = [league / "run", "check", "foca", "--scenario=crash", "--setting=default"]
+        return subprocess.run(command, env=os.environ | {"RUMORMILL": str(PROGRAM)}, capture_output=True, text=True, check=False)
+
+
+for edits, code, message in CASES:
+    done = check_copy(edits)
+    if done.returncode != code or message not in done.stderr:
+        sys.exit(f"{edits}: expected the exit code {code} and {message!r}, but got {done.returncode}:\n{done.stderr}")
+print(f"check-league: {len(CASES)} cases passed")

@@ -1,0 +1,57 @@
+# Repeats the runs of each entry whose folder has changed. Entries run the code of strangers, so the jobs have no secrets.
+name: league
+
+on:
+  pull_request:
+    paths: ["league/entries/**"]
+  push:
+    branches: [main]
+    paths: ["league/entries/**"]
+
+permissions:
+  contents: read
+
+jobs:
+  changed:
+    runs-on: ubuntu-latest
+    timeout-minutes: 5
+    outputs:
+      entries: ${{ steps.list.outputs.entries }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - id: list
+        env:
+          BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
+        # If the base is unknown, as in a first push, git fails, and each entry counts as changed.
+        run: |
+          entries=$(for folder in league/entries/*/; do git diff --quiet "$BASE" HEAD -- "$folder" || basename "$folder"; done)
+          echo "entries=$(printf %s "$entries" | jq --raw-input --null-input --compact-output '[inputs]')" >>"$GITHUB_OUTPUT"
+
+  check:
+    needs: changed
+    if: needs.changed.outputs.entries != '[]'
+    strategy:
+      fail-fast: false
+      matrix:
+        entry: ${{ fromJSON(needs.changed.outputs.entries) }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      # The toolchains of the kept results.
+      - run: |
+          rustup toolchain install 1.95.0 --profile minimal
+          rustup default 1.95.0
+      - uses: actions/setup-go@v5
+        with:
+          go-version: 1.26.8
+          cache: false
+      - run: league/run page --check
+      - run: league/run check -- "$ENTRY"
+        env:
+          ENTRY: ${{ matrix.entry }}
