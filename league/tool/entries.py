@@ -66,9 +66,12 @@ class Cell:
     def options(self):
         """The options of rumormill that decide the result."""
         entry = self.entry
-        is_load_test = self.scenario == scenarios.LOAD_TEST
-        options = ["--on=sim", f"--require={scenarios.LOAD_LIMIT}" if is_load_test else f"--repetitions={scenarios.SEEDS}"]
-        options.append(f"--library={entry.command}" if entry.command else f"--protocol={entry.protocol}")
+        if self.scenario == scenarios.LOAD_TEST:
+            nodes = [f"--libraries={entry.command}"] if entry.command else ["--on=sim", f"--protocol={entry.protocol}"]
+            options = [f"--require={scenarios.LOAD_LIMIT}", *nodes]
+        else:
+            nodes = f"--library={entry.command}" if entry.command else f"--protocol={entry.protocol}"
+            options = ["--on=sim", f"--repetitions={scenarios.SEEDS}", nodes]
         if entry.fidelity:
             options.append(f"--set=fidelity={entry.fidelity}")
         return options + [f"--set=node.{pair}" for pair in sorted(assignments(entry.node | entry.grid[self.setting]))]

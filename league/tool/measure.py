@@ -70,11 +70,11 @@ def build(entry):
 
 
 def measure(cell, toolchain):
-    command, read = ("load", read_load_test) if cell.scenario == scenarios.LOAD_TEST else ("run", read_study)
+    command, read = (["load"], read_load_test) if cell.scenario == scenarios.LOAD_TEST else (["run", "--jobs=1"], read_study)
     origin = dict(setting=cell.setting, version=cell.entry.version, toolchain=toolchain, scenario_hash=cell.scenario_hash())
     with tempfile.TemporaryDirectory() as home:
         out = pathlib.Path(home, "result")
-        arguments = [command, scenarios.file(cell.scenario), *cell.options(), "--jobs=1", "--quiet", "--out", out]
+        arguments = [*command, scenarios.file(cell.scenario), *cell.options(), "--quiet", "--out", out]
         programs.output(cell, [programs.rumormill(), *arguments], cell.entry.folder, WITH_RESULT)
         return [results.Run(**origin, **fields) for fields in read(cell, out)]
 
