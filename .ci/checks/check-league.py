@@ -24,6 +24,7 @@ INEXACT = (ENTRY, "notes =", "repeats_exactly = false\nnotes =")
 CASES = [
     ([OTHER_HASH], 1, "event_hash"),
     ([OTHER_FIGURE], 1, "metrics"),
+    ([OTHER_HASH, (ENTRY, "notes =", 'toolchain = "echo other"\nnotes =')], 1, "event_hash"),
     ([INEXACT, OTHER_HASH], 0, ""),
     ([INEXACT, OTHER_FIGURE], 1, "the mean of bandwidth"),
     ([("scenarios/crash.toml", 'latency = "', 'latency = "1')], 1, "outdated"),
@@ -45,7 +46,8 @@ def check_copy(edits):
             assert old in text, f"{name} lacks {old}"
             (league / name).write_text(text.replace(old, new))
         command = [league / "run", "check", "foca", "--scenario=crash", "--setting=default"]
-        return subprocess.run(command, env=os.environ | {"RUMORMILL": str(PROGRAM)}, capture_output=True, text=True, check=False)
+        as_in_workflow = os.environ | {"RUMORMILL": str(PROGRAM), "RUMORMILL_CI_REQUIRE": "all"}
+        return subprocess.run(command, env=as_in_workflow, capture_output=True, text=True, check=False)
 
 
 for edits, code, message in CASES:

@@ -1,12 +1,13 @@
-# Repeats the runs of each entry whose folder has changed. Entries run the code of strangers, so the jobs have no secrets.
+# Repeats the runs of each entry whose folder has changed, or of all if the helpers of the adapters have changed.
+# Entries run foreign code, so the jobs have no secrets.
 name: league
 
 on:
   pull_request:
-    paths: ["league/entries/**"]
+    paths: ["league/entries/**", "examples/library/**"]
   push:
     branches: [main]
-    paths: ["league/entries/**"]
+    paths: ["league/entries/**", "examples/library/**"]
 
 permissions:
   contents: read
@@ -27,7 +28,7 @@ jobs:
           BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
         # If the base is unknown, as in a first push, git fails, and each entry counts as changed.
         run: |
-          entries=$(for folder in league/entries/*/; do git diff --quiet "$BASE" HEAD -- "$folder" || basename "$folder"; done)
+          entries=$(for folder in league/entries/*/; do git diff --quiet "$BASE" HEAD -- "$folder" examples/library || basename "$folder"; done)
           echo "entries=$(printf %s "$entries" | jq --raw-input --null-input --compact-output '[inputs]')" >>"$GITHUB_OUTPUT"
 
   check:
@@ -51,7 +52,14 @@ jobs:
         with:
           go-version: 1.26.8
           cache: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20.20.2
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.11"
       - run: league/run page --check
       - run: league/run check -- "$ENTRY"
         env:
           ENTRY: ${{ matrix.entry }}
+          RUMORMILL_CI_REQUIRE: all

@@ -1,5 +1,6 @@
 """Repeats runs, and compares them with the kept ones."""
 
+import os
 import statistics
 
 from . import measure, results, scenarios
@@ -26,7 +27,9 @@ def repeat(cells):
 
 
 def must_repeat(cell, kept_toolchain, toolchain):
-    if cell.entry.repeats_exactly and cell.entry.toolchain and kept_toolchain != toolchain:
+    """Whether the hashes must agree. An entry names its toolchain itself, so the workflow accepts no other toolchain as an excuse."""
+    is_excused = cell.entry.toolchain and kept_toolchain != toolchain and os.environ.get("RUMORMILL_CI_REQUIRE") != "all"
+    if cell.entry.repeats_exactly and is_excused:
         print(f"NOT RUN: the hashes of {cell}: they need {kept_toolchain}, not {toolchain}. The check compares the figures")
         return False
     return cell.entry.repeats_exactly
@@ -40,11 +43,16 @@ def exact_differences(kept, runs):
 
 
 def large_differences(kept, runs):
+    if [(run.seed, run.verdict) for run in kept] != [(run.seed, run.verdict) for run in runs]:
+        yield "the seeds or the verdicts differ"
     for loss in sorted({run.loss for run in runs}):
         # The other metrics of a load test depend on its distance from the edge.
         for name in ["sustained"] if "sustained" in runs[0].metrics else runs[0].metrics:
             old, new = ([run.metrics.get(name, 0) for run in side if run.loss == loss] for side in (kept, runs))
             is_count = name in scenarios.METRICS and not scenarios.METRICS[name][1]
             allowed = TOLERANCE * statistics.mean(new) + 2 * (max(new) - min(new)) + (COUNT_TOLERANCE if is_count else 0)
-            if abs(statistics.mean(old) - statistics.mean(new)) > allowed:
+            old_bounds, new_bounds = ([name in run.bounds for run in side if run.loss == loss] for side in (kept, runs))
+            if all(new_bounds) and not any(old_bounds):
+                yield f"{name} is only a lower bound"
+            if abs(statistics.mean(old) - statistics.mean(new)) > allowed or all(new) and not any(old):
                 yield f"the mean of {name} is {statistics.mean(new):g} instead of {statistics.mean(old):g}"

@@ -10,6 +10,7 @@ from .common import LEAGUE, LeagueError, short_hash
 HOME = LEAGUE / "entries"
 DEFAULT = "default"
 SETTINGS_MAX = 6
+PIN_FILES = ("go.mod", "Cargo.lock", "package.json", "requirements.txt")
 NAME = re.compile(r"[a-z][a-z0-9-]{0,23}")
 NAME_RULE = "needs 1 to 24 small letters, digits and hyphens, with a letter first"
 
@@ -125,6 +126,8 @@ def problems(entry):
         yield "`link` must be an address that begins with https://"
     if bool(entry.command) == bool(entry.protocol):
         yield "give either `command` or `protocol`"
+    if not entry.model_evidence and entry.pinned_in.rpartition("/")[2] not in PIN_FILES:
+        yield f"`pinned_in` must be one of {', '.join(PIN_FILES)}"
     if not entry.model_evidence and not is_pinned(entry):
         yield f"{entry.pinned_in} does not pin {entry.package} to exactly the version {entry.version}"
     if not entry.model_evidence and entry.only != list(scenarios.ALL):
@@ -150,7 +153,7 @@ def grid_problems(entry):
 
 
 def is_pinned(entry):
-    """Understands go.mod, Cargo.lock, package.json and requirements.txt."""
+    """Whether the file has the package and its version, in the syntax of one of PIN_FILES."""
     between = r'( v|"\nversion = "|": "|==)'
     pattern = rf"(?<![\w/-]){re.escape(entry.package)}{between}{re.escape(entry.version)}(?![\w.-])"
     return re.search(pattern, (entry.folder / entry.pinned_in).read_text())

@@ -1,8 +1,10 @@
 """Starts rumormill and other programs."""
 
+import contextlib
 import functools
 import os
 import shutil
+import signal
 import subprocess
 import threading
 
@@ -33,7 +35,7 @@ def output(subject, arguments, directory=ROOT, codes=(0,), text=""):
     with lock:
         if stopped.is_set():
             raise LeagueError("interrupted")
-        process = subprocess.Popen(arguments, cwd=directory, stdin=pipe, stdout=pipe, stderr=pipe, errors="replace")
+        process = subprocess.Popen(arguments, cwd=directory, stdin=pipe, stdout=pipe, stderr=pipe, errors="replace", process_group=0)
         running.add(process)
     printed, errors = process.communicate(text)
     with lock:
@@ -48,4 +50,5 @@ def stop_all():
     with lock:
         stopped.set()
         for process in running:
-            process.terminate()
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGTERM)

@@ -33,8 +33,8 @@ class Run:
         for field in dataclasses.fields(self):
             if not isinstance(getattr(self, field.name), field.type):
                 raise TypeError(f"`{field.name}` has the wrong type")
-        if not all(math.isfinite(value) and value >= 0 for value in self.metrics.values()):
-            raise ValueError("a metric is negative or not finite")
+        if not self.metrics or not all(math.isfinite(value) and value >= 0 for value in self.metrics.values()):
+            raise ValueError("a metric is missing, negative or not finite")
 
 
 def file(entry, scenario):
@@ -54,7 +54,7 @@ def read(cell):
     path = file(cell.entry, cell.scenario)
     try:
         runs = [Run(**json.loads(line)) for line in path.read_text().splitlines()] if path.exists() else []
-    except (ValueError, TypeError) as error:
+    except (ValueError, TypeError, OverflowError) as error:
         raise LeagueError(f"{path.relative_to(ROOT)} is damaged, so measure it again: {error}") from error
     return [run for run in runs if run.setting == cell.setting]
 

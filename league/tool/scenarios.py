@@ -2,7 +2,7 @@
 
 import tomllib
 
-from .common import LEAGUE
+from .common import LEAGUE, LeagueError
 
 SEEDS = 3
 LOAD_TEST = "sustained"
@@ -45,7 +45,10 @@ def file(name):
 
 
 def content(name):
-    return tomllib.loads(file(name).read_text())
+    try:
+        return tomllib.loads(file(name).read_text())
+    except ValueError as error:
+        raise LeagueError(f"{file(name)}: {error}") from error
 
 
 def losses(name):

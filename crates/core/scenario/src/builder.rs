@@ -147,11 +147,10 @@ impl ScenarioBuilder {
     }
 
     fn merge(&mut self, mut layer: Table) -> Result<(), ScenarioError> {
-        // `rumormill reproduce` reads these tables. They do not change the runs.
+        // `rumormill reproduce` reads this table. It does not change the runs.
         layer.remove("paper");
-        layer.remove("question");
-        // `reproduce` also reads the list `[[library]]`. A scenario can come from anybody, so it never names a command.
-        if layer.remove(LIBRARY).is_some_and(|library| !library.is_array()) {
+        // A scenario can come from anybody, so it never names a command.
+        if layer.contains_key(LIBRARY) {
             let problem = "is no key, because a scenario never starts a command".to_owned();
             let fix = "remove it, and use --library COMMAND if you trust the command";
             return Err(ScenarioError::conflict("library.command", problem, fix));

@@ -158,6 +158,7 @@ fn measure(
             monitor.say(cell);
         }
         let mut outcome = test.run(registry, monitor);
+        crate::sweep::COMMIT.clone_into(&mut outcome.result.environment.commit);
         for variant in &mut outcome.result.variants {
             let rate = variant.sustained_writes_per_second;
             let problem = |limit: &SustainedLimit| {

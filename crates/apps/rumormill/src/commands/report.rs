@@ -35,7 +35,8 @@ A picture has 16:9, the finding as its title, and the conditions. One list gives
 --metric, a map becomes two charts with lines, each at the middle value of the other list.
 
 With --x and --y, each variant has a mark for each of its settings (node.*), and a line through the best ones. A ring
-marks the default. Other lists, such as network.loss, give one chart for each value.
+marks the default. Other lists, such as network.loss, give one chart for each value. With one variant and one list,
+that list gives the marks.
 
 Without --picture, the command writes the page, summary.csv and the other files again, from result.json, histograms/
 and series.csv.
@@ -131,8 +132,10 @@ pub(crate) fn run(args: &ReportArgs) -> Result<u8, Error> {
             let axes = ["--x", "--y"].into_iter().zip(picture.axes.iter().flatten());
             let mut chosen = picture.metrics.iter().map(|metric| ("--metric", metric)).chain(axes);
             if let Some((option, missing)) = chosen.find(|(_, metric)| !index.has(metric)) {
-                let problem =
-                    format!("{option} {}: no run has it. summary.csv lists those that exist", missing.name);
+                let problem = format!(
+                    "{option} {}: no run has it in summary.csv. Choose a column of that file",
+                    missing.name
+                );
                 return Err(Error::BadInput(problem));
             }
             let merged = read_merged_histograms(&index, |name| results::read(path, name).ok().flatten());

@@ -15,13 +15,13 @@ const OWNERS: [&[&str]; VARIANTS_MAX] = [
     &["all-to-all"],
     &["central", "old"],
     &["consul"],
-    &["serf"],
+    &["corrosion"],
     &["nomad"],
     &["valkey"],
-    &["iroh", "iroh-gossip"],
     &["loki"],
+    &["iroh", "iroh-gossip"],
     &["swarm"],
-    &["corrosion"],
+    &["serf"],
 ];
 
 /// The number of the colour that a name owns.

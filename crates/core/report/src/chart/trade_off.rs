@@ -12,7 +12,7 @@ use crate::{
     header::capitalised,
     study::{
         Study, group_by,
-        trade_off::{Contender, Panel, Setting, panels, setting_parameters},
+        trade_off::{Contender, Panel, Setting, has_order, panels, setting_parameters},
     },
 };
 
@@ -49,7 +49,7 @@ pub(crate) fn trade_off_charts<'a>(study: &Study<'_>, metrics: &[Metric; 2]) -> 
     }
     let names: Vec<_> =
         group_by(&contenders, |contender| contender.name.clone()).into_iter().map(|(name, _)| name).collect();
-    let mut caption = caption(study, &contenders, &settings);
+    let mut caption = caption(study, metrics, &contenders, &settings);
     if names.len() > VARIANTS_MAX {
         caption += &format!(" The chart has the first {VARIANTS_MAX} of {} variants.", names.len());
     }
@@ -83,28 +83,30 @@ fn scale(settings: &[&Setting], axis: usize, metric: &Metric) -> Scale {
 }
 
 /// The meaning of each kind of mark that the charts have.
-fn caption(study: &Study<'_>, contenders: &[&Contender], settings: &[&Setting]) -> String {
+fn caption(
+    study: &Study<'_>,
+    metrics: &[Metric; 2],
+    contenders: &[&Contender],
+    settings: &[&Setting],
+) -> String {
     let has = |kind: fn(&Setting) -> bool| settings.iter().any(|setting| kind(setting));
     let nouns: Vec<_> = setting_parameters(study).iter().map(|parameter| parameter.noun()).collect();
-    let lines = format!(
-        "A line joins the best settings of a variant. Labels name the {}.",
-        nouns.join(", then the ")
-    );
+    let labels = format!("Labels name the {}.", nouns.join(", then the "));
     let omitted = format!(
         "{} of {} rows lack a valid value.",
         study.rows().count() - settings.len(),
         study.rows().count()
     );
     let sentences = [
-        (!nouns.is_empty(), lines.as_str()),
-        (has(|setting| !setting.is_best), "Other settings are pale."),
+        (has_order(study, metrics), "A line joins the best settings of a variant, and the others are pale."),
+        (!nouns.is_empty(), labels.as_str()),
         (has(|setting| setting.is_default), "A ring marks the default."),
         (contenders.iter().any(|contender| contender.is_model), "A dashed line marks a model."),
         (has(|setting| setting.breaks_limit), "An open mark breaks a limit."),
         (has(Setting::is_bound), "An arrow marks a lower bound."),
         (
             has(|setting| setting.estimates.iter().any(|estimate| estimate.margin().is_some())),
-            "Thin lines are 95 % confidence intervals.",
+            "Thin lines are 95 % confidence intervals, as far as the axes reach.",
         ),
         (settings.len() < study.rows().count(), omitted.as_str()),
     ];

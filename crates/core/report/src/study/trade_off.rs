@@ -37,10 +37,17 @@ pub(crate) struct Setting {
 /// The parameters that move a point in its chart. These are the settings of the nodes, or the only parameter of a single variant.
 pub(crate) fn setting_parameters<'a>(study: &'a Study<'_>) -> Vec<&'a Parameter> {
     let is_only = study.parameters.len() == 1 && !study.has_variants();
-    let is_setting = |parameter: &&Parameter| {
-        !names_contender(parameter) && (is_only || parameter.is_of_nodes() || parameter.is_of_epidemic())
-    };
-    study.parameters.iter().filter(is_setting).collect()
+    let moves = |parameter: &&Parameter| !names_contender(parameter) && (is_only || is_setting(parameter));
+    study.parameters.iter().filter(moves).collect()
+}
+
+/// Whether one point can beat another. That needs settings to choose from, and metrics with a better direction.
+pub(crate) fn has_order(study: &Study<'_>, metrics: &[Metric; 2]) -> bool {
+    study.parameters.iter().any(is_setting) && metrics.iter().all(|metric| metric.better != Better::Neither)
+}
+
+fn is_setting(parameter: &Parameter) -> bool {
+    parameter.is_of_nodes() || parameter.is_of_epidemic()
 }
 
 fn names_contender(parameter: &Parameter) -> bool {
@@ -62,19 +69,25 @@ pub(crate) fn panels(study: &Study<'_>, metrics: &[Metric; 2]) -> Vec<Panel> {
     let mut panels = Vec::new();
     for (conditions, rows) in group_by(measured, |(row, _)| conditions_of(row)) {
         let named = group_by(rows, |(row, _)| study.name(row, &unnamed)).into_iter();
-        let contenders = named.map(|(name, rows)| Contender::new(name, rows, metrics)).collect();
+        let contenders = named
+            .map(|(name, rows)| Contender::new(name, rows, metrics, has_order(study, metrics)))
+            .collect();
         panels.push(Panel { conditions, contenders });
     }
     panels
 }
 
 impl Contender {
-    fn new(name: String, rows: Vec<(&VariantRuns<'_>, Setting)>, metrics: &[Metric; 2]) -> Self {
+    fn new(
+        name: String,
+        rows: Vec<(&VariantRuns<'_>, Setting)>,
+        metrics: &[Metric; 2],
+        has_order: bool,
+    ) -> Self {
         let is_model = rows.iter().flat_map(|(row, _)| &row.runs).any(|(_, outline)| outline.is_model);
         let mut settings: Vec<_> = rows.into_iter().map(|(_, setting)| setting).collect();
         settings.sort_by(|left, right| left.mean(0).total_cmp(&right.mean(0)));
         let all_costs: Vec<_> = settings.iter().filter_map(|setting| setting.costs(metrics)).collect();
-        let has_order = metrics.iter().all(|metric| metric.better != Better::Neither);
         let is_beaten = |own: [f64; 2]| {
             has_order
                 && all_costs.iter().any(|other| *other != own && other[0] <= own[0] && other[1] <= own[1])

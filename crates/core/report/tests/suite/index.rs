@@ -349,3 +349,11 @@ fn settings_compete_only_within_their_protocol_and_network() {
     assert_eq!(said(&chart, "data-best"), ["true"; 3]);
     assert!(chart.contains("Packet loss 5 %") && chart.contains("dasharray"));
 }
+
+#[test]
+fn a_small_cluster_does_not_beat_a_large_one() {
+    let runs = vec![trade("cluster.nodes=10", 1.0, 1.0), trade("cluster.nodes=20", 2.0, 2.0)];
+    let chart = trade_off_chart(runs, [WIRE, T100]).expect("a chart");
+    assert_eq!(said(&chart, "data-best"), ["true"; 2]);
+    assert!(!chart.contains("best settings"));
+}
