@@ -14,6 +14,8 @@ PICTURES = {
     "pauses-several": ("pauses", "false-dead-several", "detection", "Only the false deaths that several nodes believed at one time"),
     **{name: (name, "bandwidth", "convergence", f"Convergence against bandwidth: {name}") for name in scenarios.WORKLOADS},
 }
+# A setting has an open mark unless these metrics are 0.
+LIMITS = {"missing": "each write reaches all nodes", "unnoticed": "all nodes notice each crash"}
 
 
 def draw(picture, entries):
@@ -30,8 +32,7 @@ def study(scenario, entries):
     """The content of index.json. Each entry is a variant."""
     runs = [(entry, run) for entry in entries for cell in entry.cells([scenario]) for run in results.read(cell)]
     facts = ["Virtual time", "100 nodes", f"links of {scenarios.content(scenario)['network']['latency'].replace('ms', ' ms')}"]
-    if scenario in scenarios.WORKLOADS:
-        facts.append("with the limit that each write reaches all nodes")
+    facts += [f"with the limit that {words}" for name, words in LIMITS.items() if name in scenarios.ALL[scenario]]
     return {
         "scenario": scenario,
         "repetitions": scenarios.SEEDS,
@@ -61,5 +62,5 @@ def variant(entry, run, scenario):
         "verdict": run.verdict,
         "metrics": {path: run.metrics[name] for name, path in paths.items()},
         "bounds": [path for name, path in paths.items() if name in run.bounds],
-        "limits": [{"limit": "missing <= 0", "kept": not run.metrics.get("missing")}],
+        "limits": [{"limit": f"{name} <= 0", "kept": not run.metrics.get(name)} for name in LIMITS],
     }

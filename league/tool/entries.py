@@ -154,6 +154,6 @@ def grid_problems(entry):
 
 def is_pinned(entry):
     """Whether the file has the package and its version, in the syntax of one of PIN_FILES."""
-    between = r'( v|"\nversion = "|": "|==)'
+    between = r'( v|"\nversion = "|"\s*:\s*"|==)'
     pattern = rf"(?<![\w/-]){re.escape(entry.package)}{between}{re.escape(entry.version)}(?![\w.-])"
     return re.search(pattern, (entry.folder / entry.pinned_in).read_text())

@@ -6,8 +6,8 @@ import math
 
 from .common import ROOT, LeagueError
 
-# Bandwidth, convergence and detection. Means are steadier than medians, which jump by a whole hop.
-PATHS = ["bandwidth.wire_bytes_per_node_per_second.mean", "convergence.t100_us.mean", "detection.all_dead_us.mean"]
+# Bandwidth, convergence and detection. The median of convergence jumps by a whole hop, so its mean counts.
+PATHS = ["bandwidth.wire_bytes_per_node_per_second.mean", "convergence.t100_us.mean", "detection.all_dead_us.p50"]
 
 
 def label(entry):

@@ -60,6 +60,10 @@ def blocks(*texts):
     return "\n\n".join(filter(None, texts))
 
 
+def settings(keys):
+    return ", ".join(f"`{pair}`" for pair in assignments(keys)) or "none"
+
+
 def league_page(entries):
     parts = {}
     for scenario in scenarios.ALL:
@@ -75,17 +79,15 @@ def league_page(entries):
             f"[{models.label(entry)}]({os.path.relpath(entry_file(entry), PAGE.parent)})",
             *map(plain, [entry.version, entry.transport, entry.tuned_by]),
             "hashes" if entry.repeats_exactly else "figures",
+            settings(entry.node),
         ]
         for entry in entries
     ]
-    parts["entries"] = tables.table(["entry", "version", "transport", "tuned by", "checked by"], rows, "---")
+    parts["entries"] = tables.table(["entry", "version", "transport", "tuned by", "checked by", "fixed keys"], rows, "---")
     return string.Template((LEAGUE / "page.template").read_text()).substitute(parts)
 
 
 def entry_page(entry):
-    def settings(keys):
-        return ", ".join(f"`{pair}`" for pair in assignments(keys)) or "none"
-
     parts = [
         f"# {models.label(entry)} {plain(entry.version)}",
         f"`league/run page` makes this page. [The league]({os.path.relpath(PAGE, entry_file(entry).parent)}) explains scenarios and metrics.",

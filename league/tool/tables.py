@@ -30,7 +30,7 @@ def table(head, rows, alignment="--:"):
 
 
 def figure(runs, name, unit):
-    """The mean of a metric with three digits. Times and bytes have their confidence interval."""
+    """The mean of a metric with three digits. Times and bytes have their confidence interval, and counts their range."""
     values = [run.metrics[name] for run in runs if name in run.metrics]
     if not values:
         return "–"
@@ -39,8 +39,10 @@ def figure(runs, name, unit):
     text = f"{mean / factor:,g} {symbol}".strip()
     if any(name in run.bounds for run in runs):
         return f"&gt; {text}"
-    if unit in ("", "%") or len(set(values)) == 1:
+    if unit == "%" or len(set(values)) == 1:
         return text
+    if not unit:
+        return f"{text} ({min(values)} to {max(values)})"
     percent = round(100 * STUDENT_T[len(values)] * statistics.stdev(values) / len(values) ** 0.5 / mean)
     return f"{text} ±{percent} %" if percent else text
 

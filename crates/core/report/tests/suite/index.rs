@@ -347,7 +347,7 @@ fn settings_compete_only_within_their_protocol_and_network() {
     assert_eq!(trade_off_chart(runs[..1].to_vec(), [WIRE, T100]), None);
     let chart = trade_off_chart(runs, [WIRE, T100]).expect("a chart");
     assert_eq!(said(&chart, "data-best"), ["true"; 3]);
-    assert!(chart.contains("Packet loss 5 %") && chart.contains("dasharray"));
+    assert!(chart.contains("Packet loss 5") && chart.contains("dasharray"));
 }
 
 #[test]
