@@ -58,7 +58,8 @@ impl CensoredHistogram {
     /// Whether the missing events decide this percentile, so that its true value could be longer.
     fn is_lower_bound(&self, all: &Histogram, share: f64) -> bool {
         let rank = share * all.count() as f64;
-        let share_of_observed = rank / self.observed.count() as f64;
+        // The middle of this rank. At its end, a rounding error could select the next event.
+        let share_of_observed = (rank.ceil() - 0.5) / self.observed.count() as f64;
         rank > self.observed.count() as f64
             || self.observed.quantile(share_of_observed) as f64
                 > all.quantile(share) as f64 * (1.0 + PRECISION)
@@ -125,6 +126,17 @@ mod tests {
         awaited.record_censored(Duration::from_millis(5));
         let all = awaited.summary().including_missing();
         assert!(!all.is_bound(all.p50) && !all.is_bound(all.p99) && all.is_bound(all.max), "{all:?}");
+    }
+
+    #[test]
+    fn the_median_is_known_if_only_the_slowest_event_is_missing() {
+        for observed in 1..100 {
+            let mut awaited = CensoredHistogram::default();
+            (1..=observed).for_each(|after| awaited.record_observed(s(after)));
+            awaited.record_censored(s(200));
+            let all = awaited.summary().including_missing();
+            assert!(!all.is_bound(all.p50), "{observed} events: {all:?}");
+        }
     }
 
     #[test]
