@@ -61,13 +61,9 @@ func (m *member) Booted(nodes int)          { m.settle(m.list, nodes, m.pushPull
 func (m *member) NodeMeta(int) []byte             { return make([]byte, m.Generation) }
 func (m *member) NotifyJoin(n *memberlist.Node)   { m.Alive(NodeAt(n.Address()), len(n.Meta)) }
 func (m *member) NotifyUpdate(n *memberlist.Node) { m.Alive(NodeAt(n.Address()), len(n.Meta)) }
-func (m *member) NotifyLeave(n *memberlist.Node) {
-	if n.State == memberlist.StateLeft {
-		m.Left(NodeAt(n.Address()))
-	} else {
-		m.Dead(NodeAt(n.Address()))
-	}
-}
+
+// memberlist never sets n.State, so an application cannot tell a goodbye from a death.
+func (m *member) NotifyLeave(n *memberlist.Node) { m.Dead(NodeAt(n.Address())) }
 
 // The delegate. A write is a user message that begins with its writer and its count.
 
