@@ -61,6 +61,7 @@ struct Stage {
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Second {
+    writes: u32,
     latency_max: Duration,
     last_arrival: Time,
     has_missing: bool,
@@ -103,17 +104,26 @@ impl StagesCollector {
         }
         let second =
             self.seconds.entry((position, (reach.intended_at - stage.time.start).as_secs())).or_default();
+        second.writes += 1;
         second.latency_max = second.latency_max.max(latency);
         second.last_arrival = second.last_arrival.max(reach.intended_at + latency);
         second.has_missing |= arrival.is_none();
     }
 
-    /// The time after a stage until its writes have arrived, and all later ones that its backlog has delayed.
-    fn recovery(&self, position: usize) -> Option<Duration> {
-        let mut latencies: Vec<_> = self.seconds.values().map(|second| second.latency_max).collect();
+    /// The time of the slowest write in a quiet second with about this rate, or a higher one.
+    ///
+    /// Lower rates do not count, because their writes are faster even without a backlog.
+    fn quiet_latency(&self, writes_per_second: f64) -> Option<Duration> {
+        let busy = self.seconds.values().filter(|second| f64::from(second.writes) >= writes_per_second / 2.0);
+        let mut latencies: Vec<_> = busy.map(|second| second.latency_max).collect();
         latencies.sort_unstable();
         // The 10th percentile stands for a quiet second.
-        let quiet_latency = *latencies.get(latencies.len() / 10)?;
+        latencies.get(latencies.len() / 10).copied()
+    }
+
+    /// The time after a stage until its writes have arrived, and all later ones that its backlog has delayed.
+    fn recovery(&self, position: usize, next_writes_per_second: f64) -> Option<Duration> {
+        let quiet_latency = self.quiet_latency(next_writes_per_second).or_else(|| self.quiet_latency(0.0))?;
         let slow_latency = SLOW_FACTOR * quiet_latency;
         let end = self.stages[position].time.end;
         let mut recovered = end;
@@ -177,6 +187,8 @@ impl Collector for StagesCollector {
             let lasts = stage.time.end.min(end.at) - stage.time.start;
             let is_spike = rate(position + 1).is_some_and(|next| Some(next) < rate(position))
                 && position.checked_sub(1).and_then(rate) <= rate(position);
+            let recovery =
+                rate(position + 1).filter(|_| is_spike).and_then(|next| all.recovery(position, next));
             details.histograms.stages.push(stage.convergence.clone().into_observed());
             results.push(StageResult {
                 from_us: micros(stage.time.start - first.time.start),
@@ -186,7 +198,7 @@ impl Collector for StagesCollector {
                 convergence_us: stage.convergence.summary(),
                 wire_bytes_per_node_per_second: all.sent_per_node(&stage.time) / lasts.as_secs_f64(),
                 is_spike,
-                recovery_us: if is_spike { all.recovery(position).map(micros) } else { None },
+                recovery_us: recovery.map(micros),
             });
         }
         results

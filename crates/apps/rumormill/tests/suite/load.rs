@@ -280,6 +280,18 @@ fn each_stage_has_its_rates_and_a_spike_its_recovery() {
     assert_eq!(variant["throughput"]["backlog_grows"], false);
 }
 
+/// The links have no limit, so no write waits behind others. Writes are only faster in the first stage, without batches.
+#[test]
+fn a_spike_without_a_backlog_ends_with_its_own_writes() {
+    let stages = [(5, 2), (2, 400), (10, 200)]
+        .map(|(seconds, rate)| format!("{{duration='{seconds}s',writes_per_second={rate}}}"))
+        .join(",");
+    let command = format!("run --json --on sim -n 20 --rate 2 --set stage=[{stages}]");
+    let result = json(&output(home().path(), &command));
+    let spike = &result["variants"][0]["stages"][1];
+    assert!(number(&spike["recovery_us"]) <= number(&spike["convergence_us"]["max"]), "{spike:#}");
+}
+
 #[test]
 fn a_limit_of_the_answer_sets_the_exit_code_and_diff_finds_a_lower_rate() {
     let home = home();
