@@ -70,5 +70,5 @@ def number(cell):
 
 def stated_deaths(words):
     """The number of live nodes that the sentences call dead. `None` if no sentence counts them."""
-    counts = re.findall(r"([\d,]+) (?:healthy|live) nodes? [^.]*?declared dead|So (?:was|were) ([\d,]+)|([\d,]+) more nodes?", words)
+    counts = re.findall(r"([\d,]+) (?:healthy|live) nodes? [^.]*?declared dead|([\d,]+) (?:other )?nodes? [^.]*?also declared dead|([\d,]+) more nodes?", words)
     return sum(number("".join(count)) for count in counts) if counts else None

@@ -256,7 +256,8 @@ fn the_sentence_the_table_the_limit_and_explain_have_the_same_false_deaths() {
         run_and_explain(home.path(), late, "--set seed=3 --require false-dead<=0");
     assert!(text.starts_with("2 healthy nodes outside the cut were declared dead, "), "{text}");
     assert!(
-        text.contains(" So were 2 nodes of the cut.") && text.contains("False deaths of live nodes 4 "),
+        text.contains(" 2 nodes of the cut were also declared dead.")
+            && text.contains("False deaths of live nodes 4 "),
         "{text}"
     );
     assert!(broken.contains("false-dead<=0 is not kept: False deaths of live nodes is 4."), "{broken}");

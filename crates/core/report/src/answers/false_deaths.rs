@@ -92,8 +92,8 @@ fn describe_deaths(variant: &VariantResult) -> String {
     let other = if hit.is_empty() { " other" } else { "" };
     let others = match nodes - lasting - healthy {
         others if others == 0 || healthy == 0 => String::new(),
-        1 => format!(". So was 1{other} node{hit}"),
-        others => format!(". So were {}{other} nodes{hit}", units::count(others)),
+        1 => format!(". 1{other} node{hit} was also declared dead"),
+        others => format!(". {}{other} nodes{hit} were also declared dead", units::count(others)),
     };
     let at_end = match lasting {
         0 => String::new(),

@@ -101,8 +101,8 @@ fn a_page_begins_with_the_answers_to_the_questions_of_the_scenario() {
         "sent per node without faults, and 5.59 kB/s with them",
         "12.50 per month for the whole cluster",
         "300 nodes were cut off",
-        "healthy nodes outside the cut were declared dead, 56.0 to 60.0 s after it ended, each for 900 ms to 2.20 s. So was 1 \
-         node of the cut",
+        "healthy nodes outside the cut were declared dead, 56.0 to 60.0 s after it ended, each for 900 ms to 2.20 s. 1 \
+         node of the cut was also declared dead",
         "Suspicions that did no harm lasted until 89.0 s",
     ] {
         assert!(page.contains(words), "no {words} in {page}");
