@@ -10,8 +10,8 @@ from .entries import DEFAULT
 # By the name of the picture: the scenario, the metrics of both axes, and the title.
 PICTURES = {
     "crash": ("crash", "bandwidth", "detection", "Detection of a crash against idle bandwidth"),
-    "pauses": ("pauses", "false-dead", "detection", "Detection of a crash against false deaths, with 15 pauses of 2 to 30 s"),
-    "pauses-several": ("pauses", "false-dead-several", "detection", "Only the false deaths that several nodes believed at one time"),
+    "pauses-several": ("pauses", "false-dead-several", "detection", "Detection against false deaths that several nodes believed at one time"),
+    "pauses": ("pauses", "false-dead", "detection", "All false deaths, also the brief opinions of a node that wakes from a pause"),
     **{name: (name, "bandwidth", "convergence", f"Convergence against bandwidth: {name}") for name in scenarios.WORKLOADS},
 }
 # A setting has an open mark unless these metrics are 0.
