@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares the simulated memberlist with the real one.
 
-  scripts/compare-memberlist.py agents      100 Serf agents (needs the package serf, root, a quiet machine and 20 minutes)
+  scripts/compare-memberlist.py agents      100 Serf agents (needs the package serf, root, a quiet machine and 35 minutes)
   scripts/compare-memberlist.py lifeguard   the Go library in virtual time (needs Go 1.25 and memberlist's source)
   scripts/compare-memberlist.py storm       a gossip storm in 1,000 nodes, with and without Lifeguard's suspicion
 
@@ -56,6 +56,7 @@ def agents(seeds):
             yield {
                 "side": side,
                 "seed": seed,
+                "verdict": " ".join(sorted({run["verdict"]["status"] for run in (idle, events)})),
                 "idle_bytes_per_second": round(idle["bandwidth"]["wire_bytes_per_node_per_second"]["mean"], 1),
                 "crashes": detection["failures"],
                 "first_dead_ms": detection["first_dead_us"]["mean"] // 1000,
@@ -136,7 +137,7 @@ def write(path, rows):
 
 def table(rows):
     """The mean of each metric with its 95 % interval, for each kind of run."""
-    names = [name for name in ("side", "config", "duration_ms") if name in rows[0]]
+    names = [name for name in ("side", "verdict", "config", "duration_ms") if name in rows[0]]
     metrics = [name for name in rows[0] if name not in (*names, "seed", "blocked", "interval_ms")]
     print(*names, "runs", *metrics, sep=" | ")
     for kind in sorted({tuple(str(row[name]) for name in names) for row in rows}):

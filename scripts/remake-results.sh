@@ -21,13 +21,13 @@ sizes-and-rates 3 the first chart of the README
 state 8 full state, deltas and digests by size, compression and kind of digest
 detection 1 detection and false alarms against loss, 1,000 nodes
 epidemics 1 rounds of push and push-pull with three kinds of calls
-backends 4 the same scenario in virtual time and on real nodes
+backends 3 the same scenario in virtual time and on real nodes
 real-10000 10 10,000 real nodes: idle, with writes and with crashes (needs 10,100 open files)
 gossipsub 17 simulated and real gossipsub nodes (needs the program of --program libp2p-gossipsub)
 chitchat 8 simulated and real chitchat nodes (needs the program of --program chitchat)
 cassandra 1 simulated Cassandra nodes
 cassandra-real 9 real Cassandra nodes (needs scripts/install-cassandra.sh, and 7 GB of memory)
-real-load 12 load tests of real nodes (needs the programs of serf, chitchat and libp2p-gossipsub)
+real-load 8 load tests of real nodes (needs the programs of serf, chitchat and libp2p-gossipsub)
 library 3 simulated and real memberlist (needs ./ml, which examples/library/go/README.md builds)
 "
 

@@ -67,8 +67,12 @@ async fn main() -> anyhow::Result<()> {
             changed = members.changed() => {
                 changed?;
                 let now: BTreeSet<String> = members.borrow_and_update().keys().map(|id| id.node_id.to_string()).collect();
-for member in now.difference(&live) { println!("alive {member}"); }
-for member in live.difference(&now) { println!("dead {member}"); }
+                for member in now.difference(&live) {
+                    println!("alive {member}");
+                }
+                for member in live.difference(&now) {
+                    println!("dead {member}");
+                }
                 live = now;
             }
             accepted = commands.accept() => {
