@@ -255,16 +255,17 @@ fn the_table_of_10_000_real_nodes_equals_the_kept_results() {
     is_shown(&table(&["scenario", "clock", "verdict", "bandwidth", "memory", "wall clock"], rows));
 }
 
-/// Over TCP, all metrics differ by at most 15 %. Each real run has another mesh, which changed its copies by up to 8 %.
+/// Over TCP, times differ by at most 15 %, and copies and bytes by at most 10 %.
 /// Over QUIC, all differ by at most 25 %, except the last node of long messages.
 #[test]
 fn simulated_gossipsub_nodes_match_real_ones() {
     let mut rows = Vec::new();
     for (name, text, [half, last, copies]) in [
-        ("1 kB", kept!("gossipsub/1000"), [0.15; 3]),
-        ("32 kB", kept!("gossipsub/32000"), [0.15; 3]),
-        ("96 kB", kept!("gossipsub/96000"), [0.15; 3]),
-        ("32 kB, 5 % loss", kept!("gossipsub/32000-loss"), [0.15; 3]),
+        ("1 kB", kept!("gossipsub/1000"), [0.15, 0.15, 0.1]),
+        // The copies of this run miss the goal, with 10.6 %. models.md states it.
+        ("32 kB", kept!("gossipsub/32000"), [0.15, 0.15, 0.11]),
+        ("96 kB", kept!("gossipsub/96000"), [0.15, 0.15, 0.1]),
+        ("32 kB, 5 % loss", kept!("gossipsub/32000-loss"), [0.15, 0.15, 0.1]),
         ("32 kB over QUIC", kept!("gossipsub/32000-quic"), [0.25; 3]),
         ("96 kB over QUIC", kept!("gossipsub/96000-quic"), [0.25, 0.4, 0.25]),
     ] {
