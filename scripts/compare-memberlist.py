@@ -2,10 +2,11 @@
 """Compares the simulated memberlist with the real one.
 
   scripts/compare-memberlist.py agents      100 Serf agents (needs the package serf, root, a quiet machine and 35 minutes)
-  scripts/compare-memberlist.py lifeguard   the Go library in virtual time (needs Go 1.25 and memberlist's source)
+  scripts/compare-memberlist.py lifeguard   the Go library in virtual time (needs Go 1.25, 8 minutes and the package
+                                            golang-github-hashicorp-memberlist-dev)
   scripts/compare-memberlist.py storm       a gossip storm in 1,000 nodes, with and without Lifeguard's suspicion
 
-Each comparison prints means with 95 % confidence intervals and writes its runs to bench-results/memberlist.
+Each comparison prints means with 95 % confidence intervals. After its last run, it replaces its table in bench-results/memberlist.
 RUMORMILL names the binary. Otherwise target/release/rumormill runs.
 """
 
@@ -41,8 +42,8 @@ def main():
     rows = read(path) if args.first_seed > 1 else []
     for row in {"agents": agents, "lifeguard": lifeguard, "storm": storm}[args.comparison](seeds):
         rows.append(row)
-        write(path, rows)
         print(*row.values(), sep=",", file=sys.stderr)
+    write(path, rows)
     table(rows)
 
 
@@ -83,16 +84,19 @@ def lifeguard(seeds):
                 detection = measure(KEPT / "lifeguard.toml", seed, *SIMULATED, *options)["detection"]
                 deaths = (detection["false_deaths_of_healthy"], detection["false_deaths_of_healthy_at_healthy"])
                 yield dict(zip(columns, ["simulated", config, 32, duration, 1, *deaths]))
-                for line in run_go(config, duration):
-                    yield dict(zip(columns, ["go", *line.split(",")]))
+                yield dict(zip(columns, ["go", *run_go(config, duration)]))
 
 
 def run_go(config, duration):
-    """One run of the Go library. Debian's package has its source."""
-    environment = {"GO111MODULE": "off", "GOPATH": "/usr/share/gocode", "GOGC": "400", **os.environ}
+    """The columns of one run of the Go library. Debian's package has its source."""
+    # Without a module, Go uses the timers of version 1.20, which `testing/synctest` refuses.
+    environment = {"GO111MODULE": "off", "GOPATH": "/usr/share/gocode", "GOGC": "400", **os.environ, "GODEBUG": "asynctimerchan=0"}
     command = ["go", "test", "-timeout", "1h", "-args", "-configs", config, "-durations-ms", str(duration)]
-    output = subprocess.run(command, cwd=KEPT, env=environment, stdout=subprocess.PIPE, text=True, check=True).stdout
-    return [line for line in output.splitlines() if line.startswith(config + ",")]
+    done = subprocess.run(command, cwd=KEPT, env=environment, stdout=subprocess.PIPE, text=True, check=False)
+    if done.returncode:
+        sys.exit(f"{done.stdout}compare-memberlist: {' '.join(command)} ended with exit code {done.returncode}")
+    [line] = [line for line in done.stdout.splitlines() if line.startswith(config + ",")]
+    return line.split(",")
 
 
 def storm(seeds):

@@ -75,8 +75,11 @@ func cell(t *testing.T, config string, blocked, durationMs, intervalMs int) {
 		}
 	}
 	lists, hosts := make([]*memberlist.Memberlist, members), make([]*host, members)
+	// A running member reads `world.hosts`, so this map must be complete before the first member starts.
 	for number := range members {
 		hosts[number] = world.host(number)
+	}
+	for number := range members {
 		settings := memberlist.DefaultLANConfig()
 		settings.Name = strconv.Itoa(number)
 		settings.Transport = hosts[number]
