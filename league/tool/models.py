@@ -3,6 +3,7 @@
 import functools
 import json
 import math
+import statistics
 
 from .common import ROOT, LeagueError
 
@@ -19,10 +20,18 @@ def label(entry):
 
 
 def largest_error(directory):
-    """The largest relative difference between the simulated and the real nodes of a result."""
+    """The largest relative difference between the simulated and the real nodes, in the means of the results in a directory."""
     try:
-        variants = {variant["backend"]: variant for variant in json.loads((ROOT / directory / "result.json").read_text())["variants"]}
-        pairs = [[functools.reduce(dict.get, path.split("."), variants[side]) for side in ("sim", "programs")] for path in PATHS]
+        runs = [variants_by_backend(file) for file in (ROOT / directory).rglob("result.json")]
+        pairs = [[statistics.mean(metric(run[side], path) for run in runs) for side in ("sim", "programs")] for path in PATHS]
         return max(abs(model / real - 1) for model, real in pairs if real)
     except (KeyError, TypeError, ValueError) as error:
-        raise LeagueError(f"model_evidence: {directory} is no result of `compare --protocols NAME --programs NAME`") from error
+        raise LeagueError(f"model_evidence: {directory} has no result of `compare --protocols NAME --programs NAME`") from error
+
+
+def variants_by_backend(file):
+    return {variant["backend"]: variant for variant in json.loads(file.read_text())["variants"]}
+
+
+def metric(variant, path):
+    return functools.reduce(dict.get, path.split("."), variant)
