@@ -8,7 +8,7 @@
 # configuration is .ci/checks/sans-io.clippy.toml. This script checks that each of these crates uses that file.
 set -euo pipefail
 
-PURE=(core/protocol core/scenario core/net core/metrics core/report protocols/node protocols/models backends/epidemic apps/config)
+PURE=(core/protocol core/scenario core/net core/metrics core/report protocols/node protocols/models backends/epidemic)
 BANNED=(tokio mio socket2 quinn quinn-udp async-std async-io smol hyper)
 
 main() {

@@ -91,9 +91,7 @@ HARD_NETWORK = {
     "congestion_control": (0.3, ["cubic", "bbr"]),
     "real_loss_max": (0.1, [0.0, 0.01]),
 }
-# Only gossipsub has topics.
-TOPICS = {"topics": (0.5, [2, 8]), "subscribers": (0.5, [0.3])}
-PROTOCOLS = ["rumormill", "rumormill", "gossipsub", "gossipsub", "memberlist", "foca", "chitchat"]
+PROTOCOLS = ["rumormill", "rumormill", "all-to-all", "cassandra", "memberlist", "foca", "central"]
 # The values of each key of a fault, and how often a fault has it. The program says which kinds of faults have the key.
 FAULT_KEYS = {
     "for": (1.0, ["1s", "3s", "8s", "15s", "25s"]),
@@ -130,7 +128,7 @@ def fault_kinds():
         # The keys matrix and trace have tables as values.
         "network": {*NETWORK, *HARD_NETWORK, "matrix"},
         # With counted = "healthy", the number of writes depends on the faults. A name only sets other keys.
-        "workload": {*WORKLOAD, *TOPICS, "counted", "trace", "name"},
+        "workload": {*WORKLOAD, "counted", "trace", "name"},
         "fault": {*fault_keys, "at", "kind", "nodes", "during", "timing"},
     }
     for path in keys:
@@ -173,7 +171,6 @@ def hard_scenario(seed, chance):
     """A scenario in which the cluster may not recover."""
     protocol = chance.choice(PROTOCOLS)
     faults = [fault(chance, list(fault_kinds()), FAULT_KEYS | HARD_FAULT_KEYS) for _ in range(chance.choice([0, 1, 1, 2]))]
-    topics = drawn(chance, TOPICS) if protocol == "gossipsub" else {}
     return {
         "name": "random",
         "seed": seed,
@@ -183,7 +180,7 @@ def hard_scenario(seed, chance):
         # With initial values as large as the writes, a boot over a slow link would not end.
         "cluster": {"nodes": chance.choice([8, 13, 20]), "boot": chance.choice(["warm", "warm", "join"]), "value_bytes": 128},
         "network": drawn(chance, NETWORK | HARD_NETWORK),
-        "workload": topics | {
+        "workload": {
             "writes_per_second": chance.choice([1.0, 10.0]),
             "write_bytes": chance.choice([100, 300] if protocol in ("memberlist", "foca") else [128, 4_000, 20_000]),
         },

@@ -11,7 +11,12 @@ use rumormill_benches::{registry, scenario};
 use rumormill_harness::{Experiment, Registry, Silent};
 use rustix::time::{ClockId, clock_gettime};
 
-const PROTOCOLS: [&str; 3] = ["serf", "foca", "rumormill"];
+/// Each benchmark group, with the settings that select its protocol.
+const PROTOCOLS: [(&str, &[&str]); 3] = [
+    ("serf", &["protocol=memberlist", "node.preset=serf"]),
+    ("foca", &["protocol=foca"]),
+    ("rumormill", &[]),
+];
 const PRESETS: [&str; 2] = ["idle", "crash"];
 
 /// Measures the CPU time of the thread, so that other programs matter less. The simulation uses one thread.
@@ -49,11 +54,11 @@ impl Measurement for CpuTime {
 
 fn simulator(criterion: &mut Criterion<CpuTime>) {
     let registry = registry();
-    for protocol in PROTOCOLS {
-        let mut group = criterion.benchmark_group(protocol);
+    for (name, settings) in PROTOCOLS {
+        let mut group = criterion.benchmark_group(name);
         group.sampling_mode(SamplingMode::Flat).sample_size(10);
         for preset in PRESETS {
-            let experiment = experiment(&registry, protocol, preset);
+            let experiment = experiment(&registry, settings, preset);
             let (_, records) =
                 experiment.measure_variants(&registry, &mut Silent).expect("the scenario is valid");
             let seconds = records[0].spans.last().map_or(0.0, |last| last.run_seconds);
@@ -67,8 +72,8 @@ fn simulator(criterion: &mut Criterion<CpuTime>) {
 }
 
 /// A cluster of 500 nodes. With the preset `crash`, 5 of them crash.
-fn experiment(registry: &Registry, protocol: &str, preset: &str) -> Experiment {
-    let scenario = scenario(preset, &[&format!("protocol={protocol}"), "cluster.nodes=500"]);
+fn experiment(registry: &Registry, settings: &[&str], preset: &str) -> Experiment {
+    let scenario = scenario(preset, &[settings, &["cluster.nodes=500"]].concat());
     let experiment = rumormill_sim::simulated(scenario, registry).expect("the protocol can run it");
     experiment.on_one_thread().expect("simulated nodes need no other thread")
 }

@@ -141,9 +141,7 @@ const fn describe_kind(kind: AnomalyKind) -> &'static str {
         AnomalyKind::MissingWrite => "a write never reaches some node",
         AnomalyKind::LostWrite => "a write disappears",
         AnomalyKind::CrashUnnoticed => "a node overlooks a crash",
-        AnomalyKind::ShardUnserved | AnomalyKind::RestartMissing | AnomalyKind::SlowestWrite => {
-            "it takes at least half as long"
-        }
+        AnomalyKind::RestartMissing | AnomalyKind::SlowestWrite => "it takes at least half as long",
     }
 }
 
@@ -157,9 +155,6 @@ fn describe_opposite(anomaly: &Anomaly, scope: DeathScope) -> String {
         AnomalyKind::JoinUnknown => format!("all nodes know n{node}"),
         AnomalyKind::RestartMissing => format!("all nodes know n{node} in less than half of the time"),
         AnomalyKind::Split => format!("no node considers n{node} dead at the end"),
-        AnomalyKind::ShardUnserved => {
-            format!("the shard of n{node} lacks a primary for less than half as long")
-        }
         AnomalyKind::CrashUnnoticed => format!("all nodes notice the crash of n{node}"),
         AnomalyKind::MissingWrite if *nodes == 1 => format!("n{first} gets write {write}"),
         AnomalyKind::MissingWrite => format!("all nodes get write {write}"),

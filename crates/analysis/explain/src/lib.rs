@@ -10,7 +10,6 @@ mod faults;
 mod members;
 mod proof;
 mod scope;
-mod shards;
 mod story;
 mod trace;
 mod trials;
@@ -109,7 +108,6 @@ pub fn explain(
                 AnomalyKind::RestartUnknown | AnomalyKind::JoinUnknown | AnomalyKind::RestartMissing => {
                     members::restart(&mut steps, &recording, anomaly);
                 }
-                AnomalyKind::ShardUnserved => shards::outage(&mut steps, &recording, anomaly),
                 AnomalyKind::Split
                 | AnomalyKind::FalseDeath
                 | AnomalyKind::DeathByFault
@@ -124,9 +122,6 @@ pub fn explain(
                 }
             }
             causes::add(&mut steps, &recording, &causes, anomaly);
-            if anomaly.kind == AnomalyKind::ShardUnserved {
-                notes.extend(shards::refusal(&metrics));
-            }
             notes.extend(causes::notes(&causes, anomaly.kind));
         }
     }

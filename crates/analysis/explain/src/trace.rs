@@ -118,7 +118,6 @@ impl Trace {
             | Event::Dropped(dot)
             | Event::Lost(dot)
             | Event::Wrote { dot, .. } => writes(dot),
-            Event::Refuses(_) => true,
             other => event_subject(other).is_some_and(|member| {
                 self.is_small || self.subjects.contains(&member) || self.subjects.contains(&event.node)
             }),
@@ -362,8 +361,8 @@ impl RecordedRun {
 /// When the message left that caused an event.
 pub(crate) fn departure_time(event: &TimedEvent) -> Time {
     let Some(delivery) = &event.delivery else { return event.at };
-    let TransitTimes { distance_us, links_us, windows_us, losses_us } = delivery.times;
-    let took_us: u64 = [distance_us, links_us, windows_us, losses_us].map(u64::from).iter().sum();
+    let TransitTimes { distance_us, links_us, losses_us } = delivery.times;
+    let took_us: u64 = [distance_us, links_us, losses_us].map(u64::from).iter().sum();
     Time(event.at.0.saturating_sub(1_000 * took_us))
 }
 

@@ -124,9 +124,6 @@ impl<'a> Trouble<'a> {
                 recording.is_up(node, recording.end)
                     && recording.nodes_considering_dead(node, recording.end).is_empty()
             }
-            AnomalyKind::ShardUnserved => {
-                2 * outage_us(metrics, node) < self.anomaly.lasts_us.unwrap_or_default()
-            }
             AnomalyKind::MissingWrite => {
                 let arrivals = self.write(recording).map_or(Vec::new(), |write| write.arrivals);
                 let has_arrived = arrivals.iter().any(|event| event.node == first);
@@ -153,10 +150,7 @@ impl<'a> Trouble<'a> {
             let is_as_long = !is_less_than_half(Some(slowest), self.reached.took);
             return Likeness { has_kind: is_as_long, is_similar: is_as_long };
         }
-        if matches!(
-            kind,
-            AnomalyKind::SlowestWrite | AnomalyKind::RestartMissing | AnomalyKind::ShardUnserved
-        ) {
+        if matches!(kind, AnomalyKind::SlowestWrite | AnomalyKind::RestartMissing) {
             let is_as_long = !self.is_prevented(recording, metrics);
             return Likeness { has_kind: is_as_long, is_similar: is_as_long };
         }
@@ -215,16 +209,6 @@ fn is_same_kind(kind: AnomalyKind, other: AnomalyKind) -> bool {
         }
         _ => other == kind,
     }
-}
-
-/// The longest outage of a shard after it lost this primary, in microseconds. If the list of anomalies is full, the
-/// value can be an upper bound.
-fn outage_us(metrics: &VariantResult, primary: NodeId) -> u64 {
-    let mut outages = metrics.anomalies.iter().filter(|anomaly| anomaly.kind == AnomalyKind::ShardUnserved);
-    let is_list_full = metrics.anomalies.len() >= Anomaly::LISTED;
-    let shortest = if is_list_full { outages.clone().next_back() } else { None };
-    let outage = outages.find(|anomaly| anomaly.node == primary.0).or(shortest);
-    outage.and_then(|anomaly| anomaly.lasts_us).unwrap_or_default()
 }
 
 /// Whether a time is less than half of the usual one.

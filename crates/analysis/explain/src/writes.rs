@@ -215,8 +215,8 @@ fn narrate_arrival(steps: &mut Steps, arrival: &TimedEvent, number: u64) {
         return;
     };
     let from = delivery.from;
-    let TransitTimes { links_us, windows_us, losses_us, .. } = delivery.times;
-    let waits = [(losses_us, "lost packets"), (links_us, "a full link"), (windows_us, "a full TCP window")];
+    let TransitTimes { links_us, losses_us, .. } = delivery.times;
+    let waits = [(losses_us, "lost packets"), (links_us, "a full link")];
     let longest = waits.into_iter().max().filter(|(us, _)| *us >= WAIT_US_MIN);
     let wait = longest.map_or(String::new(), |(us, what)| {
         format!(". It has waited {} for {what}", units::duration_us(us.into()))

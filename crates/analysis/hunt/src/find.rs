@@ -123,9 +123,6 @@ impl Counterexample {
         if matches!(invariant, Invariant::NoFalseDeaths) {
             let times_us = self.broken_runs(laboratory).map(|(_, run)| run.false_death_us).collect();
             consequence += &describe_durations(times_us);
-            if let Some(hidden) = laboratory.traits.hides {
-                consequence += &format!(", and users do not find its {hidden}");
-            }
         }
         Ok(words::sentence(&attempt, invariant, &consequence, &laboratory.special))
     }

@@ -22,8 +22,6 @@ pub enum Invariant {
     Crashes,
     /// All live nodes consider each other alive again, at most 5 minutes after the last event.
     Agreement,
-    /// Each shard with a live node gets a primary again.
-    Shards,
     /// Writes reach all live nodes, at least those after the fault.
     Writes,
     /// Nodes that no fault hits never lose a write of each other.
@@ -38,9 +36,8 @@ pub enum Invariant {
 
 impl Invariant {
     /// The invariants that users expect from each protocol, and their names. The most important ones come first.
-    pub const USUAL: [(&str, Self); 8] = [
+    pub const USUAL: [(&str, Self); 7] = [
         ("messages", Self::Messages),
-        ("shards", Self::Shards),
         ("crashes", Self::Crashes),
         ("agreement", Self::Agreement),
         ("writes", Self::Writes),
@@ -69,7 +66,6 @@ impl Invariant {
             Self::Messages | Self::Crashes | Self::Agreement | Self::NoFalseDeaths => {
                 !run.lacks(Unreported::Deaths)
             }
-            Self::Shards => run.shards.is_some(),
             Self::Writes => !run.lacks(Unreported::Writes),
             Self::Values => run.convergence.disappeared.is_some(),
             Self::Content => run.content.diverged.is_some(),
@@ -99,9 +95,6 @@ impl Invariant {
                 }
                 Self::Content => run.content.is_damaged(),
                 Self::Crashes => run.detection.undetected > 0,
-                Self::Shards => {
-                    run.shards.as_ref().is_some_and(|shards| shards.unserved_at_end > shards.without_nodes)
-                }
                 Self::Agreement => {
                     members.wrongly_gone_pairs + members.unknown_pairs + members.old_life_pairs > 0
                 }
@@ -119,7 +112,6 @@ impl Invariant {
             Self::Messages => &[AnomalyKind::Silence],
             Self::Crashes => &[AnomalyKind::CrashUnnoticed],
             Self::Agreement => &[AnomalyKind::RestartUnknown, AnomalyKind::JoinUnknown, AnomalyKind::Split],
-            Self::Shards => &[AnomalyKind::ShardUnserved],
             Self::Writes => &[AnomalyKind::MissingWrite],
             Self::Values => &[AnomalyKind::LostWrite],
             // A result lists healthy nodes first.
@@ -163,7 +155,6 @@ impl Invariant {
             Self::Crashes => "other nodes overlook a later crash".to_owned(),
             Self::Agreement if attempt.age.is_some() => "live nodes lose each other for minutes".to_owned(),
             Self::Agreement => "live nodes lose each other for good".to_owned(),
-            Self::Shards => "a shard never gets a new primary".to_owned(),
             Self::Limit(limit) => format!("runs break the limit {limit}"),
         }
     }
@@ -181,7 +172,6 @@ impl fmt::Display for Invariant {
             Self::Content => out.write_str("all nodes ended with the same data"),
             Self::Crashes => out.write_str("all nodes noticed later crashes"),
             Self::Agreement => out.write_str("the cluster healed"),
-            Self::Shards => out.write_str("each shard got a new primary"),
             Self::Limit(limit) => write!(out, "{limit} was kept"),
         }
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rand::{RngExt, seq::IndexedRandom};
 use rumormill_harness::SpecialNodes;
-use rumormill_protocol::{NodeId, Random};
+use rumormill_protocol::Random;
 use rumormill_scenario::{Direction, Fault, FaultKind, FaultSettings, Timing, Victims};
 
 use crate::attempt::{Attempt, FIRST_FAULT_AT};
@@ -80,8 +80,6 @@ pub(crate) struct Ladder {
     pub(crate) kinds: Vec<FaultKind>,
     /// Nodes with a special task.
     pub(crate) special: Vec<SpecialNodes>,
-    /// If nodes belong to shards, the number of replicas of each primary.
-    pub(crate) replicas: Option<usize>,
     /// Whether runs are slow, because the nodes are a library or many.
     pub(crate) is_slow: bool,
 }
@@ -148,25 +146,6 @@ impl Ladder {
             attempts.push(Attempt::new(nodes, vec![fault]));
         }
         attempts
-    }
-
-    /// More than half of the primaries. `None` without shards.
-    pub(crate) fn most_primaries(&self, nodes: usize) -> Option<SpecialNodes> {
-        let primaries = (nodes / (self.replicas? + 1)) as u32;
-        let nodes = (0..=primaries / 2).map(NodeId).collect();
-        Some(SpecialNodes { name: "most primaries", nodes, are_seeds: false })
-    }
-
-    /// Most primaries crash together.
-    pub(crate) fn crash_of_primaries(&self, nodes: usize) -> Option<Attempt> {
-        if !self.kinds.contains(&FaultKind::Crash) {
-            return None;
-        }
-        let primaries = self.most_primaries(nodes)?;
-        Some(Attempt::new(
-            nodes,
-            faults(&[FaultKind::Crash], &Victims::Nodes(primaries.nodes), Duration::ZERO),
-        ))
     }
 
     /// Faults that begin while other nodes are offline: first the seed nodes, then a random node.

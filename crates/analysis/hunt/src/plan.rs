@@ -93,10 +93,6 @@ fn usual_faults(ladder: &Ladder, nodes: usize) -> Stage {
         stage.push(Step::new("faults in a smaller cluster", small).for_size(nodes));
     }
     stage.extend(steps("faults of one node", ladder.singles(nodes)));
-    stage.push(Step::new(
-        "the crash of most primaries",
-        ladder.crash_of_primaries(nodes).into_iter().collect(),
-    ));
     stage.push(Step::new("repeated restarts", ladder.repeated_restarts(nodes)));
     stage.push(Step::new("long outages", ladder.long_outages(nodes)));
     stage.push(Step::new("restarts in an old cluster", ladder.late_restarts(nodes)).for_size(nodes));

@@ -130,14 +130,12 @@ impl Hunt<'_> {
             // Add an early write, so that the nodes have data when the faults begin.
             base.add_write(EARLY_WRITE_TIME);
         }
-        let mut special = self.registry.special_nodes(&base.clone().finish()?);
+        let special = self.registry.special_nodes(&base.clone().finish()?);
         let ladder = Ladder {
             kinds: self.kinds.clone(),
             special: special.clone(),
-            replicas: scenario.node.traits.replicas,
             is_slow: Self::is_slow(&scenario, self.nodes),
         };
-        special.extend(sizes.last().and_then(|&nodes| ladder.most_primaries(nodes)));
         let stages = plan::stages(&ladder, &scenario, &sizes, self.nodes.is_some());
         info!(?sizes, invariants = invariants.len(), is_slow = ladder.is_slow, "the search begins");
         let laboratory = Laboratory {

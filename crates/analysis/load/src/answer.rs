@@ -2,7 +2,7 @@
 
 use rumormill_harness::Variant;
 use rumormill_metrics::{Family, Shortcut};
-use rumormill_protocol::{Product, units};
+use rumormill_protocol::units;
 
 use crate::{
     cause::{Bottleneck, Cause},
@@ -29,7 +29,7 @@ pub(crate) fn answer(variant: &Variant, stepper: &Stepper, command: &str) -> Var
     );
     notes.extend(stepper.value_warnings.iter().map(|warning| warning.text.clone()));
     notes.extend(variant.warnings.iter().map(ToString::to_string));
-    notes.extend(variant.scenario.node.product.map(Product::omissions));
+    notes.extend(variant.scenario.node.traits.leaves_out.map(str::to_owned));
     let has_edge =
         !matches!(cause, None | Some(Cause::Skipped | Cause::Coordinator { .. } | Cause::Spoiled { .. }));
     let mut result = VariantLoad {

@@ -107,8 +107,7 @@ impl StepPlan {
             let seconds = (writes / next_step.rate).ceil();
             Duration::from_secs_f64(seconds.min(LONG_MAX.as_secs_f64()))
         };
-        let is_cheap = self.is_simulated && !self.scenario.node.traits.accumulates_writes;
-        let cheap_writes = if is_cheap {
+        let cheap_writes = if self.is_simulated {
             LONG_DELIVERIES / self.scenario.cluster.nodes.max(COUNTED_NODES_MIN) as f64
         } else {
             0.0

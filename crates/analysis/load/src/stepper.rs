@@ -168,9 +168,7 @@ impl Stepper {
             return false;
         }
         let is_reusable = (row.kept || row.recovery_us.is_some())
-            && !(self.plan.is_simulated
-                || changes_cluster(&scenario)
-                || scenario.node.traits.accumulates_writes);
+            && !(self.plan.is_simulated || changes_cluster(&scenario));
         if !row.kept
             && let Some(reason) = spoiled_by(result)
         {

@@ -19,9 +19,8 @@ use crate::{
 
 /// The text below the title of docs/results/papers.md.
 const INTRODUCTION: &str = "\
-`rumormill reproduce NAME` repeats one of these results in the simulator, in at most 3 minutes on 2 cores. \
-Only valkey-failover needs 8
-minutes. `scenarios/papers` has a file for each. \
+`rumormill reproduce NAME` repeats one of these results in the simulator, in at most 3 minutes on 2 cores.
+`scenarios/papers` has a file for each. \
 The interval is that of the mean over repetitions with different seeds. `within` means that
 the mean differs by at most the tolerance. `differs` means that it differs for the reason below the table.
 

@@ -35,7 +35,7 @@ Examples:
   rumormill load                             how many writes per second a cluster sustains
   rumormill run --preset crash --nodes 200   how fast a dead node is noticed
   rumormill view                             watch a cluster gossip in your browser
-  rumormill hunt --protocol consul           the smallest fault that breaks a cluster
+  rumormill hunt --protocol memberlist       the smallest fault that breaks a cluster
   rumormill diff runs/before runs/after      whether a change made anything worse
 
 rumormill COMMAND -h lists the main options of a command, and rumormill help COMMAND lists all.";
@@ -50,7 +50,7 @@ Examples:
   rumormill run --preset writes --print > writes.toml
   rumormill run writes.toml --set node.partners=12
   rumormill run --preset crash --nodes 200 --hosts a,b,c
-  rumormill hunt --protocol consul --nodes 50
+  rumormill hunt --protocol memberlist --set node.preset=consul --nodes 50
   rumormill diff runs/before runs/after
   rumormill check --nodes 10000
 
@@ -298,7 +298,7 @@ mod tests {
         for (options, commands) in [
             ("nodes rate topology set preset protocol", "run compare hunt check view"),
             ("duration", "run compare check view"),
-            ("seed config", "run compare hunt check view"),
+            ("seed", "run compare hunt check view"),
             ("json", "run compare hunt check explain diff keys"),
             ("print", "run compare hunt"),
             ("jobs", "run compare hunt explain reproduce"),

@@ -3,7 +3,6 @@
 //!
 //! A command flattens the groups that it can use. [`RunOptions`] joins all of them for the commands that keep results of runs.
 
-mod config;
 mod lists;
 mod scenario;
 pub(crate) mod value_file;

@@ -21,6 +21,7 @@ use crate::{
 mod kubernetes;
 mod pod_run;
 mod pod_template;
+mod yaml;
 
 pub use kubernetes::Pods;
 pub(crate) use pod_run::PodRun;

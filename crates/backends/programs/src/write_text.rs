@@ -1,6 +1,6 @@
 //! A write in the command of a recipe.
 
-use rumormill_protocol::{Dot, NodeId, to_letters};
+use rumormill_protocol::{Dot, NodeId};
 
 use crate::text::Text;
 
@@ -42,6 +42,12 @@ fn is_tcp(command: &Text) -> bool {
 pub(crate) fn parse(name: &str) -> Option<Dot> {
     let (writer, counter) = name.strip_prefix('w')?.split_once('x')?;
     Some(Dot { writer: NodeId(writer.parse().ok()?), counter: counter.parse().ok()? })
+}
+
+/// Maps each byte to a letter or digit, which keeps the length but loses a quarter of the information.
+fn to_letters(value: &[u8]) -> String {
+    const LETTERS: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+    value.iter().map(|&byte| char::from(LETTERS[usize::from(byte) % LETTERS.len()])).collect()
 }
 
 #[cfg(test)]

@@ -119,8 +119,7 @@ impl Sim {
         let threads = Threads::AtMost(self.shards.unwrap_or_else(|| shards(nodes, &network)));
         let book = book(nodes, network.ip);
         tracing::debug!(?transport, fidelity = self.fidelity.name(), cpu_per_packet = ?network.cpu_per_packet, "simulating");
-        let has_quic = matches!(transport, Transport::Quic | Transport::Streams);
-        if has_quic && self.fidelity == Fidelity::Quic {
+        if transport == Transport::Quic && self.fidelity == Fidelity::Quic {
             return quic_cluster(nodes, threads, &network, quic_template(seed, links, make, book));
         }
         let idle_timeout = idle_timeout(&links);

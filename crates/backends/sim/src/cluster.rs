@@ -22,7 +22,6 @@ use crate::{
     shard::{Followed, Shard, by_number},
     simulated::Simulated,
     sockets::SocketNode,
-    streams::StreamNode,
     windows,
 };
 
@@ -40,9 +39,6 @@ pub fn cluster(nodes: usize, threads: Threads, template: Template) -> Box<dyn Cl
     let network = Arc::clone(&template.model.network);
     match template.make.transport() {
         Transport::Quic => Box::new(SimCluster::<MessageNode>::new(nodes, seed, threads, &network, template)),
-        Transport::Streams => {
-            Box::new(SimCluster::<StreamNode>::new(nodes, seed, threads, &network, template))
-        }
         Transport::Sockets | Transport::Tcp => {
             Box::new(SimCluster::<SocketNode>::new(nodes, seed, threads, &network, template))
         }

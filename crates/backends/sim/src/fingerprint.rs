@@ -25,12 +25,9 @@ impl Fingerprint {
             Event::LeaderChosen { leader, term } => (8, leader, term),
             Event::LeaderLost => (9, node, 0),
             Event::Settled { slot, value } => (10, NodeId(0), rumormill_protocol::mix(slot) ^ value),
-            Event::Serves(shard) => (14, node, shard.into()),
-            Event::Yields(shard) => (15, node, shard.into()),
             Event::Ignored(dot) => (16, dot.writer, dot.counter),
             Event::Dropped(dot) => (17, dot.writer, dot.counter),
             Event::Lost(dot) => (19, dot.writer, dot.counter),
-            Event::Refuses(refuses) => (18, node, refuses.into()),
             Event::Refused { refusal, .. } => (11, NodeId(refusal as u32), 0),
             Event::Conflict(first, second) => {
                 let other = rumormill_protocol::mix(u64::from(second.writer.0)) ^ second.counter;

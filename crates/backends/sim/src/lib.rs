@@ -16,14 +16,11 @@
 //! ```
 //!
 //! To learn how the simulator works, read [`cluster()`] first. The trait `Simulated` describes a node together with
-//! its transport. There are four kinds:
+//! its transport. There are three kinds:
 //!
 //! - `MessageNode` transfers whole messages and models the packets of QUIC.
 //! - [`QuicNode`](rumormill_net::QuicNode) runs real nodes, here with simulated packets.
 //! - `SocketNode` is for protocols that use UDP and TCP.
-//! - `StreamNode` is for protocols that keep TCP connections to their peers.
-//!
-//! `MessageNode` and `StreamNode` are one node, `ConnectedNode`, with two transports.
 //!
 //! The same seed and settings always give the same run, with any number of shards. There are three reasons.
 //! Events are sorted by time, receiver and cause (`wheel`). Each node has its own random numbers. No shard is
@@ -33,7 +30,6 @@ mod backend;
 mod blocked;
 mod cluster;
 mod connection_id;
-mod connections;
 mod cpu;
 mod fingerprint;
 mod fragments;
@@ -46,7 +42,6 @@ mod shortcut;
 mod simulate;
 mod simulated;
 mod sockets;
-mod streams;
 mod tcp;
 mod wheel;
 mod windows;

@@ -36,7 +36,7 @@ const ANNOUNCED_SECONDS_MIN: f64 = 120.0;
 /// The notice for a scenario whose writes take long to simulate. With a write rate per node, the number of deliveries
 /// grows with the square of the cluster size.
 pub(crate) fn long_simulation(scenario: &Scenario) -> Option<String> {
-    let deliveries = scenario.random_writes() * scenario.cluster.nodes as f64 * scenario.workload.subscribers;
+    let deliveries = scenario.random_writes() * scenario.cluster.nodes as f64;
     let seconds = deliveries * DELIVERY_SECONDS;
     (seconds >= ANNOUNCED_SECONDS_MIN).then(|| {
         format!(
@@ -57,7 +57,7 @@ impl Sim {
         let exchange = factory.footprint(scenario).state_exchange;
         let state_bytes = exchange
             .map_or(0.0, |exchange| exchange.bytes_per_interval * seconds / exchange.interval.as_secs_f64());
-        let deliveries = scenario.random_writes() * nodes * scenario.workload.subscribers;
+        let deliveries = scenario.random_writes() * nodes;
         let factor = if self.fidelity == Fidelity::Quic { QUIC_FACTOR } else { 1.0 };
         factor
             * (nodes * seconds * IDLE_NODE_SHARE
@@ -79,7 +79,7 @@ impl Sim {
         let recent_writes = scenario.peak_writes_per_second() * DELIVERY_KEPT_SECONDS;
         let kept_writes =
             scenario.random_writes().min(recent_writes + scenario.writers.nodes().len().min(nodes) as f64);
-        bytes_per_node += kept_writes * scenario.workload.subscribers * DELIVERY_BYTES;
+        bytes_per_node += kept_writes * DELIVERY_BYTES;
         PROCESS_BYTES + nodes as f64 * (bytes_per_node + nodes as f64 * footprint.member_bytes)
     }
 

@@ -2,6 +2,7 @@
 //! modelled.
 
 pub(crate) mod congestion;
+mod connections;
 mod cost;
 mod dedup;
 mod end;
@@ -9,5 +10,5 @@ mod flight;
 mod node;
 mod sending;
 
+pub(crate) use node::MessageNode;
 pub use node::Template;
-pub(crate) use node::{MessageNode, QuicModel};

@@ -265,11 +265,8 @@ impl<M: Simulated> SimNode<M> {
         if next.is_none() {
             self.last = None;
         }
-        let (event, times) = next?;
-        let delivery = self
-            .last
-            .as_ref()
-            .map(|last| Delivery { from: last.from, times: times.unwrap_or_else(|| self.times(last)) });
+        let event = next?;
+        let delivery = self.last.as_ref().map(|last| Delivery { from: last.from, times: self.times(last) });
         Some((event, delivery))
     }
 
@@ -281,7 +278,6 @@ impl<M: Simulated> SimNode<M> {
         TransitTimes {
             distance_us: micros(distance),
             links_us: micros(travelled - distance),
-            windows_us: 0,
             losses_us: micros(lost),
         }
     }

@@ -3,7 +3,6 @@
 use std::net::SocketAddr;
 
 use bytes::BytesMut;
-use rumormill_harness::TransitTimes;
 use rumormill_net::QuicNode;
 use rumormill_protocol::{Event, IpVersion, NodeId, Time};
 
@@ -33,8 +32,8 @@ impl Simulated for QuicNode {
         }
     }
 
-    fn poll_event(&mut self) -> Option<(Event, Option<TransitTimes>)> {
-        Some((QuicNode::poll_event(self)?, None))
+    fn poll_event(&mut self) -> Option<Event> {
+        QuicNode::poll_event(self)
     }
 
     fn transmit(&mut self, now: Time, outbox: &mut Outbox<'_, Datagram>) {

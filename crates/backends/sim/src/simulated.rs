@@ -1,6 +1,5 @@
 use std::{sync::Arc, time::Duration};
 
-use rumormill_harness::TransitTimes;
 use rumormill_net::{Carrier, NodeGeneration, Uplink};
 use rumormill_protocol::{Event, ExternalDriver, NodeId, Time};
 
@@ -78,8 +77,8 @@ pub(crate) trait Simulated: NodeGeneration<Template: Sync + Send> + Send {
     /// this between two inputs, to attribute each event to the packet that caused it.
     fn buffer_outputs(&mut self) {}
 
-    /// The next event of the node, with the latency breakdown of its message if the transport records one.
-    fn poll_event(&mut self) -> Option<(Event, Option<TransitTimes>)>;
+    /// The next event of the node.
+    fn poll_event(&mut self) -> Option<Event>;
 
     /// Finishes all work that is due at `now`, and sends packets.
     fn transmit(&mut self, now: Time, outbox: &mut Outbox<'_, Self::Packet>);
@@ -267,11 +266,6 @@ impl<'a, P> Outbox<'a, P> {
         let sent = self.send_over(Carrier::Tcp, to, packets, bytes, flight);
         self.held = held;
         sent
-    }
-
-    /// How long the next packet to a node must wait for the sender's rate limit. `None` without one.
-    pub(crate) fn busy_for(&self, to: NodeId) -> Option<Duration> {
-        self.uplink.free_at(to).map(|free_at| free_at.since(self.now))
     }
 
     /// Sends a packet whose content is not needed, so that it uses the sender's rate. Returns whether the

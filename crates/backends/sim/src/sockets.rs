@@ -7,7 +7,6 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::TransitTimes;
 use rumormill_net::{Carrier, Generation, NetworkConfig, NodeGeneration, TrafficCounters};
 use rumormill_protocol::{
     AnyNode, BoxedMessage, Cause, Channel, Command, DelayQueue, Event, ExternalDriver, LinkEvent, NodeId,
@@ -29,8 +28,6 @@ use open::{Connection, Open};
 
 /// Timeout of an exchange without an answer, which is memberlist's `TCPTimeout`.
 const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Timeout of a connection without an answer, which is `packet-dial-timeout` in Grafana's dskit.
-const CONNECTION_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of accepted connections per node. Further ones are refused.
 const EXCHANGES_MAX: usize = 4_096;
 
@@ -78,8 +75,6 @@ struct TcpExchange {
     deadline: Time,
     /// The message to send after the handshake, with its cause.
     request: Option<(Cause, BoxedMessage)>,
-    /// Whether there is an answer.
-    has_answer: bool,
 }
 
 /// The packets of a message, or a single segment.
@@ -113,8 +108,6 @@ enum FlightContent {
     Message(Connection, BoxedMessage),
     Reset,
     Request(ConnectionId, BoxedMessage),
-    /// A message on a connection without an answer.
-    Note(ConnectionId, BoxedMessage),
     /// Closes the connection, with or without a message.
     Answer(ConnectionId, Option<BoxedMessage>),
     /// The receiver's downlink or CPU had no room for these segments.
@@ -277,9 +270,7 @@ impl Simulated for SocketNode {
             FlightContent::Hello(connection_id) if flight.moves == moves => {
                 FlightContent::Refusal(connection_id)
             }
-            FlightContent::Request(connection_id, _) | FlightContent::Note(connection_id, _) => {
-                FlightContent::Answer(connection_id, None)
-            }
+            FlightContent::Request(connection_id, _) => FlightContent::Answer(connection_id, None),
             FlightContent::Message(..) => FlightContent::Reset,
             _ => return None,
         }))
@@ -312,27 +303,19 @@ impl Simulated for SocketNode {
                 return self.fail(now, *connection_id);
             }
             // The first copy removes the connection, so a duplicate finds none.
-            FlightContent::Request(connection_id, _) | FlightContent::Note(connection_id, _) => {
-                self.accepted.remove(connection_id).is_some()
-            }
+            FlightContent::Request(connection_id, _) => self.accepted.remove(connection_id).is_some(),
             FlightContent::Answer(connection_id, Some(_)) => self.dialled.remove(connection_id).is_some(),
         };
         if !is_new {
             return;
         }
         self.traffic_counters.packets_received += u64::from(flight.packets) - 1;
-        if let FlightContent::Note(connection_id, _) = flight.content {
-            self.answer(now, from, connection_id, None);
-        }
         if matches!(
             flight.content,
-            FlightContent::Request(..) | FlightContent::Answer(..) | FlightContent::Note(..)
+            FlightContent::Request(..) | FlightContent::Answer(..) | FlightContent::Message(..)
         ) {
             // The last acknowledgement of an answer also closes the connection.
             self.acknowledge(from, flight.packets.div_ceil(2));
-        } else if let FlightContent::Message(connection, _) = flight.content {
-            // If answers take the same connection, the next one acknowledges the rest.
-            self.acknowledge(from, (flight.packets + u32::from(connection.is_one_way)) / 2);
         }
         match &mut self.unread {
             Some(unread) if Self::is_for_kernel(&flight) => unread.push((from, flight.content)),
@@ -349,8 +332,8 @@ impl Simulated for SocketNode {
         }
     }
 
-    fn poll_event(&mut self) -> Option<(Event, Option<TransitTimes>)> {
-        Some((self.events.pop_front()?, None))
+    fn poll_event(&mut self) -> Option<Event> {
+        self.events.pop_front()
     }
 
     fn transmit(&mut self, now: Time, outbox: &mut Outbox<'_, Self::Packet>) {
@@ -375,7 +358,6 @@ impl SocketNode {
             // The kernel would answer "port unreachable", which has no effect on the sender.
             FlightContent::Datagram(_) if !self.started => {}
             FlightContent::Datagram(message)
-            | FlightContent::Note(_, message)
             | FlightContent::Answer(_, Some(message))
             | FlightContent::Message(_, message) => self.protocol.handle_message(now, from, message),
             FlightContent::Welcome(connection_id, generation) => {
@@ -453,14 +435,12 @@ impl SocketNode {
             return;
         }
         if self.stays_connected {
-            let mut connection = self.connection(to);
-            connection.is_one_way = channel == Channel::Connection;
+            let connection = self.connection(to);
             let sizes = message.sizes();
             self.push_message(now, to, FlightContent::Message(connection, message), Some((cause, sizes)));
             return;
         }
-        let has_answer = channel != Channel::Connection;
-        if has_answer && let Some(index) = self.unanswered.iter().position(|(peer, _)| *peer == to) {
+        if let Some(index) = self.unanswered.iter().position(|(peer, _)| *peer == to) {
             let (peer, connection_id) = self.unanswered.remove(index);
             self.answer(now, peer, connection_id, Some((cause, message)));
             return;
@@ -468,8 +448,8 @@ impl SocketNode {
         self.dials += 1;
         self.traffic_counters.dials += 1;
         let connection_id = ConnectionId::new(self.generation.node, self.generation.number, self.dials);
-        let deadline = now + if has_answer { EXCHANGE_TIMEOUT } else { CONNECTION_TIMEOUT };
-        let exchange = TcpExchange { peer: to, deadline, request: Some((cause, message)), has_answer };
+        let deadline = now + EXCHANGE_TIMEOUT;
+        let exchange = TcpExchange { peer: to, deadline, request: Some((cause, message)) };
         self.dialled.insert(connection_id, exchange);
         self.push_segments(now, to, FlightContent::Hello(connection_id), 1, tcp::HELLO_BYTES);
     }
@@ -501,13 +481,9 @@ impl SocketNode {
         // For a duplicate there is no request any more.
         let Some((cause, message)) = exchange.request.take() else { return };
         let peer = exchange.peer;
-        let has_answer = exchange.has_answer;
         let sizes = message.sizes();
         tcp::count_segments(&mut self.shortcut, &mut self.traffic_counters, peer, tcp::HANDSHAKE_ACK);
-        let content = match has_answer {
-            true => FlightContent::Request(connection_id, message),
-            false => FlightContent::Note(connection_id, message),
-        };
+        let content = FlightContent::Request(connection_id, message);
         self.push_message(now, peer, content, Some((cause, sizes)));
     }
 
@@ -529,9 +505,6 @@ impl SocketNode {
         let Some(exchange) = self.dialled.remove(&connection_id) else { return };
         if exchange.request.is_some() {
             self.traffic_counters.handshakes_failed += 1;
-        }
-        if !exchange.has_answer {
-            return;
         }
         self.protocol.handle_link(now, exchange.peer, LinkEvent::DialFailed);
     }

@@ -17,7 +17,7 @@ pub(crate) const HELLO_BYTES: usize = 8;
 pub(crate) const SEGMENT_BYTES: usize = 1_428;
 
 /// The segments that a new window holds (RFC 6928).
-pub(crate) const FIRST_WINDOW: usize = 10;
+const FIRST_WINDOW: usize = 10;
 
 /// The client's acknowledgement at the end of the handshake.
 pub(crate) const HANDSHAKE_ACK: u32 = 1;
@@ -55,7 +55,7 @@ pub(crate) fn count_segments(
 /// TCP's timeouts between two nodes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TcpTimeouts {
-    pub(crate) round_trip: Duration,
+    round_trip: Duration,
 }
 
 impl TcpTimeouts {
@@ -69,24 +69,15 @@ impl TcpTimeouts {
         self.round_trip * segments.div_ceil(FIRST_WINDOW).ilog2()
     }
 
-    /// Whether later acknowledgements reveal the loss of one of these segments.
-    pub(crate) const fn is_revealed(segments: usize) -> bool {
-        segments >= FAST_RETRANSMIT_SEGMENTS_MIN
-    }
-
     /// Time until lost segments are sent again. With many segments in flight, the acknowledgements reveal the
     /// loss. Otherwise TCP waits for a timeout, which doubles each time (RFC 6298). It begins with 1 s in a handshake.
     pub(crate) fn repeats_after(self, is_handshake: bool, segments: usize, tries: u32) -> Duration {
-        if Self::is_revealed(segments) && tries == 0 {
+        if segments >= FAST_RETRANSMIT_SEGMENTS_MIN && tries == 0 {
             return self.round_trip;
         }
-        let first = if is_handshake { HANDSHAKE_RETRANSMISSION } else { self.retransmission() };
+        let first =
+            if is_handshake { HANDSHAKE_RETRANSMISSION } else { self.round_trip + RETRANSMISSION_MARGIN };
         (first * (1 << tries.min(16))).min(RETRANSMISSION_MAX)
-    }
-
-    /// The retransmission timeout. An idle connection also halves its window after this time.
-    pub(crate) fn retransmission(self) -> Duration {
-        self.round_trip + RETRANSMISSION_MARGIN
     }
 }
 

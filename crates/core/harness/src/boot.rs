@@ -2,8 +2,8 @@ use std::{sync::Arc, time::Duration};
 
 use rumormill_metrics::{BootResult as BootReport, Histogram, INITIAL_WRITE, bytes_by_cause, is_member};
 use rumormill_protocol::{
-    ClusterPast, Command, Contact, Entry, IpVersion, NodeId, ProtocolTraits, Purpose, RngExt, Time, WarmBoot,
-    generator, stream,
+    Command, Contact, Entry, IpVersion, NodeId, ProtocolTraits, Purpose, RngExt, Time, WarmBoot, generator,
+    stream,
 };
 
 use crate::{
@@ -18,18 +18,11 @@ use rumormill_scenario::{Boot, Scenario};
 /// Shortest interval between two checks of a booting cluster.
 const POLL_INTERVAL_MIN: Duration = Duration::from_millis(200);
 
-/// Nodes that start one after the other do so in steps of this time.
-const START_STEP: Duration = Duration::from_millis(20);
-
 /// Number of consecutive checks that must find all nodes up.
 /// A single check can succeed by chance during the boot.
 const CONSECUTIVE_CHECKS: usize = 2;
 
-/// Time over which nodes with a discovery service start. A late node then joins nodes that
-/// already have enough peers, as in a real network. 50 real nodes on two cores need about as long.
-const START_SPREAD: Duration = Duration::from_secs(5);
-
-/// Limit of random draws for each wanted peer and topic.
+/// Limit of random draws for each wanted peer.
 const DRAWS_PER_PEER_MAX: usize = 8;
 
 /// Boots the cluster, lets each node write its keys, and fills in the report. A node is up when it knows all
@@ -39,7 +32,6 @@ const DRAWS_PER_PEER_MAX: usize = 8;
 ///
 /// In a warm boot all nodes know everything from the start. Otherwise only the seeds know each other and
 /// their keys. All other nodes join through the seeds at the same time, then write their keys.
-/// Nodes with a discovery service always join, one after the other.
 pub(crate) fn boot(
     scenario: &Scenario,
     cluster: &mut ObservedCluster<'_>,
@@ -58,8 +50,6 @@ pub(crate) fn boot(
         Boot::Join => ("join", scenario.cluster.seeds),
     };
     mode.clone_into(&mut report.mode);
-    let has_discovery = scenario.node.traits.has_discovery;
-    let warm = if has_discovery { 0 } else { warm };
     let (seeds, others) = contacts.split_at(warm.min(contacts.len()));
     let warm_state = Arc::new(warm_boot(scenario, &contacts));
     let mut progress = BootProgress::new(cluster.now(), contacts.len(), scenario, report);
@@ -71,13 +61,8 @@ pub(crate) fn boot(
         ticker.check_interruption()?;
         cluster.act_at(cluster.now() + delay, seed.id, Action::Command(Command::Warm(warm_state.clone())))?;
     }
-    let began = cluster.now();
-    for (number, other) in (0..).zip(others) {
+    for other in others {
         ticker.check_interruption()?;
-        let starts_at = began + START_SPREAD * number / others.len() as u32;
-        if has_discovery && starts_at >= cluster.now() + START_STEP {
-            ticker.advance_cluster(&mut **cluster, starts_at)?;
-        }
         let chosen = random_members(scenario, &contacts, other.id, Duration::ZERO);
         join(scenario, cluster, cluster.now() + delay, other.id, chosen.as_deref().unwrap_or(seeds))?;
     }
@@ -90,7 +75,7 @@ pub(crate) fn boot(
     }
     progress.wait(cluster, ticker, record)?;
     let stamps = cluster.boot_stamps()?;
-    progress.record_stamps(if has_discovery { progress.began_at } else { first_at }, &stamps);
+    progress.record_stamps(first_at, &stamps);
     Ok(())
 }
 
@@ -104,9 +89,7 @@ pub fn warm_boot(scenario: &Scenario, contacts: &[Contact]) -> WarmBoot {
     let seeds = &contacts[..warm.min(contacts.len())];
     let seed_entries = seeds.iter().flat_map(|seed| warm_entries(scenario, seed.id)).collect();
     let mut boot = WarmBoot::new(seeds.to_vec(), seed_entries);
-    if scenario.cluster.boot == Boot::Warm {
-        boot.past = Some(ClusterPast { packet_loss: scenario.network.loss, run_seed: scenario.run.seed });
-    }
+    boot.is_long_running = scenario.cluster.boot == Boot::Warm;
     boot
 }
 
@@ -137,16 +120,14 @@ pub(crate) fn random_members(
     let seed = scenario.run.seed.wrapping_add(at.as_millis() as u64);
     let mut random = generator(stream(seed, Purpose::Workload, Some(node)));
     let mut chosen = Vec::<Contact>::new();
-    let topics = scenario.topics();
     let wanted = scenario.connections_of(node);
-    // Some draws name a node twice, or one without the wanted topic.
-    for turn in 0..DRAWS_PER_PEER_MAX * wanted * scenario.workload.topics {
+    // Some draws name a node twice.
+    for _ in 0..DRAWS_PER_PEER_MAX * wanted {
         if chosen.len() == wanted || members.is_empty() {
             break;
         }
         let drawn = members[random.random_range(0..members.len())];
-        let fits = topics.node_topics(drawn.id).contains(topics.next_of(node, turn));
-        let is_new = fits && drawn.id != node && chosen.iter().all(|contact| contact.id != drawn.id);
+        let is_new = drawn.id != node && chosen.iter().all(|contact| contact.id != drawn.id);
         if is_new {
             chosen.push(drawn);
         }

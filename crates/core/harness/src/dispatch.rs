@@ -145,7 +145,6 @@ impl<'a> Dispatcher<'a> {
                     .map(|(node, value)| (node, Action::Command(Command::Propose { slot, value })));
                 (actions.collect(), Note::Request(Request::Proposal { slot, proposers }))
             }
-            ScheduledStep::Discover(since) => (self.faults.discover(since), Note::Nothing),
             ScheduledStep::Begin(fault) => {
                 let actions = self.faults.begin(fault);
                 self.transition(TransitionKind::Begin(fault), actions)

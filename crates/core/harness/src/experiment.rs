@@ -68,15 +68,12 @@ impl Experiment {
         Some(single)
     }
 
-    /// Whether all variants use the same protocol and product.
+    /// Whether all variants use the same protocol.
     pub fn has_one_protocol(&self) -> bool {
         let first = &self.variants[0];
         // A program can have the name of a protocol.
         self.variants.iter().all(|variant| {
-            let product = |variant: &Variant| variant.scenario.node.product.map(|product| product.name);
-            variant.protocol == first.protocol
-                && variant.has_programs() == first.has_programs()
-                && product(variant) == product(first)
+            variant.protocol == first.protocol && variant.has_programs() == first.has_programs()
         })
     }
 
@@ -166,8 +163,7 @@ impl Experiment {
         let variants = self.variants.iter().filter(|variant| variant.has_programs() == programs);
         let mut names = Vec::new();
         for Variant { scenario, .. } in variants {
-            let protocol = scenario.protocol.trim_end_matches(rumormill_protocol::RECIPE_SUFFIX);
-            names.push(scenario.node.product.map_or(protocol, |product| product.name));
+            names.push(scenario.protocol.trim_end_matches(rumormill_protocol::RECIPE_SUFFIX));
         }
         if names.is_empty() { String::new() } else { format!(" {option} {}", names.join(",")) }
     }

@@ -123,31 +123,10 @@ fn shape(scenario: &Scenario, backend: BackendKind) -> ClusterShape {
         zones: if scenario.zones.is_empty() { Vec::new() } else { scenario.zone_of_nodes() },
         seed_nodes: scenario.plan.seeds.clone(),
         boots_by_joining: cluster.boot == Boot::Join,
-        connections: cluster.connections,
-        connections_max: scenario.connections_max(),
-        topics: scenario.topics(),
         keys_per_node: data.keys as f64 / scenario.nodes_ever() as f64,
         state_bytes_per_node: data.bytes as f64 / scenario.nodes_ever() as f64,
         writes_per_second: scenario.peak_writes_per_second(),
-        restarts: restarts(scenario),
-        ip: scenario.network.ip,
-        seed: scenario.run.seed,
         has_virtual_time: backend.has_virtual_time(),
         backend: backend.to_string(),
     }
-}
-
-/// The number of starts after a crash or a leave.
-fn restarts(scenario: &Scenario) -> usize {
-    let mut restarts = scenario.crash_rounds().iter().rev().skip(1).map(Vec::len).sum();
-    for fault in scenario.plan.faults.iter().filter(|fault| fault.kind.stops_nodes()) {
-        let Some(lasts) = fault.lasts else { continue };
-        restarts += match &fault.recurrence {
-            Some(recurrence) => {
-                (0..fault.nodes.len()).map(|index| recurrence.periods(index, lasts).count()).sum()
-            }
-            None => fault.nodes.len(),
-        };
-    }
-    restarts
 }

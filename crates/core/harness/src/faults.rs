@@ -77,17 +77,6 @@ impl<'a> FaultInjector<'a> {
         contacts
     }
 
-    /// Gives each member new random peers, as a discovery service does.
-    pub(crate) fn discover(&self, at: Duration) -> Vec<(NodeId, Action)> {
-        let members = self.members(at);
-        let mut actions = Vec::new();
-        for member in &members {
-            let seeds = random_members(self.scenario, &members, member.id, at).unwrap_or_default();
-            actions.push((member.id, Action::Command(Command::Join { seeds })));
-        }
-        actions
-    }
-
     /// The nodes that are up at a time after the start of the measured phase.
     fn members(&self, at: Duration) -> Vec<Contact> {
         let plan = &self.scenario.plan;

@@ -14,7 +14,7 @@ pub(crate) struct Formed {
     pub(crate) boot: BootResult,
     /// Whether traffic was steady at the end.
     pub(crate) is_steady: bool,
-    /// The last event of each node about its leader, its shard and its initial writes.
+    /// The last event of each node about its leader and its initial writes.
     pub(crate) events: Vec<TimedEvent>,
 }
 
@@ -34,14 +34,11 @@ impl Formed {
     ) -> Result<(), Abort> {
         let newcomers = scenario.cluster.nodes.min(cluster.nodes())..cluster.nodes();
         ticker.set_presence(newcomers.map(|number| NodeId(number as u32)), false);
-        let mut roles = BTreeMap::new();
+        let mut leaders = BTreeMap::new();
         let mut initial = BTreeMap::new();
         let mut record = |timed: TimedEvent| {
             match timed.event {
-                Event::LeaderChosen { .. } | Event::LeaderLost | Event::Serves(_) | Event::Yields(_) => {
-                    roles.insert((timed.node, false), timed)
-                }
-                Event::Refuses(_) => roles.insert((timed.node, true), timed),
+                Event::LeaderChosen { .. } | Event::LeaderLost => leaders.insert(timed.node, timed),
                 Event::Wrote { .. } => initial.insert(timed.node, timed),
                 _ => None,
             };
@@ -49,7 +46,7 @@ impl Formed {
         boot(scenario, cluster, ticker, &mut self.boot, &mut record)?;
         ticker.begin(Phase::Settle, cluster.now(), None);
         self.is_steady = wait_until_steady(scenario, cluster, ticker, &mut self.boot, &mut record)?;
-        self.events = roles.into_values().chain(initial.into_values()).collect();
+        self.events = leaders.into_values().chain(initial.into_values()).collect();
         Ok(())
     }
 }

@@ -86,7 +86,7 @@ impl Registry {
         self.factories.iter().filter(|factory| factory.command().is_some()).map(NodeFactory::name)
     }
 
-    /// Finds a protocol by its name, or by the name of a product. `option` is the source of the name, for errors.
+    /// Finds a protocol by its name. `option` is the source of the name, for errors.
     ///
     /// # Errors
     /// If there is no such protocol, or if the name is the recipe of a program.
@@ -101,7 +101,7 @@ impl Registry {
         })
     }
 
-    /// The nodes with a special task: the protocol's server or primary, and the scenario's seed nodes.
+    /// The nodes with a special task: the protocol's server, and the scenario's seed nodes.
     pub fn special_nodes(&self, scenario: &Scenario) -> Vec<SpecialNodes> {
         let factory = self.named("protocol", &scenario.protocol).ok();
         let task = factory.and_then(|factory| factory.spec.task_of_first());

@@ -8,9 +8,6 @@ use rumormill_scenario::{FaultKind, FaultPlan, PlannedFault, Scenario};
 
 use crate::workload::{self, StepGenerator, Writers, WrittenValues};
 
-/// Time between two answers of the discovery service, if nodes come and go.
-const DISCOVERS_EVERY: Duration = Duration::from_secs(2);
-
 /// The actions of a scenario and their times. They are fixed before the run, so every variant gets the same
 /// ones.
 ///
@@ -48,8 +45,6 @@ pub(crate) enum ScheduledStep {
     Join(NodeId, Duration),
     /// A node leaves.
     Leave(NodeId),
-    /// Nodes find other members. The duration counts like `PlannedFault::at`.
-    Discover(Duration),
 }
 
 impl Schedule {
@@ -86,14 +81,6 @@ impl Schedule {
         for &(at, node) in &plan.leaves {
             events.push((measured + at, ScheduledStep::Leave(node)));
             down.entry(node).or_default().push(measured + at..Time(u64::MAX));
-        }
-        let end = measured + scenario.phases.measure;
-        if scenario.node.traits.has_discovery && !events.is_empty() {
-            let mut at = DISCOVERS_EVERY;
-            while faults_from + at < end {
-                events.push((faults_from + at, ScheduledStep::Discover(at)));
-                at += DISCOVERS_EVERY;
-            }
         }
         events.sort_by_key(|(at, _)| *at);
         let writers = Writers::new(scenario, down);

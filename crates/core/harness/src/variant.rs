@@ -39,16 +39,15 @@ pub struct Variant {
 }
 
 impl Variant {
-    /// Creates a variant whose nodes come from a factory. It is named after the scenario's product or protocol.
+    /// Creates a variant whose nodes come from a factory. It is named after the scenario's protocol.
     pub fn new(scenario: Scenario, factory: &NodeFactory, backend: Arc<dyn Backend>) -> Self {
         Self { factory: Some(factory.clone()), ..Self::without_factory(scenario, factory.name(), backend) }
     }
 
     /// Creates a variant whose backend has nodes of its own, such as programs.
     pub fn without_factory(scenario: Scenario, protocol: &'static str, backend: Arc<dyn Backend>) -> Self {
-        let name = scenario.node.product.map_or(protocol, |product| product.name);
         Self {
-            name,
+            name: protocol,
             protocol,
             factory: None,
             scenario,

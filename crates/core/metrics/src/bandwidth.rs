@@ -98,10 +98,6 @@ pub struct Bandwidth {
     /// several writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copies_per_write: Option<f64>,
-    /// Peers in the mesh of a node at the end of the phase, as a mean over all nodes and topics.
-    /// Missing for protocols without meshes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub mesh_peers: Option<f64>,
     /// Copies of a write beyond the first, per node that applied it. If a message can carry several writes,
     /// these are received copies, and otherwise sent ones. Missing if nodes exchange only whole states,
     /// and for external programs.
@@ -381,8 +377,6 @@ pub(crate) fn section() -> Section {
         .with(MESSAGES)
         .with(ROW.named("write-copies", "Copies of a write for each node")
             .one(field!(bandwidth.copies_per_write), Precise, Lower, Main))
-        .with(ROW.named("mesh", "Peers in the mesh of a node, mean")
-            .one(field!(bandwidth.mesh_peers), Precise, Neither, Matrix))
         .with(ROW.named("duplicates", "Copies of a write for each node, beyond the first")
             .one(field!(bandwidth.duplicates_per_write), Precise, Lower, Listed))
         .with(CONTROL_MESSAGES)

@@ -9,8 +9,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
 use crate::{
     Item, Metric, Section, Statistic, VariantResult, bandwidth, boot, churn, conflicts, consensus, content,
-    convergence, detection, election, epidemic, fault, membership, queues, shards, throughput, usage,
-    utilization, workload,
+    convergence, detection, election, epidemic, fault, membership, queues, throughput, usage, utilization,
+    workload,
 };
 
 /// All metrics, with those of the causes, failures and faults of these variants.
@@ -28,7 +28,6 @@ fn catalogue(variants: &[VariantResult]) -> Vec<Section> {
         membership::section(),
         content::section(),
         election::section(),
-        shards::section(),
         consensus::section(),
         conflicts::section(),
         epidemic::section(),

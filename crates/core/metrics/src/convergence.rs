@@ -99,9 +99,7 @@ pub struct LastTimes {
     pub distance_us: u64,
     /// Waiting for limited uplinks and downlinks, and passing them.
     pub links_us: u64,
-    /// Waiting for acknowledgements, because TCP's window was full.
-    pub windows_us: u64,
-    /// Waiting for packets that were lost, and for windows that losses have narrowed.
+    /// Waiting for packets that were lost.
     pub losses_us: u64,
     /// The rest, which passes in the nodes: validation, and waiting for the next heartbeat.
     pub nodes_us: u64,
@@ -224,8 +222,6 @@ pub(crate) fn section() -> Section {
             .one(field!(convergence.last_times?.distance_us), Micros, Lower, Full))
         .with(ROW.named("last-links", "Last delivery of a write: limited uplinks and downlinks, mean")
             .one(field!(convergence.last_times?.links_us), Micros, Lower, Full))
-        .with(ROW.named("last-windows", "Last delivery of a write: TCP's windows, mean")
-            .one(field!(convergence.last_times?.windows_us), Micros, Lower, Full))
         .with(ROW.named("last-losses", "Last delivery of a write: lost packets, mean")
             .one(field!(convergence.last_times?.losses_us), Micros, Lower, Full))
         .with(ROW.named("last-nodes", "Last delivery of a write: in the nodes, mean")

@@ -35,8 +35,6 @@ pub struct TransitTimes {
     pub distance_us: u32,
     /// Waiting for limited uplinks and downlinks, and passing them.
     pub links_us: u32,
-    /// Waiting for acknowledgements, because TCP's window was full.
-    pub windows_us: u32,
-    /// Waiting for packets that were lost, and for windows that losses have narrowed.
+    /// Waiting for packets that were lost.
     pub losses_us: u32,
 }

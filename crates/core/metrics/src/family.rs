@@ -36,8 +36,6 @@ pub enum Family {
     Content,
     /// The election of a leader.
     Election,
-    /// The primaries of shards.
-    Shards,
     /// Agreement on proposed values.
     Consensus,
     /// Concurrent writes to shared keys.

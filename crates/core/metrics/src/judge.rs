@@ -63,8 +63,6 @@ pub struct Conditions {
     pub state_drift: Option<Drift>,
     /// Set if the bandwidth grew or shrank, and the scenario does not explain it.
     pub bandwidth_drift: Option<Drift>,
-    /// Whether nodes replace binary values with letters.
-    pub has_letters: bool,
     /// The cause of most handshakes. `None` if faults other than crashes, or joins, cause new connections.
     pub handshakes: Option<Handshaking>,
     /// Whether a node that missed a write never gets it.
@@ -230,9 +228,6 @@ fn judge_writes(verdict: &mut Verdict, variant: &VariantResult, conditions: &Con
         && refused as f64 > due as f64 * REFUSED_WARNING_SHARE
     {
         verdict.add(Problem::RefusedWrites { refused, due, refusal });
-    }
-    if conditions.has_letters && variant.convergence.writes > 0 {
-        verdict.add(Problem::ReplacedValues);
     }
 }
 

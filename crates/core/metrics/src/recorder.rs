@@ -13,20 +13,22 @@ mod inspection;
 mod recent;
 mod result;
 
-use std::{collections::BTreeSet, ops::Range};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use rumormill_protocol::{Key, NodeId, Time};
 use rumormill_scenario::{CountedNodes, FaultKind, Scenario};
 
 use crate::{
-    Capabilities, Look, TimedSnapshot,
+    Capabilities, Look, TimedEvent, TimedSnapshot,
     collector::{Departure, DepartureKind, Observation},
     traffic::Meter,
     truth::{ExpectedKeys, GroundTruth, Pair, WriteRequest, ZoneMap},
 };
 use collectors::Collectors;
 pub use continuation::EarlierRuns;
-use continuation::Roles;
 use folding::FoldSchedule;
 pub use recent::Recent;
 use recent::RecentWrites;
@@ -67,7 +69,7 @@ pub struct Recorder<'a> {
     applied_writes: u64,
     folds: FoldSchedule,
     recent: RecentWrites,
-    roles: Roles,
+    leader_events: BTreeMap<NodeId, TimedEvent>,
 }
 
 impl<'a> Recorder<'a> {
@@ -81,7 +83,6 @@ impl<'a> Recorder<'a> {
         let mut truth = GroundTruth::new(residents, start.nodes - residents, measured, versions, faults);
         truth.keys = ExpectedKeys::new(scenario, start);
         truth.zones = ZoneMap::from_scenario(scenario);
-        truth.writes.topics = scenario.topics();
         truth.writes.from_origin = start.capabilities.writes_count_from_origin;
         if scenario.workload.counted == CountedNodes::Healthy {
             truth.writes.ignored_nodes = truth.faults.all_hit();
@@ -102,8 +103,8 @@ impl<'a> Recorder<'a> {
             writes_due: 0,
             applied_writes: 0,
             folds: FoldSchedule::new(start.capabilities.is_real_time(), truth.generations.nodes()),
-            recent: RecentWrites::new(&truth),
-            roles: Roles::default(),
+            recent: RecentWrites::default(),
+            leader_events: BTreeMap::new(),
             start,
             truth,
         }

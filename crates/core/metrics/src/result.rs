@@ -26,7 +26,7 @@ pub use self::{
 use crate::{
     Bandwidth, BootResult, Churn, Conflicts, ConsensusResult, ContentResult, Convergence, Detection,
     Difference, ElectionResult, EpidemicResult, FaultReport, Gap, LimitResult, MachineUsage,
-    MembershipResult, Metric, QueueDepths, Shards, StageResult, Throughput, Utilization, WorkloadResult,
+    MembershipResult, Metric, QueueDepths, StageResult, Throughput, Utilization, WorkloadResult,
     statistics::Interval,
 };
 
@@ -91,15 +91,12 @@ pub struct VariantResult {
     /// For nodes in another process, the command that started them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follows: Option<String>,
-    /// A sentence that says what the model of a product or of QUIC leaves out.
+    /// A sentence that says what the model of a protocol or of QUIC leaves out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leaves_out: Option<String>,
     /// How the nodes share their state. Only the variants of a comparison of full state with deltas have it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replication: Option<ReplicationResult>,
-    /// Things that users do not find while a live member counts as dead, such as `services in DNS`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub hides: Option<String>,
     /// Version of the program that ran as each node. Missing if its recipe has no command for that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub program_version: Option<String>,
@@ -176,9 +173,6 @@ pub struct VariantResult {
     /// Whether there was one leader. Missing if nodes elect none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub election: Option<ElectionResult>,
-    /// Whether each shard had a primary. Missing if nodes serve no shards.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub shards: Option<Shards>,
     /// Whether nodes agreed on proposed values. Missing if there were none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub consensus: Option<ConsensusResult>,

@@ -2,7 +2,7 @@ use std::{collections::VecDeque, slice};
 
 use bytes::Bytes;
 use quinn_proto::{Dir, StreamEvent, StreamId, VarInt, WriteError};
-use rumormill_protocol::{Cause, Channel, LinkConfig, NodeId, Time};
+use rumormill_protocol::{BACKLOG_BYTES, Cause, Channel, NodeId, Time};
 use web_time::Instant;
 
 use crate::{
@@ -24,8 +24,6 @@ pub(crate) struct Connection {
     outgoing: Option<StreamId>,
     backlog: VecDeque<Bytes>,
     backlog_bytes: usize,
-    /// The connection ends if more bytes wait.
-    backlog_max: usize,
     incoming: Option<StreamId>,
     readable: bool,
     reader: FrameReader,
@@ -55,7 +53,7 @@ pub(crate) struct Received {
 }
 
 impl Connection {
-    pub(crate) fn new(quic: quinn_proto::Connection, stage: Stage, config: &LinkConfig) -> Self {
+    pub(crate) fn new(quic: quinn_proto::Connection, stage: Stage) -> Self {
         Self {
             quic,
             stage,
@@ -64,10 +62,9 @@ impl Connection {
             outgoing: None,
             backlog: VecDeque::new(),
             backlog_bytes: 0,
-            backlog_max: config.backlog_bytes(),
             incoming: None,
             readable: false,
-            reader: FrameReader::new(config.message_bytes),
+            reader: FrameReader::default(),
             garbage: 0,
         }
     }
@@ -103,7 +100,7 @@ impl Connection {
         self.backlog.push_back(framed);
         self.flush()?;
         // If the backlog overflows, close the connection, because a reliable stream must not drop single messages.
-        if self.backlog_bytes > self.backlog_max { Err(CloseReason::Overflow) } else { Ok(()) }
+        if self.backlog_bytes > BACKLOG_BYTES { Err(CloseReason::Overflow) } else { Ok(()) }
     }
 
     /// Moves waiting messages into the stream as long as there is room.

@@ -1,5 +1,5 @@
 use bytes::{Buf, Bytes, BytesMut};
-use rumormill_protocol::{put_varint, varint_len};
+use rumormill_protocol::{MAX_MESSAGE_BYTES, put_varint, varint_len};
 use thiserror::Error;
 
 /// Encodes a message for a stream: its length, and then its bytes.
@@ -17,10 +17,8 @@ pub struct Oversized;
 
 /// Splits a stream into messages. The stream may arrive in chunks of any size. The reader stores at most one
 /// incomplete message, and only the bytes that have arrived.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct FrameReader {
-    /// Maximum length of a message.
-    limit: usize,
     length: PartialLength,
     /// Length of the incomplete message. `None` while the length itself is incomplete.
     expected_length: Option<usize>,
@@ -34,11 +32,6 @@ struct PartialLength {
 }
 
 impl FrameReader {
-    /// A reader for messages of at most `limit` bytes, below 2²⁸.
-    pub fn new(limit: usize) -> Self {
-        Self { limit, length: PartialLength::default(), expected_length: None, partial: BytesMut::new() }
-    }
-
     /// Removes the next complete message from `chunk`. `None` if the chunk has no complete message.
     ///
     /// # Errors
@@ -46,7 +39,7 @@ impl FrameReader {
     pub fn read(&mut self, chunk: &mut Bytes) -> Result<Option<Bytes>, Oversized> {
         let expected = match self.expected_length {
             Some(expected) => expected,
-            None => match self.length.read(chunk, self.limit)? {
+            None => match self.length.read(chunk)? {
                 Some(expected) => *self.expected_length.insert(expected),
                 None => return Ok(None),
             },
@@ -66,12 +59,12 @@ impl FrameReader {
 }
 
 impl PartialLength {
-    fn read(&mut self, chunk: &mut Bytes, limit: usize) -> Result<Option<usize>, Oversized> {
+    fn read(&mut self, chunk: &mut Bytes) -> Result<Option<usize>, Oversized> {
         while chunk.has_remaining() {
             let byte = chunk.get_u8();
             self.value |= usize::from(byte & 0x7f) << self.shift;
             // The limit fits into four groups of seven bits, so the shift stays small.
-            if self.value > limit || (byte >= 0x80 && self.shift >= 21) {
+            if self.value > MAX_MESSAGE_BYTES || (byte >= 0x80 && self.shift >= 21) {
                 return Err(Oversized);
             }
             if byte < 0x80 {
@@ -85,7 +78,7 @@ impl PartialLength {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_protocol::{MAX_MESSAGE_BYTES, stream};
+    use rumormill_protocol::stream;
 
     use super::*;
 
@@ -114,7 +107,7 @@ mod tests {
                 .collect();
             let mut wire: Bytes =
                 messages.iter().flat_map(|message| frame(message).to_vec()).collect::<Vec<_>>().into();
-            let mut reader = FrameReader::new(MAX_MESSAGE_BYTES);
+            let mut reader = FrameReader::default();
             let mut read = Vec::new();
             while !wire.is_empty() {
                 let cut = (1 + draw(if seed % 2 == 0 { 7 } else { 5_000 }) as usize).min(wire.len());
@@ -127,16 +120,13 @@ mod tests {
     #[test]
     fn messages_over_the_limit_are_rejected() {
         let longest = vec![7; MAX_MESSAGE_BYTES];
-        let read = read_all(&mut FrameReader::new(MAX_MESSAGE_BYTES), frame(&longest))
-            .expect("the message is within the limit");
+        let read =
+            read_all(&mut FrameReader::default(), frame(&longest)).expect("the message is within the limit");
         assert_eq!(read, [longest]);
         let mut forged = Vec::new();
         put_varint(&mut forged, MAX_MESSAGE_BYTES as u64 + 1);
-        assert_eq!(read_all(&mut FrameReader::new(MAX_MESSAGE_BYTES), forged.into()), Err(Oversized));
-        assert_eq!(
-            read_all(&mut FrameReader::new(MAX_MESSAGE_BYTES), Bytes::from_static(&[0x80; 10])),
-            Err(Oversized)
-        );
+        assert_eq!(read_all(&mut FrameReader::default(), forged.into()), Err(Oversized));
+        assert_eq!(read_all(&mut FrameReader::default(), Bytes::from_static(&[0x80; 10])), Err(Oversized));
     }
 
     #[test]
@@ -144,7 +134,7 @@ mod tests {
         let mut forged = Vec::new();
         put_varint(&mut forged, MAX_MESSAGE_BYTES as u64);
         forged.push(0);
-        let mut reader = FrameReader::new(MAX_MESSAGE_BYTES);
+        let mut reader = FrameReader::default();
         assert_eq!(read_all(&mut reader, forged.into()), Ok(vec![]));
         assert!(reader.partial.capacity() < 1_000);
     }

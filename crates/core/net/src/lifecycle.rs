@@ -1,6 +1,6 @@
 use std::net::{SocketAddr, SocketAddrV4, SocketAddrV6};
 
-use rumormill_protocol::{Command, Meshes, NodeId, Purpose, Queues, Start, Status, Time, View, mix, stream};
+use rumormill_protocol::{Command, NodeId, Purpose, Queues, Start, Status, Time, View, mix, stream};
 use serde::{Deserialize, Serialize};
 
 use crate::{ContentQuery, ContentReader, NodeClock, Pace, TrafficCounters};
@@ -231,7 +231,7 @@ impl<M: NodeGeneration> Lifecycle<M> {
 
     /// The counters of the node. Those of its socket are missing.
     pub fn snapshot(&self, now: Time) -> NodeSnapshot {
-        let NodeLook { links_up, links_pending, alive, crashed, queues, meshes } = self.look();
+        let NodeLook { links_up, links_pending, alive, crashed, queues } = self.look();
         let messages_dropped = self.current().map_or(0, M::messages_dropped)
             + self.past_counters.as_ref().map_or(0, |past| past.messages_dropped);
         let mut traffic_counters = TrafficCounters::default();
@@ -244,7 +244,6 @@ impl<M: NodeGeneration> Lifecycle<M> {
             messages_dropped,
             crashed,
             queues,
-            meshes,
             own_bytes: self.current().and_then(|current| current.view().stored_bytes(self.generation.node)),
         }
     }
@@ -271,7 +270,6 @@ impl<M: NodeGeneration> Lifecycle<M> {
             alive: current.view().alive(),
             crashed: false,
             queues: current.view().queues(),
-            meshes: current.view().meshes(),
         }
     }
 
@@ -311,8 +309,6 @@ pub struct NodeLook {
     pub crashed: bool,
     /// The queues of messages that the node gossips. `None` if its protocol has none.
     pub queues: Option<Queues>,
-    /// The meshes of the node. `None` if its protocol has none.
-    pub meshes: Option<Meshes>,
 }
 
 /// The counters of one node.
@@ -333,8 +329,6 @@ pub struct NodeSnapshot {
     pub crashed: bool,
     /// The queues of messages that the node gossips. `None` if its protocol has none.
     pub queues: Option<Queues>,
-    /// The meshes of the node. `None` if its protocol has none.
-    pub meshes: Option<Meshes>,
     /// The size of the node's own values in its store. `None` if its protocol has no state.
     pub own_bytes: Option<usize>,
 }
@@ -342,8 +336,8 @@ pub struct NodeSnapshot {
 impl NodeSnapshot {
     /// The part of the snapshot that progress reports need.
     pub const fn look(&self) -> NodeLook {
-        let Self { links_up, links_pending, alive, crashed, queues, meshes, .. } = *self;
-        NodeLook { links_up, links_pending, alive, crashed, queues, meshes }
+        let Self { links_up, links_pending, alive, crashed, queues, .. } = *self;
+        NodeLook { links_up, links_pending, alive, crashed, queues }
     }
 }
 

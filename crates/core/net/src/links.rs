@@ -117,11 +117,6 @@ impl<K: Copy + Eq, M> Links<K, M> {
         }
     }
 
-    /// The limits of the connections.
-    pub(crate) fn config(&self) -> &LinkConfig {
-        &self.config
-    }
-
     /// The protocol requests a permanent connection to a peer. If there is a connection, it becomes permanent.
     pub fn pin(&mut self, now: Time, id: NodeId) {
         let Some(peer) = self.get_or_insert_peer(id) else {

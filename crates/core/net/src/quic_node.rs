@@ -237,7 +237,7 @@ impl QuicNode {
         match self.endpoint.accept(incoming, self.clock.instant(now), &mut answer, None) {
             Ok((handle, quic)) => {
                 let stage = Stage::Accepting(now + self.accept_timeout);
-                self.connections.insert(handle, Connection::new(quic, stage, self.links.config()));
+                self.connections.insert(handle, Connection::new(quic, stage));
             }
             Err(error) => {
                 self.traffic_counters.handshakes_failed += 1;

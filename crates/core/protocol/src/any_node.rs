@@ -1,8 +1,8 @@
-use std::{any::Any, fmt, sync::Arc, time::Duration};
+use std::{any::Any, fmt, sync::Arc};
 
 use crate::{
-    Command, Configs, DecodeError, ExternalDriver, LinkEvent, NodeId, Output, Protocol, Sizes, Start,
-    StreamLimits, Time, Transport, View, Wire,
+    Command, Configs, DecodeError, ExternalDriver, LinkEvent, NodeId, Output, Protocol, Sizes, Start, Time,
+    Transport, View, Wire,
 };
 
 /// A message of any protocol.
@@ -73,15 +73,6 @@ pub trait AnyNode: Send {
 
     /// See [`Protocol::handle_paused`].
     fn handle_paused(&mut self, now: Time, paused: bool);
-
-    /// See [`Protocol::still_sends`].
-    fn still_sends(&self, to: NodeId, message: &BoxedMessage, waited: Duration) -> bool;
-
-    /// See [`Protocol::is_urgent`].
-    fn is_urgent(&self, message: &BoxedMessage) -> bool;
-
-    /// See [`Protocol::stream_limits`].
-    fn stream_limits(&self) -> StreamLimits;
 
     /// See [`Protocol::poll_output`].
     fn poll_output(&mut self) -> Option<Output<BoxedMessage>>;
@@ -163,18 +154,6 @@ impl<P: Protocol + Send> AnyNode for Typed<P> {
         self.0.handle_paused(now, paused);
     }
 
-    fn still_sends(&self, to: NodeId, message: &BoxedMessage, waited: Duration) -> bool {
-        downcast_message(message).is_none_or(|message| self.0.still_sends(to, message, waited))
-    }
-
-    fn is_urgent(&self, message: &BoxedMessage) -> bool {
-        downcast_message(message).is_some_and(P::is_urgent)
-    }
-
-    fn stream_limits(&self) -> StreamLimits {
-        self.0.stream_limits()
-    }
-
     fn poll_output(&mut self) -> Option<Output<BoxedMessage>> {
         Some(match self.0.poll_output()? {
             Output::Connect(peer) => Output::Connect(peer),
@@ -195,9 +174,4 @@ impl<P: Protocol + Send> AnyNode for Typed<P> {
     fn view(&self) -> &dyn View {
         self.0.view()
     }
-}
-
-fn downcast_message<M: 'static>(message: &BoxedMessage) -> Option<&M> {
-    let message: &dyn Any = message.as_ref();
-    message.downcast_ref()
 }

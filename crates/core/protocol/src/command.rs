@@ -2,7 +2,7 @@ use std::{net::SocketAddr, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Dot, NodeId, Purpose, Random, generator, stream};
+use crate::{Dot, NodeId};
 
 /// A key of the replicated state, at most [`MAX_KEY_BYTES`] long.
 pub type Key = Arc<str>;
@@ -86,26 +86,10 @@ pub struct WarmBoot {
     pub roster: Vec<Contact>,
     /// The initial state of every node, sorted by dot.
     pub entries: Vec<Entry>,
-    /// The time before the start, if the cluster counts as running. `None` for the seed nodes of a new cluster.
-    pub past: Option<ClusterPast>,
+    /// Whether the cluster counts as having run for a long time. False for the seed nodes of a new cluster.
+    pub is_long_running: bool,
     /// The start of each writer's entries, by the writer's number. The last value is the end of all entries.
     starts: Vec<usize>,
-}
-
-/// The conditions under which a cluster has run for a long time before a warm boot.
-#[derive(Clone, Copy, Debug)]
-pub struct ClusterPast {
-    /// Share of the packets that the network has lost.
-    pub packet_loss: f64,
-    /// The seed of the run.
-    pub run_seed: u64,
-}
-
-impl ClusterPast {
-    /// The random numbers with which a node of the boot starts. They are those of its [`Start::seed`](crate::Start::seed).
-    pub fn generator(&self, node: NodeId) -> Random {
-        generator(stream(self.run_seed, Purpose::Protocol, Some(node)))
-    }
 }
 
 impl WarmBoot {
@@ -121,7 +105,7 @@ impl WarmBoot {
         for writer in 0..writers {
             starts[writer + 1] += starts[writer];
         }
-        Self { roster, entries, past: None, starts }
+        Self { roster, entries, is_long_running: false, starts }
     }
 
     /// The entries of one writer.

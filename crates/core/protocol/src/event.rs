@@ -52,12 +52,6 @@ pub enum Event {
         /// Hash of the value.
         value: u64,
     },
-    /// This node serves this shard from now on. A shard is a part of the data, and one node at a time serves it.
-    Serves(u32),
-    /// This node belongs to this shard, but another one serves it from now on.
-    Yields(u32),
-    /// Whether this node refuses all queries of clients from now on. At its start, it answers them.
-    Refuses(bool),
     /// This node found two concurrent writes to a shared key. The smaller dot is first. A write that only one
     /// of them replaced is also in conflict with the other.
     Conflict(Dot, Dot),

@@ -20,7 +20,6 @@ mod node_set;
 mod output;
 mod parse;
 mod printable;
-mod product;
 mod protocol;
 mod random;
 mod serde_message;
@@ -28,9 +27,7 @@ mod settings;
 mod spec;
 mod stored;
 pub mod text;
-mod text_encoding;
 mod time;
-mod topics;
 mod unit;
 pub mod units;
 mod unreported;
@@ -41,8 +38,8 @@ pub use any_node::{AnyMessage, AnyNode, AnyProtocol, BoxedMessage, MakeNode, mak
 pub use any_spec::{AnySpec, NodeSetup, spec};
 pub use cause::Cause;
 pub use command::{
-    ClusterPast, Command, Contact, Entry, Key, MAX_KEY_BYTES, MAX_PROPOSAL_BYTES, MAX_VALUE_BYTES,
-    SHARED_KEY_PREFIX, Tag, Value, WarmBoot, is_shared,
+    Command, Contact, Entry, Key, MAX_KEY_BYTES, MAX_PROPOSAL_BYTES, MAX_VALUE_BYTES, SHARED_KEY_PREFIX, Tag,
+    Value, WarmBoot, is_shared,
 };
 pub use configs::Configs;
 pub use delay_queue::DelayQueue;
@@ -58,8 +55,7 @@ pub use parse::{
     ParseNumberError, parse_bytes, parse_bytes_per_second, parse_count, parse_number, parse_share, whole,
 };
 pub use printable::{is_hidden, printable, printable_lines};
-pub use product::{FileFormat, Notation, Product, ProductKey, Similar};
-pub use protocol::{DriverFailure, DriverFailureKind, ExternalDriver, Protocol, Start, StreamLimits};
+pub use protocol::{DriverFailure, DriverFailureKind, ExternalDriver, Protocol, Start};
 /// Methods that draw numbers from [`Random`].
 pub use rand::RngExt;
 pub use random::{Purpose, Random, generator, stream};
@@ -70,12 +66,10 @@ pub use settings::{
 };
 pub use spec::{ClusterShape, LIBRARY, ProtocolSpec, Unsupported};
 pub use stored::{KeyExpiry, StoredContent};
-pub use text_encoding::{TextEncoding, to_letters};
 pub use time::Time;
-pub use topics::{TopicSet, Topics};
 pub use unit::Unit;
 pub use unreported::Unreported;
-pub use view::{Counter, Meshes, Queues, Status, View};
+pub use view::{Counter, Queues, Status, View};
 pub use wire::{
     DecodeError, Length, MAX_MESSAGE_BYTES, Reader, Sink, Sizes, Wire, length, put_address, put_bytes,
     put_varint, varint_len,

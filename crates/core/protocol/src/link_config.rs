@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use crate::{MAX_MESSAGE_BYTES, mix};
+use crate::mix;
 
 /// Maximum number of bytes that wait for a connection or its stream. The limit has room for the full state of
 /// 10,000 nodes with 1 KB each.
@@ -37,8 +37,6 @@ pub struct LinkConfig {
     /// Idle time after which an end closes a connection that its own protocol has not requested. The other end
     /// may have requested it, so this must be longer than the time between two of its messages.
     pub linger: Duration,
-    /// Maximum length of a message in bytes. A peer that announces a longer one loses its connection.
-    pub message_bytes: usize,
     /// Maximum number of messages that wait for one connection. The oldest are dropped first.
     pub waiting_messages: usize,
     /// Maximum total size of the messages that wait for one connection. A single message can be longer.
@@ -63,7 +61,6 @@ impl Default for LinkConfig {
             unpinned: 32,
             settled: Duration::from_secs(1),
             linger: Duration::from_secs(20),
-            message_bytes: MAX_MESSAGE_BYTES,
             waiting_messages: 256,
             waiting_bytes: BACKLOG_BYTES,
             peers: 4_096,
@@ -103,12 +100,6 @@ impl LinkConfig {
     pub fn to_all(nodes: usize, pause: Duration) -> Self {
         let connections = 2 * nodes + Self::SPARE_CONNECTIONS;
         Self { connections, peers: connections, unpinned: connections, ..Self::with_pauses(pause) }
-    }
-
-    /// Maximum number of bytes that wait for a connection. There is room for several of the longest messages.
-    #[inline]
-    pub fn backlog_bytes(&self) -> usize {
-        BACKLOG_BYTES.max(8 * self.message_bytes)
     }
 
     /// The time before the next retry for a pair of nodes. It varies between 50 % and 150 % of the mean. So

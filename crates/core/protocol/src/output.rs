@@ -42,10 +42,6 @@ pub enum Channel {
     /// Delivered in order and exactly once as long as the connection exists. If the receiver cannot keep up,
     /// the connection is closed instead of losing a message.
     Stream,
-    /// Delivered on a new TCP connection, without an answer, with [`Transport::Sockets`].
-    /// With [`Transport::Tcp`], the open connection carries no answers.
-    /// The receiver then acknowledges each message with a packet of its own.
-    Connection,
 }
 
 /// The transport that a protocol uses.
@@ -59,13 +55,10 @@ pub enum Transport {
     ///
     /// Messages go to the first address of a node, or to the one of the last [`Output::Introduce`].
     Sockets,
-    /// TCP connections between peers, which are kept for later messages. They are encrypted and multiplexed,
-    /// as in libp2p (Noise and Yamux). [`Channel::Datagram`] uses them as well.
-    /// Real nodes, and simulated ones with `fidelity = "quic"`, use QUIC instead.
-    Streams,
     /// TCP connections between members, which stay open. They are neither encrypted nor multiplexed.
     /// [`Command::Warm`](crate::Command::Warm) opens those between all members.
     /// After a restart, [`Output::Connect`] opens a new one, and [`Output::Release`] closes it.
+    /// Each direction has its own connection, so acknowledgments never ride on answers.
     /// A message can overtake a longer one to the same peer.
     Tcp,
 }

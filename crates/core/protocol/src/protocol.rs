@@ -1,4 +1,4 @@
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{net::SocketAddr, sync::Arc};
 
 use crate::{Command, LinkEvent, NodeId, Output, Time, Transport, Unreported, View, Wire};
 
@@ -61,23 +61,6 @@ pub trait Protocol: Sized {
     /// Called when the process of the node stands still, and when it continues.
     fn handle_paused(&mut self, _now: Time, _paused: bool) {}
 
-    /// Asked before a message leaves the node's queue for a connection, and is written to it.
-    /// With `false`, the message is dropped. `waited` is its time in the queue.
-    /// Only [`Transport::Streams`] has such queues.
-    fn still_sends(&self, _to: NodeId, _message: &Self::Message, _waited: Duration) -> bool {
-        true
-    }
-
-    /// Whether a message overtakes others in the queue for its connection.
-    fn is_urgent(_message: &Self::Message) -> bool {
-        false
-    }
-
-    /// The limits of connections with [`Transport::Streams`].
-    fn stream_limits(&self) -> StreamLimits {
-        StreamLimits::default()
-    }
-
     /// The next request to the backend, if any.
     fn poll_output(&mut self) -> Option<Output<Self::Message>>;
 
@@ -124,22 +107,6 @@ pub enum DriverFailureKind {
     Hang,
     /// The process did not start, or its answer has no meaning.
     Unusable,
-}
-
-/// Limits of a node's connections.
-#[derive(Clone, Copy, Debug)]
-pub struct StreamLimits {
-    /// Maximum number of messages in the queue for a connection. Further ones are dropped, except urgent ones.
-    pub queue_length: usize,
-    /// Time after which a connection ends if the peer does not answer.
-    pub answered_within: Duration,
-}
-
-impl Default for StreamLimits {
-    /// Linux ends a connection after 15 minutes without an answer.
-    fn default() -> Self {
-        Self { queue_length: usize::MAX, answered_within: Duration::from_secs(15 * 60) }
-    }
 }
 
 /// The parameters of a single node.

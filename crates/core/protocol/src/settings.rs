@@ -5,7 +5,7 @@
 
 use std::{mem::discriminant, time::Duration};
 
-use crate::{KeyExpiry, Product, Similar, TextEncoding};
+use crate::KeyExpiry;
 
 /// One setting of a protocol.
 #[derive(Clone, Copy, Debug)]
@@ -175,12 +175,6 @@ pub trait Settings: Declared {
     /// Named sets of published values for `node.preset`. The first one has the defaults.
     const PRESETS: &'static [Preset] = &[];
 
-    /// Products that use this protocol.
-    const PRODUCTS: &'static [Product] = &[];
-
-    /// Other software for which this protocol is the nearest model.
-    const SIMILAR: &'static [Similar] = &[];
-
     /// Adjusts the settings that the user has not set, so that they fit those that the user has set.
     fn fit(&mut self, is_set: impl Fn(&str) -> bool) {
         let _ = is_set;
@@ -205,10 +199,6 @@ pub struct Declaration {
     pub settings: &'static [Setting],
     /// See [`Settings::PRESETS`].
     pub presets: &'static [Preset],
-    /// See [`Settings::PRODUCTS`].
-    pub products: &'static [Product],
-    /// See [`Settings::SIMILAR`].
-    pub similar: &'static [Similar],
     resolve: Resolve,
 }
 
@@ -230,13 +220,7 @@ pub struct Resolved {
 impl Declaration {
     /// Creates the declaration of the settings `S`.
     pub const fn new<S: Settings>() -> Self {
-        Self {
-            settings: S::SETTINGS,
-            presets: S::PRESETS,
-            products: S::PRODUCTS,
-            similar: S::SIMILAR,
-            resolve: resolve::<S>,
-        }
+        Self { settings: S::SETTINGS, presets: S::PRESETS, resolve: resolve::<S> }
     }
 
     /// Determines the value of each setting. The value that the user has `set` has priority, then the preset, then the default.
@@ -303,7 +287,7 @@ pub struct ProtocolTraits {
     pub shares_paths: bool,
     /// How long a new cluster has to run until its failure detector has learned the usual intervals.
     /// Zero for a detector with fixed timeouts. After a warm boot, the detector must know them
-    /// from the start ([`WarmBoot::past`](crate::WarmBoot::past)).
+    /// from the start ([`WarmBoot::is_long_running`](crate::WarmBoot::is_long_running)).
     pub learning: Duration,
     /// Whether `learning` is only assumed, because the recipe of a program does not state `fixed_detector`.
     pub learning_is_assumed: bool,
@@ -311,27 +295,15 @@ pub struct ProtocolTraits {
     pub has_partial_view: bool,
     /// Whether a node dials random members that the scenario gives it (`cluster.connections`), instead of finding members itself.
     pub dials_random_members: bool,
-    /// Whether nodes find each other with a discovery service, as those of blockchains do.
-    /// They start one after the other, and find new members while they run.
-    pub has_discovery: bool,
     /// Whether members contact the seed nodes all the time, and not only when they join.
     pub gossips_with_seeds: bool,
-    /// Whether connected nodes send nothing while nobody writes.
-    pub is_silent_without_writes: bool,
-    /// Whether nodes subscribe to topics, and get only writes of these.
-    pub has_topics: bool,
     /// Whether nodes agree on one of several proposed values.
     pub has_consensus: bool,
-    /// If each node belongs to a shard, the number of replicas of each primary. The first nodes are the primaries.
-    pub replicas: Option<usize>,
     /// Whether each message with the cause [`Delta`](crate::Cause::Delta) carries exactly one write. The result then has the
     /// copies per write.
     pub sends_single_writes: bool,
     /// Whether writes are events, which nodes do not store as state. A new cluster then has no writes.
     pub writes_are_events: bool,
-    /// Whether nodes regularly exchange so many old writes that new writes are delayed.
-    /// Each step of a load test then needs a new boot.
-    pub accumulates_writes: bool,
     /// Whether the writers of a warm boot have the versions of a cluster that has written for `cluster.age`. Equal versions would
     /// compress too well.
     pub boots_with_history: bool,
@@ -344,8 +316,6 @@ pub struct ProtocolTraits {
     /// The cause of this limit. It can be empty.
     /// It ends a sentence such as `memberlist accepts at most 440 in a user event of 512 bytes`.
     pub write_limit: &'static str,
-    /// The treatment of values that are not UTF-8, if nodes carry only text. `None` if they carry any bytes.
-    pub text_encoding: Option<TextEncoding>,
     /// Whether a node that missed a write may never get it. True without anti-entropy, and if the behaviour is unknown.
     pub may_lose_writes: bool,
     /// The keys that nodes drop on purpose. The comparison of their content leaves these out.
@@ -355,10 +325,10 @@ pub struct ProtocolTraits {
     pub leave_time: Duration,
     /// Whether nodes that use [`Transport::Sockets`](crate::Transport::Sockets) find a restarted node at its new address.
     pub follows_moves: bool,
-    /// The resources that are unavailable while a live member counts as dead, such as `services in DNS`.
-    pub hides: Option<&'static str>,
     /// Name and version of the implementation that the protocol follows, if it simulates one.
     pub follows: Option<&'static str>,
+    /// A notice, printed with every result, about what the model omits from that implementation.
+    pub leaves_out: Option<&'static str>,
 }
 
 impl ProtocolTraits {

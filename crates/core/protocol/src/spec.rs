@@ -1,6 +1,6 @@
 //! The description of a protocol: its name, its configuration, its limits and its use of resources.
 
-use crate::{Footprint, IpVersion, LinkConfig, NodeId, Protocol, Settings, Topics};
+use crate::{Footprint, LinkConfig, NodeId, Protocol, Settings};
 
 /// The name of the protocol whose nodes run in another process, in virtual time. Only `--library` adds it.
 /// If there are several libraries, this is the prefix of their names.
@@ -51,24 +51,12 @@ pub struct ClusterShape {
     pub seed_nodes: Vec<NodeId>,
     /// Whether the first nodes join through the seed nodes. Otherwise they start with all members.
     pub boots_by_joining: bool,
-    /// Number of random members that the node dials (`cluster.connections`).
-    pub connections: usize,
-    /// The largest such number in the cluster. Groups of nodes can have their own.
-    pub connections_max: usize,
-    /// The topics and their subscribers.
-    pub topics: Topics,
     /// Mean number of keys that a node has written before the start.
     pub keys_per_node: f64,
     /// Mean size of all their values together, in bytes.
     pub state_bytes_per_node: f64,
     /// Random writes per second in the whole cluster.
     pub writes_per_second: f64,
-    /// Number of starts after a crash or a leave.
-    pub restarts: usize,
-    /// The IP version of the addresses.
-    pub ip: IpVersion,
-    /// The seed of the run.
-    pub seed: u64,
     /// Whether the nodes are simulated.
     pub has_virtual_time: bool,
     /// The name of the backend for error messages, such as `local`.

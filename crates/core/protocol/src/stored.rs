@@ -21,6 +21,4 @@ pub struct KeyExpiry {
     pub after_goodbye: Option<Duration>,
     /// Whether a restarted writer begins without keys.
     pub after_restart: bool,
-    /// The shortest time for which nodes pass on the keys of a writer that is down. `None` if they always do.
-    pub after_down_for: Option<Duration>,
 }

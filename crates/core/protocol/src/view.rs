@@ -56,11 +56,6 @@ pub trait View {
         None
     }
 
-    /// The meshes of this node. `None` by default, for protocols without them.
-    fn meshes(&self) -> Option<Meshes> {
-        None
-    }
-
     /// The value of a counter since the start of this node. 0 by default, and for counters that the protocol does not keep.
     fn counter(&self, counter: Counter) -> u64 {
         let _ = counter;
@@ -79,15 +74,6 @@ pub enum Counter {
 impl Counter {
     /// All counters, in the order of the declaration.
     pub const ALL: [Self; 1] = [Self::WritesReceived];
-}
-
-/// The meshes of one node. Each has the peers to which the node forwards the writes of a topic.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Meshes {
-    /// Number of meshes, one for each topic of the node.
-    pub count: usize,
-    /// Number of peers in all of them.
-    pub peers: usize,
 }
 
 /// The queues of messages that one node gossips.

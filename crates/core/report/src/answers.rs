@@ -30,15 +30,13 @@ pub use content::damage_sentence;
 use false_deaths::false_deaths;
 use overload::overload;
 use questions::{
-    DETECTION, OTHERS, PARTITION, RECOVERY, REFUSED, RESIDUE, RUMOR, SHORT_PARTITION, START, Times, WRITES,
+    DETECTION, OTHERS, PARTITION, RECOVERY, RESIDUE, RUMOR, SHORT_PARTITION, START, Times, WRITES,
 };
 use rumormill_protocol::{Unit, text::list, units};
 use rumormill_scenario::FaultKind;
 pub(crate) use runs::index_header;
 
 const BANDWIDTH: &str = "Bandwidth";
-/// Clients repeat a refused query for some time, so they do not notice a shorter outage.
-const NOTICED_OUTAGE_US_MIN: f64 = 100_000.0;
 
 /// The answer to one question.
 #[derive(Clone, Debug, PartialEq)]
@@ -175,7 +173,6 @@ pub(crate) fn answers(result: &RunResult, records: &[Record]) -> Vec<Answer> {
     }
     let start = if variants.iter().all(is_about_the_start) { time_answer(&START, variants) } else { None };
     let mut answers = vec![
-        refusal_answer(variants),
         bandwidth_answer(variants, records),
         start,
         detection(variants),
@@ -204,14 +201,6 @@ fn colour_by_variant(answer: &mut Answer, variants: &[VariantResult]) {
                 .map(|at| variant_colours(variants)[at]);
         }
     }
-}
-
-/// How long all queries were refused. `None` if clients did not notice it, because they repeat a query for some time.
-fn refusal_answer(variants: &[VariantResult]) -> Option<Answer> {
-    let is_noticed = |variant: &VariantResult| {
-        measured_value(variant, REFUSED.main()).is_some_and(|(_, time)| time.value >= NOTICED_OUTAGE_US_MIN)
-    };
-    if variants.iter().any(is_noticed) { time_answer(&REFUSED, variants) } else { None }
 }
 
 fn detection(variants: &[VariantResult]) -> Option<Answer> {

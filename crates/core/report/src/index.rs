@@ -76,7 +76,7 @@ pub struct VariantOutline {
     /// Whether the nodes are rumormill's model of another implementation.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_model: bool,
-    /// A sentence that says what the model of a product or of QUIC leaves out.
+    /// A sentence that says what the model of a protocol or of QUIC leaves out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leaves_out: Option<String>,
     /// The metrics, by their paths in a variant of `result.json`. Times include events that had not happened
@@ -174,7 +174,7 @@ impl Index {
         self.runs.iter().flat_map(|run| &run.variants).find_map(|outline| outline.clock)
     }
 
-    /// The sentences that say what the runs leave out: one for the clock, and one for the model of each simulated product.
+    /// The sentences that say what the runs leave out: one for the clock, and one for each model.
     pub(crate) fn omissions(&self) -> BTreeSet<&str> {
         let outlines = self.runs.iter().flat_map(|run| &run.variants);
         outlines

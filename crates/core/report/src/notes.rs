@@ -63,10 +63,10 @@ pub(crate) fn notes(result: &RunResult, detail: Detail) -> String {
     notes
 }
 
-/// The sentences that say what a result leaves out: one for the clock, and one for the model of each simulated product.
+/// The sentences that say what a result leaves out: one for the clock, and one for each model.
 pub(crate) fn omissions(result: &RunResult) -> BTreeSet<&str> {
-    let of_products = result.variants.iter().filter_map(|variant| variant.leaves_out.as_deref());
-    of_products.chain(clock::of(result).map(clock::meaning)).collect()
+    let of_models = result.variants.iter().filter_map(|variant| variant.leaves_out.as_deref());
+    of_models.chain(clock::of(result).map(clock::meaning)).collect()
 }
 
 /// Sentences about each variant. Equal ones appear once.
@@ -79,12 +79,10 @@ fn sentences_by_variant(
 
 /// The latency breakdown of the last delivery of a write. `None` if the backend does not measure it.
 fn last_delivery(variant: &VariantResult) -> Option<String> {
-    let LastTimes { distance_us, links_us, windows_us, losses_us, nodes_us } =
-        variant.convergence.last_times?;
+    let LastTimes { distance_us, links_us, losses_us, nodes_us } = variant.convergence.last_times?;
     let mut parts = [
         (distance_us, "latency"),
         (links_us, "limited uplinks and downlinks"),
-        (windows_us, "TCP's windows"),
         (losses_us, "lost packets"),
         (nodes_us, "work and waiting in nodes"),
     ];

@@ -12,7 +12,7 @@ const NODES: &str = "cluster.nodes";
 const RATE: &str = "workload.writes_per_second";
 
 /// Keys whose names say too little or too much.
-const NOUNS: [(&str, &str); 14] = [
+const NOUNS: [(&str, &str); 13] = [
     (RATE, "writes per second"),
     ("cluster.state_bytes", "state per node"),
     ("cluster.value_bytes", "size of a value"),
@@ -23,7 +23,6 @@ const NOUNS: [(&str, &str); 14] = [
     ("fault.loss", "packet loss of the fault"),
     ("fault.at", "time of the fault"),
     ("fault.for", "length of the fault"),
-    ("node.d", "mesh size D"),
     ("node.suspicion_mult", "suspicion factor"),
     ("node.retransmit_mult", "retransmission factor"),
     ("node.full_interval", "interval of exchanges"),

@@ -8,15 +8,13 @@ use rumormill_protocol::{LIBRARY, NodeKind};
 use toml::{Table, Value};
 
 use crate::{
-    DeclaredProtocol, Fault, Protocols, Scenario, ScenarioError, ValueFile, clock,
+    Fault, Protocols, Scenario, ScenarioError, ValueFile, clock,
     clock::REMOVED_KEY,
     epidemic, fault, keys, lists, location,
     matrix::{self, Axis},
-    preset,
-    protocols::PRESET,
-    regions, rules, stages,
+    preset, regions, rules, stages,
     table::TextFile,
-    topology, trace, values,
+    topology, trace,
     workload::{named, sizes},
     writes, zones,
 };
@@ -313,39 +311,9 @@ impl ScenarioBuilder {
         }
         names.clone_into(&mut self.compared_protocols);
         for name in names {
-            // A product, such as Consul, has values that its protocol does not have. The scenario file needs them.
-            let protocol = self.protocols.find(name)?;
-            for (key, value) in protocol.defaults() {
-                self.refuse_shared_default(name, protocol, key)?;
-                let node = self.explicit.entry("node").or_insert_with(|| Value::Table(Table::new()));
-                let node = node.as_table_mut().expect("`node` is always a table");
-                node.entry(*key).or_insert_with(|| values::to_toml_value(*value));
-            }
+            self.protocols.find(name)?;
         }
         Ok(())
-    }
-
-    /// Rejects a default of a product that would also apply to another compared protocol.
-    fn refuse_shared_default(
-        &self,
-        product: &str,
-        protocol: &DeclaredProtocol,
-        key: &str,
-    ) -> Result<(), ScenarioError> {
-        for name in &self.compared_protocols {
-            let other = self.protocols.find(name)?;
-            if other.name != protocol.name && other.takes(key).is_some() {
-                let problem = format!("has another default with {product}, and {name} has this setting too");
-                let fix = "measure each of them with the command run";
-                return Err(ScenarioError::conflict(&format!("node.{key}"), problem, fix));
-            }
-        }
-        Ok(())
-    }
-
-    /// The value of `node.preset`, if a layer sets it.
-    pub fn preset(&self) -> Option<&str> {
-        self.explicit.get("node")?.get(PRESET)?.as_str()
     }
 
     /// The value of a key such as `cluster.value_bytes`, if a layer sets it.

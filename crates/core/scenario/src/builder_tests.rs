@@ -172,9 +172,11 @@ fn later_layers_replace_only_their_own_keys() {
 
 #[test]
 fn a_group_cannot_change_a_setting_of_the_whole_cluster() {
-    let with_group = |protocol: &str, group: &str| {
+    let with_group = |preset: &str, group: &str| {
         let mut builder = testing::builder();
-        let text = format!("protocol = \"{protocol}\"\n[[group]]\nnodes = \"50%\"\n[group.node]\n{group}");
+        let text = format!(
+            "protocol = 'memberlist'\nnode.preset = '{preset}'\n[[group]]\nnodes = \"50%\"\n[group.node]\n{group}"
+        );
         builder.overlay(&text).expect("valid keys");
         builder.finish().map(|scenario| scenario.groups.len()).map_err(|error| error.to_string())
     };
@@ -186,7 +188,7 @@ fn a_group_cannot_change_a_setting_of_the_whole_cluster() {
     );
     assert!(with_group("serf", "tags = \"consul\"").is_err());
     assert_eq!(with_group("consul", "encrypt = false\nprobe_interval = \"2s\""), Ok(1));
-    assert_eq!(with_group("consul", "preset = \"wan\""), Ok(1));
+    assert_eq!(with_group("consul", "preset = \"consul-wan\""), Ok(1));
 }
 
 /// Serf refuses user events over 512 bytes. memberlist alone sends packets of up to 1,400 bytes.
@@ -203,10 +205,9 @@ fn writes_of_a_preset_fit_the_protocol_and_long_writes_are_refused() {
     };
     assert_eq!(bytes(&["rumormill"], &[]), Ok(1_024));
     assert_eq!(bytes(&["memberlist"], &[]), Ok(1_024));
-    for protocols in [&["serf"][..], &["consul"], &["rumormill", "serf"]] {
-        assert_eq!(bytes(protocols, &[]), Ok(440), "{protocols:?}");
-    }
-    assert_eq!(bytes(&["serf"], &["workload.write_bytes=100"]), Ok(100));
+    assert_eq!(bytes(&["memberlist"], &["node.preset=consul"]), Ok(440));
+    assert_eq!(bytes(&["rumormill", "memberlist"], &["node.serf=true"]), Ok(440));
+    assert_eq!(bytes(&["memberlist"], &["node.preset=serf", "workload.write_bytes=100"]), Ok(100));
     assert_eq!(
         bytes(&["memberlist"], &["workload.write_bytes=2600"]),
         Err("workload.write_bytes is 2600, but memberlist accepts at most 1363 \
@@ -214,8 +215,8 @@ fn writes_of_a_preset_fit_the_protocol_and_long_writes_are_refused() {
             .to_owned())
     );
     assert_eq!(
-        bytes(&["rumormill", "serf"], &["workload.write_bytes=1024"]),
-        Err("workload.write_bytes is 1024, but serf accepts at most 440 in a user event of 512 bytes: lower it".to_owned())
+        bytes(&["rumormill", "memberlist"], &["node.serf=true", "workload.write_bytes=1024"]),
+        Err("workload.write_bytes is 1024, but memberlist accepts at most 440 in a user event of 512 bytes: lower it".to_owned())
     );
 }
 
@@ -294,8 +295,8 @@ fn a_wrong_value_is_reported_with_the_allowed_values() {
             "node.protocol_period is \"2days\", but must be a duration from \"1ms\" to \"1day\"",
         ),
         (
-            "node.preset=consul",
-            "node.preset is \"consul\", but must be \"lan\" or \"wan\" or \"memberlist-lan\" or \"memberlist-wan\"",
+            "node.preset=moon",
+            "node.preset is \"moon\", but must be \"lan\" or \"wan\" or \"memberlist-lan\" or \"memberlist-wan\"",
         ),
         ("node.state=merkle", "node.state is \"merkle\", but must be \"delta\" or \"full\" or \"digest\""),
         ("node=7", "node is 7, but must be a table"),
@@ -507,7 +508,7 @@ fn every_preset_of_a_protocol_is_valid() {
         builder.set(&format!("node.preset={}", preset.name)).expect("a preset");
         let scenario = builder.finish().expect("a valid scenario");
         for (key, value) in preset.values {
-            let written = values::to_toml_value(*value);
+            let written = crate::values::to_toml_value(*value);
             let own = scenario.node.keys().find(|(name, _)| name == key).map(|(_, value)| value);
             assert_eq!(own, Some(written.clone()), "{key}");
             testing::builder()

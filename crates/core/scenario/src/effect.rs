@@ -52,11 +52,6 @@ pub fn without_effect(
     {
         idle.push("group.connections".to_owned());
     }
-    if !has_use(scenario, "workload", "subscribers")
-        && scenario.groups.iter().any(|group| group.subscribers.is_some())
-    {
-        idle.push("group.subscribers".to_owned());
-    }
     idle
 }
 
@@ -126,7 +121,6 @@ fn has_use(scenario: &Scenario, table: &str, key: &str) -> bool {
         ("workload", "write_bytes") => scenario.uses_write_bytes() || has_one_size && has_values,
         ("workload", "burst_interval" | "in_turn") => scenario.peak_writes_per_second() > 0.0,
         ("workload", "deletes" | "hot_keys") => writes,
-        ("workload", "subscribers") => workload.topics > 1,
         ("workload", "shared") => writes && workload.hot_keys > 0,
         ("workload", "proposers") => traits.has_consensus && workload.proposals_per_second > 0.0,
         ("phases", "head_start") => !scenario.faults.is_empty(),

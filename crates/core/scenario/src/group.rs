@@ -9,12 +9,8 @@ use crate::{DeclaredProtocol, ProtocolSettings, Rate, ScenarioError, Victims};
 pub(crate) const GROUPS_MAX: usize = 16;
 
 /// The keys of a group, each with the key that holds for all other nodes.
-pub(crate) const KEYS: [(&str, &str); 4] = [
-    ("up", "network.rate"),
-    ("down", "network.down"),
-    ("connections", "cluster.connections"),
-    ("subscribers", "workload.subscribers"),
-];
+pub(crate) const KEYS: [(&str, &str); 3] =
+    [("up", "network.rate"), ("down", "network.down"), ("connections", "cluster.connections")];
 
 /// Nodes with different settings.
 #[derive(Clone, Debug, PartialEq)]
@@ -31,8 +27,6 @@ pub struct Group {
     pub down: Option<Rate>,
     /// Number of random nodes that a member dials. `None` means that of the cluster.
     pub connections: Option<usize>,
-    /// Share of all topics to which a member subscribes. `None` means that of the workload.
-    pub subscribers: Option<f64>,
 }
 
 fn read_rate(group: &Value, key: &str) -> Option<Rate> {
@@ -58,7 +52,6 @@ impl Group {
                 up: read_rate(value, "up"),
                 down: read_rate(value, "down"),
                 connections: connections.and_then(|count| usize::try_from(count).ok()),
-                subscribers: value.get("subscribers").and_then(Value::as_float),
             };
             groups.push(group.for_protocol(common, protocol)?);
         }
@@ -85,7 +78,6 @@ impl Group {
             self.up.map(rate),
             self.down.map(rate),
             self.connections.map(|count| Value::Integer(count as i64)),
-            self.subscribers.map(Value::Float),
         ];
         let mut text = format!("\n[[group]]\nnodes = {}\n", Value::from(self.nodes.clone()));
         for ((name, _), value) in KEYS.into_iter().zip(&group_keys) {

@@ -1,6 +1,6 @@
 //! All keys of a scenario with their values and meanings.
 
-use rumormill_protocol::{Declared, Product, Range, Scope, Setting};
+use rumormill_protocol::{Declared, Range, Scope, Setting};
 use serde::Serialize;
 use toml::Value;
 
@@ -58,8 +58,6 @@ pub struct ScenarioKey {
     pub default: Option<String>,
     /// If the key has a fixed list of values: the values with their meanings.
     pub values: Vec<(String, String)>,
-    /// The products whose configuration file accepts the key, each with its names there.
-    pub products: Vec<(&'static str, Vec<&'static str>)>,
     /// The kinds of faults that accept the key. Empty if all do. If their defaults differ, each kind has its own.
     pub kinds: Vec<(&'static str, Option<String>)>,
 }
@@ -259,21 +257,6 @@ pub(crate) fn last(path: &str) -> &str {
 /// All keys of a scenario, in the order of their tables.
 pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
     let names: Vec<_> = protocols.iter().map(|protocol| format!("\"{}\"", protocol.name)).collect();
-    let mut meaning = "Protocol of the nodes.".to_owned();
-    for protocol in protocols.iter().filter(|protocol| !protocol.products.is_empty()) {
-        let products: Vec<_> =
-            protocol.products.iter().map(|product| format!("\"{}\"", product.name)).collect();
-        let names = list(&products, "and");
-        let name = protocol.name;
-        meaning += &match protocol.products {
-            [only] if only.name == name => String::new(),
-            [_] => format!(" {names} stands for \"{name}\" with the defaults of this product."),
-            _ => format!(" {names} stand for \"{name}\" with the defaults of these products."),
-        };
-        for product in protocol.products.iter().filter(|product| !product.note.is_empty()) {
-            meaning += &format!(" {}", product.note);
-        }
-    }
     let mut all = vec![
         ScenarioKey {
             default: Some("\"custom\"".to_owned()),
@@ -281,7 +264,7 @@ pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
         },
         ScenarioKey {
             default: Some(format!("\"{}\"", crate::RUMORMILL)),
-            ..ScenarioKey::new("protocol", &meaning, &names.join(" or "))
+            ..ScenarioKey::new("protocol", "Protocol of the nodes.", &names.join(" or "))
         },
         ScenarioKey {
             default: Some("\"none\"".to_owned()),
@@ -368,7 +351,7 @@ fn write_keys() -> impl Iterator<Item = ScenarioKey> {
 }
 
 /// The keys of `[[group]]`.
-fn group_keys() -> [ScenarioKey; 6] {
+fn group_keys() -> [ScenarioKey; 5] {
     [
         ScenarioKey::new(
             "group.nodes",
@@ -394,11 +377,6 @@ fn group_keys() -> [ScenarioKey; 6] {
             "group.connections",
             "Number of random members that a node of the group dials. Without it, `cluster.connections` holds.",
             &allowed_values("cluster.connections"),
-        ),
-        ScenarioKey::new(
-            "group.subscribers",
-            "Share of all topics to which a node of the group subscribes. Without it, `workload.subscribers` holds.",
-            &allowed_values("workload.subscribers"),
         ),
     ]
 }
@@ -465,10 +443,7 @@ fn node_keys(protocols: &Protocols) -> Vec<ScenarioKey> {
             ..ScenarioKey::default()
         });
         let settings = protocol.settings.iter().map(|setting| describe_setting("node", setting));
-        let mut keys: Vec<ScenarioKey> = preset.into_iter().chain(settings).collect();
-        for key in &mut keys {
-            key.products = product_names(last(&key.path), protocol.products);
-        }
+        let keys: Vec<ScenarioKey> = preset.into_iter().chain(settings).collect();
         let index = all.iter().position(|others| *others == keys).unwrap_or(all.len());
         if index == all.len() {
             all.push(keys);
@@ -482,19 +457,6 @@ fn node_keys(protocols: &Protocols) -> Vec<ScenarioKey> {
         }
     }
     all.concat()
-}
-
-/// The products that accept a setting, each with its names in the configuration file.
-fn product_names(setting: &str, products: &'static [Product]) -> Vec<(&'static str, Vec<&'static str>)> {
-    let mut accepting = Vec::new();
-    for product in products {
-        let keys = product.keys.iter().filter(|key| key.setting == setting);
-        let paths: Vec<_> = keys.map(|key| key.path).collect();
-        if !paths.is_empty() {
-            accepting.push((product.title, paths));
-        }
-    }
-    accepting
 }
 
 fn fault_key(key: &fault::FaultKey) -> ScenarioKey {

@@ -153,14 +153,6 @@ impl Matrix {
             return text;
         }
         let mut table: Table = toml::from_str(&text).expect("printed by to_toml");
-        if self.matrix.contains_key("protocol")
-            && let Some(Value::Table(node)) = table.get_mut("node")
-        {
-            // A product, such as Consul, has settings that the other protocols of the matrix lack.
-            for cell in &self.cells {
-                node.retain(|name, value| cell.scenario.node.explicit.get(name) == Some(value));
-            }
-        }
         if self.repetitions > 1 {
             table.insert("repetitions".to_owned(), Value::Integer(self.repetitions as i64));
         }

@@ -11,7 +11,7 @@ macro_rules! preset {
 }
 
 /// The presets by purpose.
-pub const PRESETS: [(&str, &[ShippedScenario]); 6] = [
+pub const PRESETS: [(&str, &[ShippedScenario]); 5] = [
     ("First measurements", &[preset!("idle"), preset!("writes"), preset!("crash"), preset!("join")]),
     (
         "Changes and failures of a cluster",
@@ -22,11 +22,9 @@ pub const PRESETS: [(&str, &[ShippedScenario]); 6] = [
             preset!("rolling-restart"),
             preset!("new-address"),
             preset!("leader"),
-            preset!("zone-bridges"),
         ],
     ),
     ("Incidents of real clusters", &[preset!("short-outage"), preset!("semi-detached")]),
-    ("Blockchains", &[preset!("blobs"), preset!("columns")]),
     ("Formulas and papers", &[preset!("epidemic"), preset!("detection-law"), preset!("lifeguard")]),
     (
         "Defaults and examples of other commands",

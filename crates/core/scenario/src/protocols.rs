@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    AnySpec, Contradiction, Declaration, Declared, NodeKind, Preset, Product, ProtocolTraits, Resolved,
-    Setting, SettingValue, Settings,
+    AnySpec, Contradiction, Declaration, Declared, NodeKind, Preset, ProtocolTraits, Resolved, Setting,
+    SettingValue, Settings,
 };
 use toml::{Table, Value};
 
-use crate::{ScenarioError, limits::WRITE_BYTES_MAX, values};
+use crate::{ScenarioError, limits::WRITE_BYTES_MAX, shortened, values};
 
 /// A name that differs from a known one in at most this many letters is a typing error.
 const TYPO_LETTERS_MAX: usize = 2;
@@ -22,8 +22,7 @@ pub(crate) const PRESET: &str = "preset";
 /// The protocols that a scenario can use.
 #[derive(Clone, Debug, Default)]
 pub struct Protocols {
-    /// Each protocol with its own name and with those of its products.
-    by_name: Vec<(&'static str, DeclaredProtocol)>,
+    declared: Vec<DeclaredProtocol>,
     /// Names that are no protocols, and what to use for them.
     advice_by_name: Vec<(&'static str, String)>,
 }
@@ -37,21 +36,9 @@ pub struct DeclaredProtocol {
     pub settings: &'static [Setting],
     /// Named sets of published values.
     pub presets: &'static [Preset],
-    /// The products that use it.
-    pub products: &'static [Product],
-    /// The product, if the scenario names one instead of the protocol.
-    pub product: Option<&'static Product>,
     /// The code that the nodes run. With a library, `[node]` can have any other keys too, and the nodes get them as text.
     pub kind: NodeKind,
     declaration: Declaration,
-}
-
-/// The model for software that has none of its own.
-pub(crate) struct Nearest {
-    /// The name of the protocol or product.
-    pub(crate) name: &'static str,
-    /// See [`Similar::differs`](rumormill_protocol::Similar::differs).
-    pub(crate) differs: &'static str,
 }
 
 impl Protocols {
@@ -67,15 +54,8 @@ impl Protocols {
     }
 
     fn declare(&mut self, protocol: DeclaredProtocol) {
-        let name = protocol.name;
-        let products = protocol.products;
-        self.by_name.retain(|(_, other)| other.name != name);
-        // A product can have the name of its protocol.
-        let product = products.iter().find(|product| product.name == name);
-        self.by_name.push((name, DeclaredProtocol { product, ..protocol }));
-        for product in products.iter().filter(|product| product.name != name) {
-            self.by_name.push((product.name, DeclaredProtocol { product: Some(product), ..protocol }));
-        }
+        self.declared.retain(|other| other.name != protocol.name);
+        self.declared.push(protocol);
     }
 
     /// Explains a name that is no protocol, such as that of a program. `fix` says what to use, and errors about unknown protocols
@@ -86,16 +66,10 @@ impl Protocols {
 
     /// The protocols in the order in which they were added.
     pub fn iter(&self) -> impl Iterator<Item = &DeclaredProtocol> {
-        self.by_name.iter().filter(|(name, protocol)| *name == protocol.name).map(|(_, protocol)| protocol)
+        self.declared.iter()
     }
 
-    /// The products of all protocols.
-    pub fn products(&self) -> impl Iterator<Item = &'static Product> {
-        self.iter().flat_map(|protocol| protocol.products)
-    }
-
-    /// Finds a protocol by its name, or by the name of a product that uses it. A name that ends with `.toml`
-    /// is the recipe of an external program.
+    /// Finds a protocol by its name. A name that ends with `.toml` is the recipe of an external program.
     ///
     /// # Errors
     /// If there is no such protocol.
@@ -103,62 +77,51 @@ impl Protocols {
         if NodeKind::from_name(name) == NodeKind::Program {
             return Ok(&PROGRAM);
         }
-        let found = self.by_name.iter().find(|(own, _)| *own == name);
-        found.map(|(_, protocol)| protocol).ok_or_else(|| self.unknown_protocol_error(name))
+        self.iter().find(|protocol| protocol.name == name).ok_or_else(|| self.unknown_protocol_error(name))
     }
 
-    /// The protocol or product that is nearest to this software.
-    pub(crate) fn nearest_to(&self, software: &str) -> Option<Nearest> {
-        self.iter().find_map(|protocol| {
-            let similar =
-                protocol.declaration.similar.iter().find(|similar| similar.software.contains(&software))?;
-            Some(Nearest { name: similar.product.unwrap_or(protocol.name), differs: similar.differs })
-        })
-    }
-
-    /// The error for an unknown protocol. It says what to use instead, if the name belongs to other software.
     fn unknown_protocol_error(&self, name: &str) -> ScenarioError {
-        let software = name.to_lowercase();
-        if self.by_name.iter().any(|(candidate, _)| *candidate == software) {
-            return ScenarioError::conflict(
-                "protocol",
-                format!("is {name:?}"),
-                &format!("write \"{software}\""),
-            );
-        }
-        let mut fixes: Vec<String> = self
-            .nearest_to(&software)
-            .map(|Nearest { name, differs }| format!("use the nearest one, \"{name}\" ({differs})"))
-            .into_iter()
-            .collect();
-        // `redis` means `redis-cluster`.
-        let is_meant =
-            |candidate: &str| candidate.split('-').next() == Some(&software) || candidate == software;
-        fixes.extend(
-            self.advice_by_name
-                .iter()
-                .filter(|(candidate, _)| is_meant(candidate))
-                .map(|(_, fix)| fix.clone()),
-        );
-        if name.contains(',') {
-            fixes.push(format!("for several, use compare --protocols {name}"));
-        }
-        let names = self.by_name.iter().map(|(candidate, _)| *candidate);
-        if fixes.is_empty() {
-            let typo = names
-                .clone()
-                .find(|candidate| strsim::osa_distance(candidate, &software) <= TYPO_LETTERS_MAX);
-            fixes.extend(typo.map(|meant| format!("did you mean \"{meant}\"?")));
-        }
-        if fixes.is_empty() {
-            let names: Vec<_> = names.map(|name| format!("\"{name}\"")).collect();
-            return ScenarioError::invalid_value("protocol", &Value::from(name), names.join(" or "));
-        }
+        let names: Vec<_> = self.iter().map(|protocol| protocol.name).collect();
+        let choices =
+            format!("choose one of {}, or measure real code with --program or --library", names.join(", "));
+        let fix = match self.suggestion(name) {
+            Some(suggestion) => format!("{suggestion}. Otherwise, {choices}"),
+            None => choices,
+        };
         ScenarioError::conflict(
             "protocol",
-            format!("is {name:?}, which is no protocol"),
-            &fixes.join(", or "),
+            format!("is {:?}, which is not a built-in protocol", shortened(name)),
+            &fix,
         )
+    }
+
+    /// What the user probably meant by an unknown protocol name.
+    fn suggestion(&self, name: &str) -> Option<String> {
+        if name.contains(',') {
+            return Some("for several protocols, use compare --protocols".to_owned());
+        }
+
+        let name = name.to_lowercase();
+        if let Some(meant) = self.iter().find(|protocol| protocol.name == name) {
+            return Some(format!("write \"{}\"", meant.name));
+        }
+
+        // `redis` means `redis-cluster`, and `gossipsub` means `libp2p-gossipsub`.
+        for (candidate, advice) in &self.advice_by_name {
+            if *candidate == name || candidate.split('-').any(|part| part == name) {
+                return Some(advice.clone());
+            }
+        }
+
+        for protocol in self.iter() {
+            if protocol.presets.iter().any(|preset| preset.name == name) {
+                return Some(format!("use --protocol {} --set node.preset={name}", protocol.name));
+            }
+        }
+
+        let meant =
+            self.iter().find(|protocol| strsim::osa_distance(protocol.name, &name) <= TYPO_LETTERS_MAX)?;
+        Some(format!("you may mean \"{}\"", meant.name))
     }
 
     /// Whether at least one protocol has this setting.
@@ -252,39 +215,8 @@ impl Taken {
 
 impl DeclaredProtocol {
     const fn new(name: &'static str, kind: NodeKind, declaration: Declaration) -> Self {
-        let Declaration { settings, presets, products, .. } = declaration;
-        Self { name, settings, presets, products, product: None, kind, declaration }
-    }
-
-    /// The values of the product. A scenario can replace them.
-    pub(crate) fn defaults(&self) -> &'static [(&'static str, SettingValue)] {
-        self.product.map_or(&[], |product| product.values)
-    }
-
-    /// The settings that differ from the defaults of the product. `node.preset` comes first, if it differs.
-    ///
-    /// # Errors
-    /// If the defaults contradict each other.
-    pub fn changes(
-        &self,
-        settings: &ProtocolSettings,
-    ) -> Result<Vec<(&'static str, SettingValue)>, ScenarioError> {
-        let mut changes = Vec::new();
-        let mut defaults = self.settings(&Table::new())?;
-        let presets = self.product.map_or(&[][..], |product| product.presets);
-        // If the product lacks the preset, each of its values is a change.
-        if let Some(preset) = settings.preset.filter(|preset_name| presets.contains(preset_name))
-            && defaults.preset != Some(preset)
-        {
-            changes.push((PRESET, SettingValue::Name(preset)));
-            defaults = self.settings(&Table::from_iter([(PRESET.to_owned(), preset.into())]))?;
-        }
-        for (value, default) in settings.values.iter().zip(defaults.values) {
-            if *value != default {
-                changes.push(*value);
-            }
-        }
-        Ok(changes)
+        let Declaration { settings, presets, .. } = declaration;
+        Self { name, settings, presets, kind, declaration }
     }
 
     /// The allowed values of a key of `[node]`. `None` if the protocol lacks the key.
@@ -300,10 +232,7 @@ impl DeclaredProtocol {
     /// # Errors
     /// If two settings contradict each other, or a value is allowed only for another protocol.
     pub fn settings(&self, node: &Table) -> Result<ProtocolSettings, ScenarioError> {
-        let mut explicit = node.clone();
-        for (name, value) in self.defaults() {
-            explicit.entry(*name).or_insert_with(|| values::to_toml_value(*value));
-        }
+        let explicit = node.clone();
         for (name, value) in &explicit {
             if let Some(taken) = self.takes(name)
                 && taken.accept(value).is_none()
@@ -323,7 +252,6 @@ impl DeclaredProtocol {
         })?;
         let names = self.settings.iter().map(|setting| setting.name);
         Ok(ProtocolSettings {
-            product: self.product,
             preset: preset.map(|preset| preset.name),
             values: names.zip(values).collect(),
             explicit,
@@ -336,12 +264,10 @@ impl DeclaredProtocol {
 /// `[node]`: the settings of one protocol.
 #[derive(Clone, Debug, Default)]
 pub struct ProtocolSettings {
-    /// The product, if the scenario names one instead of the protocol.
-    pub product: Option<&'static Product>,
     /// The preset. `None` if the protocol has none.
     pub preset: Option<&'static str>,
     values: Vec<(&'static str, SettingValue)>,
-    /// The values in `[node]` of the scenario, for all protocols, and those of the product.
+    /// The values in `[node]` of the scenario, for all protocols.
     pub(crate) explicit: Table,
     /// The code that the nodes run.
     pub kind: NodeKind,
@@ -431,24 +357,27 @@ mod tests {
         let mut protocols = testing::protocols();
         protocols.explain("redis-cluster", "use --program redis-cluster".to_owned());
         for (name, fix) in [
-            ("redis", "which is no protocol: use --program redis-cluster"),
-            ("Cortex", "which is no protocol: use the nearest one, \"mimir\" (Cortex has its own copy"),
-            ("mars", "but must be \"rumormill\" or \"all-to-all\""),
+            ("redis", "--program redis-cluster"),
+            ("Consul", "--protocol memberlist --set node.preset=consul"),
+            ("corrosion", "--protocol foca --set node.preset=corrosion"),
+            ("membrlist", "\"memberlist\""),
+            ("loki", "rumormill, all-to-all"),
         ] {
-            let sentence = protocols.find(name).expect_err("no protocol").to_string();
-            assert!(sentence.starts_with(&format!("protocol is \"{name}\", {fix}")), "{sentence}");
+            let message = protocols.find(name).expect_err("not a protocol").to_string();
+            assert!(message.contains(fix), "{message}");
+            assert!(message.contains("--program or --library"), "{message}");
         }
     }
 
     #[test]
-    fn agents_have_the_tags_of_their_product_unless_the_scenario_says_otherwise() {
+    fn agents_have_the_tags_of_their_preset_unless_the_scenario_says_otherwise() {
         for (settings, tags) in [
-            (["protocol=consul", "node.preset=wan"], Tags::Consul),
-            (["protocol=consul", "node.tags=none"], Tags::None),
-            (["protocol=serf", "node.preset=lan"], Tags::None),
-            (["protocol=nomad", "cluster.nodes=5"], Tags::Nomad),
+            (["node.preset=consul-wan", "cluster.nodes=5"], Tags::Consul),
+            (["node.preset=consul", "node.tags=none"], Tags::None),
+            (["node.preset=serf", "cluster.nodes=5"], Tags::None),
         ] {
             let mut builder = testing::builder();
+            builder.set("protocol=memberlist").expect("a protocol");
             settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
             let scenario = builder.finish().expect("a valid scenario");
             assert_eq!(scenario.node.read::<MemberlistSettings>().tags, tags, "{settings:?}");
@@ -458,35 +387,23 @@ mod tests {
         }
     }
 
-    /// `DefaultConfig` in `nomad/config.go` starts from memberlist's `DefaultWANConfig`, also for servers of one region.
+    /// The defaults are in Serf's `serf/config.go`.
     #[test]
-    fn the_servers_of_nomad_use_the_settings_for_wide_area_networks() {
-        let mut builder = testing::builder();
-        builder.set("protocol=nomad").expect("a product");
-        let settings = builder.finish().expect("a valid scenario").node.read::<MemberlistSettings>();
-        let intervals = [settings.probe_interval, settings.probe_timeout, settings.gossip_interval];
-        assert_eq!(intervals.map(|interval| interval.as_millis()), [5_000, 3_000, 500]);
-        assert_eq!([settings.gossip_nodes, settings.suspicion_mult], [4, 6]);
-    }
-
-    /// The defaults of Alertmanager's options (`cluster/cluster.go`), and those of Serf (`serf/config.go`).
-    #[test]
-    fn only_agents_of_consul_serf_and_nomad_run_serf() {
-        for (protocol, serf, coordinates, push_pull, reconnect) in [
-            ("memberlist", false, Coordinates::Off, 30, 0),
-            ("alertmanager", false, Coordinates::Off, 60, 10),
-            ("loki", false, Coordinates::Off, 30, 0),
-            ("swarm", false, Coordinates::Off, 30, 1),
+    fn only_the_consul_and_serf_presets_run_serf() {
+        for (preset, serf, coordinates, push_pull, reconnect) in [
+            ("lan", false, Coordinates::Off, 30, 0),
+            ("wan", false, Coordinates::Off, 60, 0),
             ("serf", true, Coordinates::On, 30, 30),
             ("consul", true, Coordinates::On, 30, 30),
-            ("nomad", true, Coordinates::On, 60, 30),
+            ("consul-wan", true, Coordinates::On, 60, 30),
         ] {
             let mut builder = testing::builder();
-            builder.set(&format!("protocol={protocol}")).expect("a protocol");
+            builder.set("protocol=memberlist").expect("a protocol");
+            builder.set(&format!("node.preset={preset}")).expect("a preset");
             let settings = builder.finish().expect("a valid scenario").node.read::<MemberlistSettings>();
-            assert_eq!((settings.serf, settings.coordinates), (serf, coordinates), "{protocol}");
+            assert_eq!((settings.serf, settings.coordinates), (serf, coordinates), "{preset}");
             let intervals = [settings.push_pull_interval, settings.reconnect_interval];
-            assert_eq!(intervals.map(|interval| interval.as_secs()), [push_pull, reconnect], "{protocol}");
+            assert_eq!(intervals.map(|interval| interval.as_secs()), [push_pull, reconnect], "{preset}");
         }
     }
 }

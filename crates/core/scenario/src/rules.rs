@@ -139,10 +139,6 @@ fn network(scenario: &Scenario) -> Result<(), ScenarioError> {
 }
 
 fn workload(scenario: &Scenario) -> Result<(), ScenarioError> {
-    if scenario.workload.topics > 1 && !scenario.node.traits.has_topics {
-        let problem = format!("is {}, but {} has no topics", scenario.workload.topics, scenario.protocol);
-        return conflict("workload.topics", problem, "use protocol = \"gossipsub\", or leave it out");
-    }
     let rate = scenario.peak_writes_per_second();
     fixed_writes(scenario)?;
     let shares_all = scenario.workload.hot_keys > 0 && scenario.workload.shared >= 1.0;

@@ -1,6 +1,6 @@
 //! Finds the keys for a word, also if the keys use another word for the same thing.
 
-use crate::{Protocols, ScenarioKey, keys::keys, protocols::Nearest};
+use crate::{Protocols, ScenarioKey, keys::keys};
 
 /// A word must be at least this similar to a known word to count as a misspelling.
 const MISSPELLING_SIMILARITY_MIN: f64 = 0.75;
@@ -98,15 +98,14 @@ static TOPICS: &[Topic] = &[
     topic(&["retry join", "rejoin", "bootstrap", "discovery"], &["cluster.boot", "cluster.seeds"]),
     Topic {
         words: &["reconnect timeout", "reap", "forget", "tombstone"],
-        keys: &["node.reconnect_interval", "node.dead_node_grace_period"],
+        keys: &["node.reconnect_interval"],
         note: Some("No key sets when a node forgets a dead member (reconnect_timeout). These keys are near:"),
     },
-    topic(&["blob", "payload"], &["workload.write_bytes", "workload.topics", "workload.subscribers"]),
+    topic(&["blob", "payload"], &["workload.write_bytes"]),
     topic(
         &["data", "content", "records", "compressible"],
         &["workload.values", "workload.name", "cluster.state_bytes"],
     ),
-    topic(&["column", "subnet", "channel"], &["workload.topics", "workload.subscribers"]),
     topic(&["encryption", "tls"], &["node.encrypt"]),
 ];
 
@@ -154,16 +153,11 @@ pub fn search(word: &str, protocols: &Protocols) -> Result<MatchingKeys, NoMatch
         return Ok(found);
     }
     let shown = word.escape_debug();
-    if let Some(Nearest { name: protocol, differs }) = protocols.nearest_to(&word) {
-        found.add(&all, |key| key.path == "protocol" || key.protocols.contains(&protocol));
-        found.note =
-            Some(format!("The protocol nearest to {shown} is {protocol} ({differs}). These are its keys:"));
-    } else if let Some((known, topic)) = nearest(&word) {
-        found.add_topic(topic, &all);
-        found.note = Some(format!("No key mentions \"{shown}\". These keys are about \"{known}\":"));
-    } else {
+    let Some((known, topic)) = nearest(&word) else {
         return Err(NoMatchingKey { word: shown.to_string() });
-    }
+    };
+    found.add_topic(topic, &all);
+    found.note = Some(format!("No key mentions \"{shown}\". These keys are about \"{known}\":"));
     Ok(found)
 }
 
@@ -209,9 +203,7 @@ fn has_word(text: &str, word: &str, is_whole: bool) -> bool {
 /// The texts about a key, without its path.
 fn texts(key: &ScenarioKey) -> impl Iterator<Item = &str> {
     let values = key.values.iter().flat_map(|(name, meaning)| [name.as_str(), meaning]);
-    let products =
-        key.products.iter().flat_map(|(title, paths)| [*title].into_iter().chain(paths.iter().copied()));
-    std::iter::once(key.meaning.as_str()).chain(values).chain(products)
+    std::iter::once(key.meaning.as_str()).chain(values)
 }
 
 /// The known word that a misspelled word means, with its topic.
@@ -256,20 +248,15 @@ mod tests {
         assert_eq!(paths("bandwidth")[0], "network.rate");
     }
 
-    /// Words of operators and of Ethereum's developers, with the first key that helps them.
+    /// Words of operators, with the first key that helps them.
     #[test]
     fn the_first_key_is_the_one_that_the_user_needs() {
         for (word, key) in [
-            ("queue", "node.queue_length"),
+            ("queue", "network.rate"),
             ("reconnect_timeout", "node.reconnect_interval"),
             ("retry_join", "cluster.boot"),
             ("upload", "network.rate"),
             ("blob", "workload.write_bytes"),
-            ("column", "workload.topics"),
-            ("subnet", "workload.topics"),
-            ("alertmanager", "protocol"),
-            ("loki", "protocol"),
-            ("swarm", "protocol"),
             ("fault", "fault.at"),
         ] {
             assert_eq!(paths(word)[0], key, "{word}");
@@ -280,7 +267,7 @@ mod tests {
     #[test]
     fn each_topic_has_existing_keys() {
         let all = keys(&testing::protocols());
-        for path in TOPICS.iter().flat_map(|topic| topic.keys).filter(|path| !path.starts_with("node.")) {
+        for path in TOPICS.iter().flat_map(|topic| topic.keys) {
             assert!(all.iter().any(|key| key.path.starts_with(path)), "{path}");
         }
     }

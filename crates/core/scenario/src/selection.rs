@@ -19,7 +19,6 @@ use crate::{Boot, Fault, FaultKind, PlannedFault, Scenario, ScenarioError, Victi
 /// - Other faults may hit a node several times. They prefer nodes that never crash or leave.
 /// - Seed nodes are selected last for restarts, and for all faults if the cluster boots by joining.
 /// - If only some nodes write, one of them is selected last for faults that stop nodes.
-/// - If nodes belong to shards, a fault hits at least one primary.
 /// - The new nodes of a `join_storm` have the numbers after those of the boot.
 pub(crate) fn select(scenario: &Scenario) -> Result<Vec<PlannedFault>, ScenarioError> {
     if scenario.faults.is_empty() {
@@ -203,13 +202,6 @@ fn draw(
     let more = requested.saturating_sub(first.len());
     let mut nodes: Vec<NodeId> = first.partial_shuffle(random, requested - more).0.to_vec();
     nodes.extend_from_slice(rest.partial_shuffle(random, more).0);
-    let primaries = scenario.primaries();
-    if nodes.iter().all(|node| node.index() >= primaries) {
-        let mut primaries: Vec<_> = free.iter().filter(|node| node.index() < primaries).copied().collect();
-        for (node, primary) in nodes.iter_mut().zip(primaries.partial_shuffle(random, 1).0) {
-            *node = *primary;
-        }
-    }
     nodes.sort_unstable();
     Ok(nodes)
 }
@@ -230,13 +222,6 @@ fn spared_nodes(scenario: &Scenario, fault: &Fault) -> BTreeSet<NodeId> {
         spared.extend(write.node);
     }
     spared
-}
-
-impl Scenario {
-    /// The number of nodes that are primaries at the start. 0 without shards.
-    fn primaries(&self) -> usize {
-        self.node.traits.replicas.map_or(0, |replicas| self.cluster.nodes / (replicas + 1))
-    }
 }
 
 /// The leader among these nodes.

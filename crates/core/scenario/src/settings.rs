@@ -1,8 +1,7 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    Declared, IpVersion, MAX_VALUE_BYTES, NodeId, NodeKind, NodeSet, Range, SettingValue, Topics, choices,
-    settings,
+    Declared, IpVersion, MAX_VALUE_BYTES, NodeId, NodeKind, NodeSet, Range, SettingValue, choices, settings,
 };
 use toml::{Table, Value};
 
@@ -226,11 +225,6 @@ settings! {
         burst_interval: Duration = Duration::ZERO, PAUSE;
         /// Whether the writers take turns, so that each one writes at regular intervals.
         in_turn: bool = false, Range::Flag;
-        /// Number of topics. Each write belongs to one of them, and only its subscribers receive it. Needs a protocol
-        /// with topics, such as gossipsub.
-        topics: usize = 1, Range::whole(1, Topics::MAX as u64);
-        /// Share of the nodes that subscribe to a topic. Each node has the same number of topics, at least one.
-        subscribers: f64 = 1.0, SHARE;
         /// New slots per second. For each slot, nodes propose values, and the cluster agrees on one of them.
         proposals_per_second: f64 = 0.0, RATE;
         /// Number of nodes that propose a value for each slot, all at the same time.
@@ -301,14 +295,11 @@ impl Scenario {
             network.latency = SIMULATED_LATENCY;
         }
         let name = explicit.get("name").and_then(Value::as_str).unwrap_or("custom").to_owned();
-        let protocol_name =
+        let protocol =
             explicit.get("protocol").and_then(Value::as_str).unwrap_or(crate::RUMORMILL).to_owned();
         let empty = Table::new();
         let node = explicit.get("node").and_then(Value::as_table).unwrap_or(&empty);
-        let declared = protocols.find(&protocol_name)?;
-        // For a recipe, the scenario keeps the file name. For a product, it has the name of the protocol.
-        let protocol =
-            if declared.kind == NodeKind::Program { protocol_name } else { declared.name.to_owned() };
+        let declared = protocols.find(&protocol)?;
         let faults = explicit.get("fault").and_then(Value::as_array).into_iter().flatten();
         let between = explicit.get("network").and_then(|network| network.get("between"));
         let mut scenario = Self {
@@ -353,12 +344,10 @@ impl Scenario {
     /// If the protocol does not exist, or its settings contradict each other.
     pub fn with_protocol(&self, name: &str, protocols: &Protocols) -> Result<Self, ScenarioError> {
         let protocol = protocols.find(name)?;
-        // A product runs as its protocol. A program keeps the name of its recipe.
-        let protocol_name = if protocol.kind == NodeKind::Program { name } else { protocol.name };
         let groups = self.groups.iter().map(|group| group.for_protocol(&self.node.explicit, protocol));
         let node = protocol.settings(&self.node.explicit)?;
         let groups = groups.collect::<Result<_, _>>()?;
-        Ok(Self { protocol: protocol_name.to_owned(), node, groups, ..self.clone() })
+        Ok(Self { protocol: name.to_owned(), node, groups, ..self.clone() })
     }
 
     /// The same scenario with other values for some keys of `[node]`. Groups get them too, unless they have their own.
@@ -398,8 +387,7 @@ impl Scenario {
     pub fn groups(&self) -> impl Iterator<Item = (NodeSet, Self)> {
         let members = group::members(&self.groups, self.cluster.nodes);
         members.into_iter().zip(&self.groups).map(|(nodes, group)| {
-            let mut group_scenario = Self { node: group.node.clone(), ..self.clone() };
-            group_scenario.cluster.connections = group.connections.unwrap_or(self.cluster.connections);
+            let group_scenario = Self { node: group.node.clone(), ..self.clone() };
             (nodes.into_iter().collect(), group_scenario)
         })
     }
@@ -413,12 +401,6 @@ impl Scenario {
         let members = group::members(&self.groups, self.cluster.nodes);
         let node_group = members.iter().zip(&self.groups).find(|(nodes, _)| nodes.contains(&node));
         node_group.and_then(|(_, group)| group.connections).unwrap_or(common)
-    }
-
-    /// The largest number of random members that any node dials.
-    pub fn connections_max(&self) -> usize {
-        let group_limits = self.groups.iter().filter_map(|group| group.connections);
-        group_limits.fold(self.cluster.connections, usize::max)
     }
 
     /// The members and the rates of each group that has its own: to send, and to receive.

@@ -1,12 +1,11 @@
 /// The scenario files of published results, with their names.
-pub const PAPERS: [(&str, &str); 18] = [
+pub const PAPERS: [(&str, &str); 14] = [
     ("corrosion-plumtree", include_str!("../../../../scenarios/papers/corrosion-plumtree.toml")),
     ("demers-blind", include_str!("../../../../scenarios/papers/demers-blind.toml")),
     ("demers-pull", include_str!("../../../../scenarios/papers/demers-pull.toml")),
     ("demers-push", include_str!("../../../../scenarios/papers/demers-push.toml")),
     ("glomers-3d", include_str!("../../../../scenarios/papers/glomers-3d.toml")),
     ("glomers-3e", include_str!("../../../../scenarios/papers/glomers-3e.toml")),
-    ("gossipsub-simulator", include_str!("../../../../scenarios/papers/gossipsub-simulator.toml")),
     ("hyparview-crash", include_str!("../../../../scenarios/papers/hyparview-crash.toml")),
     ("kermarrec-fanout", include_str!("../../../../scenarios/papers/kermarrec-fanout.toml")),
     ("lifeguard-table", include_str!("../../../../scenarios/papers/lifeguard-table.toml")),
@@ -15,7 +14,4 @@ pub const PAPERS: [(&str, &str); 18] = [
     ("rapid-crash", include_str!("../../../../scenarios/papers/rapid-crash.toml")),
     ("scuttlebutt-rounds", include_str!("../../../../scenarios/papers/scuttlebutt-rounds.toml")),
     ("swim-load", include_str!("../../../../scenarios/papers/swim-load.toml")),
-    ("valkey-failover", include_str!("../../../../scenarios/papers/valkey-failover.toml")),
-    ("waku-degree", include_str!("../../../../scenarios/papers/waku-degree.toml")),
-    ("waku-latency", include_str!("../../../../scenarios/papers/waku-latency.toml")),
 ];

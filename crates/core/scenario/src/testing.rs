@@ -1,6 +1,6 @@
 //! The protocols of the program, for tests.
 
-use rumormill_models::{BaselineTiming, FocaSettings, GossipsubSettings, MemberlistSettings};
+use rumormill_models::{BaselineTiming, FocaSettings, MemberlistSettings};
 use rumormill_node::NodeSettings;
 
 use crate::{Protocols, RUMORMILL, ScenarioBuilder};
@@ -11,7 +11,6 @@ pub(crate) fn protocols() -> Protocols {
     protocols.add::<BaselineTiming>("all-to-all");
     protocols.add::<BaselineTiming>("central");
     protocols.add::<FocaSettings>("foca");
-    protocols.add::<GossipsubSettings>("gossipsub");
     protocols.add::<MemberlistSettings>("memberlist");
     protocols
 }

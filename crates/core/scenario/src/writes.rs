@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use humantime::format_duration;
-use rumormill_protocol::{NodeId, Range, Topics};
+use rumormill_protocol::{NodeId, Range};
 use toml::{Table, Value};
 
 use crate::{
-    Scenario, ScenarioError, group, limits::NODES_MAX, limits::WRITE_BYTES_MAX, settings::PAUSE, values,
+    Scenario, ScenarioError, limits::NODES_MAX, limits::WRITE_BYTES_MAX, settings::PAUSE, values,
     victims::ZONE, workload::sizes::WRITE_BYTES,
 };
 
@@ -159,18 +159,6 @@ impl Scenario {
             all_bytes += write.all_bytes(self);
         }
         WriteTotals { count, bytes: all_bytes }
-    }
-
-    /// The topics of writes, and the nodes that subscribe to them.
-    pub fn topics(&self) -> Topics {
-        let topics = Topics::new(self.workload.topics, self.workload.subscribers, self.run.seed);
-        if self.groups.iter().all(|group| group.subscribers.is_none()) {
-            return topics;
-        }
-        let members = group::members(&self.groups, self.cluster.nodes);
-        topics.with_groups(members.into_iter().zip(&self.groups).map(|(nodes, group)| {
-            (nodes.into_iter().collect(), group.subscribers.unwrap_or(self.workload.subscribers))
-        }))
     }
 }
 

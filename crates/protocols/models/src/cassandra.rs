@@ -7,18 +7,21 @@ use rumormill_protocol::{
     WarmBoot, generator,
 };
 
-use crate::{arrivals::Arrivals, writes::Writes};
+use crate::writes::Writes;
 
+mod arrivals;
 mod config;
 mod detector;
 mod exchange;
 mod links;
 mod member;
 mod message;
+mod past_gossip;
 
 pub use config::{CassandraConfig, CassandraSettings};
 pub use message::CassandraMessage;
 
+use arrivals::Arrivals;
 use links::Links;
 use member::{Liveness, Member, Version};
 use message::Verb;
@@ -225,7 +228,7 @@ impl Cassandra {
     fn begin_warm(&mut self, now: Time, warm: &WarmBoot) {
         self.begin(now, self.config.seeds.clone());
         let mut member = self.live_member(now, 0);
-        if warm.past.is_some() {
+        if warm.is_long_running {
             member.arrivals = self.past_arrivals(now, warm.roster.len());
         }
         for contact in &warm.roster {

@@ -1,5 +1,5 @@
-//! Protocols for comparison: baselines without gossip, memberlist with and without Serf, gossipsub, Cassandra,
-//! chitchat, Valkey, and the library foca. They implement the same trait as rumormill's own node.
+//! Protocols for comparison: two baselines without gossip, models of memberlist (with or without Serf) and
+//! Cassandra, and the libraries foca and iroh-gossip. They implement the same trait as our own node.
 //!
 //! [`all`] lists them. Read [`AllToAll`] and [`Central`] first. Their documentation explains how each works, how fast it detects
 //! failures, and what it cannot do. Both are as simple as possible. They compress nothing, because their
@@ -10,40 +10,32 @@ use std::sync::Arc;
 use rumormill_protocol::{AnySpec, spec};
 
 mod all_to_all;
-mod arrivals;
 mod cassandra;
 mod central;
-mod chitchat;
 mod codec;
 mod core;
 mod deadlines;
 mod foca;
-mod gossipsub;
 #[cfg(feature = "iroh")]
 mod iroh;
 mod memberlist;
 mod outbox;
-mod past_gossip;
 mod roster;
 mod timing;
-mod valkey;
 mod writer_version;
 mod writes;
 
 pub use all_to_all::{AllToAll, AllToAllMessage};
 pub use cassandra::{Cassandra, CassandraConfig, CassandraMessage, CassandraSettings};
 pub use central::{Central, CentralConfig, CentralMessage};
-pub use chitchat::{Chitchat, ChitchatConfig, ChitchatPacket};
 pub use foca::{AnnounceWhenAlone, BroadcastMethod, Foca, FocaConfig, FocaPacket, FocaSettings};
-pub use gossipsub::{Gossipsub, GossipsubConfig, GossipsubSettings, Post, Rpc};
 #[cfg(feature = "iroh")]
 pub use iroh::{Iroh, IrohMessage, IrohSettings};
 pub use memberlist::{
-    Coordinates, MemberChoice, Memberlist, MemberlistConfig, MemberlistPacket, MemberlistSettings, Renaming,
-    Switch, Tags, ZoneRoles, ZoneRouting,
+    Coordinates, MemberChoice, Memberlist, MemberlistConfig, MemberlistPacket, MemberlistSettings, Switch,
+    Tags,
 };
 pub use timing::BaselineTiming;
-pub use valkey::{BusMessage as ValkeyMessage, ShardLayout, Valkey, ValkeyConfig, ValkeySettings};
 
 /// Lists the protocols of this crate, in the order of the help. All commands know each protocol in this list.
 pub fn all() -> Vec<Arc<dyn AnySpec>> {
@@ -51,11 +43,8 @@ pub fn all() -> Vec<Arc<dyn AnySpec>> {
         spec::<AllToAll>(),
         spec::<Cassandra>(),
         spec::<Central>(),
-        spec::<Chitchat>(),
         spec::<Foca>(),
-        spec::<Gossipsub>(),
         spec::<Memberlist>(),
-        spec::<Valkey>(),
         #[cfg(feature = "iroh")]
         spec::<Iroh>(),
     ]

@@ -23,31 +23,21 @@ mod msgpack;
 mod names;
 mod packet;
 mod probe;
-mod products;
 mod push_pull;
 mod queue;
 mod queue_check;
-mod renaming;
-mod ring;
 mod serf;
-mod services;
 mod state;
 mod suspicion;
 mod table;
 mod table_size;
 mod user_message;
 mod view;
-mod zones;
 
-pub use config::{
-    Coordinates, MemberChoice, MemberlistConfig, MemberlistSettings, Switch, Tags, ZoneRouting,
-};
+pub use config::{Coordinates, MemberChoice, MemberlistConfig, MemberlistSettings, Switch, Tags};
 pub use packet::MemberlistPacket;
-pub use renaming::Renaming;
-pub use zones::ZoneRoles;
 
 use address::Address;
-use config::{Packets, RejoinWhen, Services};
 use identity::Encoding;
 use leave::Leaving;
 use member::Member;
@@ -57,15 +47,12 @@ use probe::Prober;
 use push_pull::Exchanges;
 use queue::Queue;
 use queue_check::QueueChecks;
-use ring::Ring;
 use serf::Serf;
-use services::MissingServices;
 use suspicion::Suspicion;
 use table::MemberlistTable;
 use user_message::UserMessages;
 
 /// Simulates HashiCorp's memberlist 0.2.2, alone or with Serf 0.9.4.
-/// Agents of Serf, Consul and Nomad run Serf. Alertmanager and Grafana's dskit use memberlist alone.
 ///
 /// # Protocol
 /// Each node probes one member per `probe_interval`, in random order. It asks others to probe a member that
@@ -83,8 +70,8 @@ use user_message::UserMessages;
 ///
 /// # Writes
 /// With Serf, a write is a user event of up to 512 bytes. Otherwise it is a user message, which must fit into
-/// a packet. Alertmanager sends a long one to each member over TCP instead. A node that misses a write
-/// may get it with the next push/pull, in any order ([`Event::Received`]). There are no deletes.
+/// a packet. A node that misses a write may get it with the next push/pull, in any order
+/// ([`Event::Received`]). There are no deletes.
 ///
 /// # Differences
 /// Messages are processed when they arrive. The queues between the goroutines of an agent are not simulated.
@@ -94,10 +81,7 @@ use user_message::UserMessages;
 /// Here it goes on, as in Consul and Nomad.
 pub struct Memberlist {
     start: Start,
-    /// The member that this node is. It differs from the node after a restart with a new name.
-    me: NodeId,
     config: MemberlistSettings,
-    zones: Option<Arc<ZoneRoles>>,
     /// The seeds for a node that is a member from the start and joins again later.
     seeds: Vec<NodeId>,
     random: Random,
@@ -119,8 +103,6 @@ pub struct Memberlist {
     news: Queue,
     serf: Serf,
     user_messages: UserMessages,
-    ring: Ring,
-    missing_services: MissingServices,
     queue_checks: QueueChecks,
     /// The latest addresses in [`Output::Introduce`]. Other members have their first address.
     introduced: BTreeMap<NodeId, Address>,
@@ -150,45 +132,24 @@ enum Stage {
 const BYTES_PER_NODE: f64 = 15e3;
 /// Additional memory of a simulated node for each member of the cluster.
 const BYTES_PER_MEMBER: f64 = 13.0;
-/// Further memory for each member with a ring: its heartbeat, and its messages in the queue and in the network.
-const RING_BYTES_PER_MEMBER: f64 = 100.0;
 
 impl ProtocolSpec for Memberlist {
     const NAME: &'static str = "memberlist";
     type Settings = MemberlistSettings;
 
     fn config(settings: &MemberlistSettings, cluster: &ClusterShape) -> MemberlistConfig {
-        let has_zones = !cluster.zones.is_empty();
-        let zones =
-            has_zones.then(|| Arc::new(ZoneRoles::new(cluster.zones.clone(), settings.bridges_per_zone)));
         let seeds = if settings.rejoin_interval.is_zero() { Vec::new() } else { cluster.seed_nodes.clone() };
-        let mut settings = settings.clone();
-        if settings.expected_members == 0 {
-            settings.expected_members = cluster.nodes;
-        }
-        let renaming = if settings.randomize_name {
-            Renaming::at_each_start(cluster.nodes_ever)
-        } else {
-            Renaming::default()
-        };
-        MemberlistConfig { settings, zones, seeds, renaming }
+        MemberlistConfig { settings: settings.clone(), seeds }
     }
 
-    fn limits(settings: &MemberlistSettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
-        let routing = settings.zone_routing;
-        if routing != ZoneRouting::Off && cluster.zones.is_empty() {
-            return Err(Unsupported(format!(
-                "node.zone_routing is \"{routing}\", but the scenario has no zones: set topology or [[zones]]"
-            )));
-        }
+    fn limits(_: &MemberlistSettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
         cluster.require_virtual_time(Self::NAME)?;
         Ok(LinkConfig::default())
     }
 
     /// A node uses UDP and TCP with each fidelity.
-    fn footprint(settings: &MemberlistSettings, _: &ClusterShape) -> Footprint {
-        let ring_bytes = if settings.ring_heartbeat_period.is_zero() { 0.0 } else { RING_BYTES_PER_MEMBER };
-        let footprint = Footprint::new(BYTES_PER_NODE, BYTES_PER_MEMBER + ring_bytes);
+    fn footprint(_: &MemberlistSettings, _: &ClusterShape) -> Footprint {
+        let footprint = Footprint::new(BYTES_PER_NODE, BYTES_PER_MEMBER);
         Footprint { quic_node_bytes: footprint.node_bytes, ..footprint }
     }
 }
@@ -201,23 +162,21 @@ impl Protocol for Memberlist {
 
     fn new(config: &MemberlistConfig, start: &Start, _now: Time) -> Self {
         let mut random = generator(start.seed);
-        let MemberlistConfig { settings, zones, seeds, renaming } = config;
+        let MemberlistConfig { settings, seeds } = config;
         let coordinate = match settings.coordinates {
             Coordinates::On => Some(Coordinate::new(|| random.random())),
             Coordinates::Off => None,
         };
         Self {
             start: *start,
-            me: renaming.member(start.me, start.generation),
             config: settings.clone(),
-            zones: zones.clone(),
             seeds: seeds.clone(),
             out: Outbox::new(),
             stage: Stage::Idle,
             warm: None,
             written: written_before(start.generation),
             writes_received: 0,
-            table: MemberlistTable::new(*renaming),
+            table: MemberlistTable::default(),
             suspicions: BTreeMap::new(),
             suspicions_end: Deadlines::default(),
             last_ack: Time::ZERO,
@@ -225,8 +184,6 @@ impl Protocol for Memberlist {
             news: Queue::default(),
             serf: Serf::default(),
             user_messages: UserMessages::default(),
-            ring: Ring::default(),
-            missing_services: MissingServices::default(),
             queue_checks: QueueChecks::default(),
             introduced: BTreeMap::new(),
             prober: Prober::default(),
@@ -246,7 +203,7 @@ impl Protocol for Memberlist {
         let is_on_stream = packet.is_on_stream();
         for message in packet.into_messages() {
             match message {
-                MemberlistMessage::Ping { sequence, to, from } if to == self.me => {
+                MemberlistMessage::Ping { sequence, to, from } if to == self.start.me => {
                     self.answer_ping(sequence, from, is_on_stream);
                 }
                 MemberlistMessage::Ping { .. } => {}
@@ -254,7 +211,7 @@ impl Protocol for Memberlist {
                     self.relay_ping(now, sequence, target, from);
                 }
                 MemberlistMessage::Ack { sequence, .. } => {
-                    self.handle_ack(now, self.table.latest(from), sequence, is_on_stream);
+                    self.handle_ack(now, from, sequence, is_on_stream);
                 }
                 MemberlistMessage::Nack { sequence } => self.prober.handle_nack(sequence),
                 MemberlistMessage::Suspect(accusation) => self.suspect(now, accusation),
@@ -274,8 +231,6 @@ impl Protocol for Memberlist {
                 }
                 MemberlistMessage::Event(event) => self.handle_event(event, true),
                 MemberlistMessage::User(content) => self.handle_user_message(content, true),
-                MemberlistMessage::DirectUser(content) => self.handle_user_message(content, false),
-                MemberlistMessage::Heartbeat(entry) => self.merge_entry(entry),
                 MemberlistMessage::PushPull(state) => self.handle_push_pull(now, from, &state),
             }
         }
@@ -299,10 +254,8 @@ impl Protocol for Memberlist {
         self.send_nacks(now);
         self.probe(now);
         self.exchange(now);
-        self.send_ring_heartbeat(now);
         self.gossip(now);
         self.check_queues(now);
-        self.restore_services(now);
         self.after_input(now);
     }
 
@@ -311,7 +264,6 @@ impl Protocol for Memberlist {
             (Command::Warm(warm), Stage::Idle) => {
                 self.table.load(warm.roster.len(), &mut self.random);
                 self.serf.load(warm.roster.len());
-                self.load_ring(now, warm.roster.len());
                 self.written = self.written.max(warm.version(self.start.me));
                 self.warm = Some(warm);
                 self.begin(now);
@@ -325,7 +277,6 @@ impl Protocol for Memberlist {
             (Command::Join { seeds }, Stage::Idle) => {
                 self.begin(now);
                 self.introduce_myself(now);
-                self.enter_ring(now);
                 let stagger = self.config.push_pull_interval.mul_f64(self.random.random());
                 self.exchanges.begin(now, now + stagger, &self.config, &mut self.random);
                 self.exchanges.skip_first_push_pull();
@@ -368,8 +319,6 @@ impl Protocol for Memberlist {
             self.prober.next_relay_timeout(),
             leaving,
             self.queue_checks.next,
-            self.ring.next_heartbeat,
-            self.missing_services.next(),
             if self.is_blocked { None } else { next_send },
         ];
         others.into_iter().flatten().min()
@@ -407,9 +356,7 @@ impl Memberlist {
     }
 
     fn encoding(&self) -> Encoding {
-        let MemberlistSettings { tags, serf, name: names, zone_routing, .. } = self.config;
-        let has_zone = tags == Tags::None && zone_routing != ZoneRouting::Off;
-        let tags = if has_zone { Tags::Dskit } else { tags };
+        let MemberlistSettings { tags, serf, name: names, .. } = self.config;
         Encoding { ipv6: self.start.address.is_ipv6(), tags, serf, names }
     }
 
@@ -423,7 +370,7 @@ impl Memberlist {
     fn begin(&mut self, now: Time) {
         self.stage = Stage::Running;
         self.last_ack = now;
-        self.table.set_address(Address::with_port(self.me, self.start.address.port()));
+        self.table.set_address(Address::with_port(self.start.me, self.start.address.port()));
         self.gossip_phase = self.config.gossip_interval.mul_f64(self.random.random());
         self.prober.begin(now + self.config.probe_interval.mul_f64(self.random.random()));
     }
@@ -444,24 +391,15 @@ impl Memberlist {
         cause: Cause,
         messages: Vec<MemberlistMessage>,
     ) {
-        let to = Address::with_port(self.table.renaming.node(to.id()), to.port());
         if to.id() == self.start.me {
             return;
         }
         self.introduce(to);
-        let is_connection = carrier != PacketTransport::Stream && self.config.packets == Packets::Tcp;
         let MemberlistSettings { compress, encrypt, .. } = self.config;
-        let form = Form { encoding: self.encoding(), compress, is_connection, is_sealed: encrypt, carrier };
-        if is_connection {
-            for packet in MemberlistPacket::several(messages, form) {
-                self.out.send(to.id(), Channel::Connection, cause, packet);
-            }
-            return;
-        }
-        let channel = match (carrier, &messages[..]) {
-            (PacketTransport::Stream, [MemberlistMessage::DirectUser(_)]) => Channel::Connection,
-            (PacketTransport::Stream, _) => Channel::Stream,
-            (PacketTransport::Datagram | PacketTransport::CheckedDatagram, _) => Channel::Datagram,
+        let form = Form { encoding: self.encoding(), compress, is_sealed: encrypt, carrier };
+        let channel = match carrier {
+            PacketTransport::Stream => Channel::Stream,
+            PacketTransport::Datagram | PacketTransport::CheckedDatagram => Channel::Datagram,
         };
         self.out.send(to.id(), channel, cause, MemberlistPacket::new(messages, form));
     }

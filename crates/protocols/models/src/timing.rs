@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_protocol::{Contradiction, ProtocolTraits, Range, Settings, Time, settings};
+use rumormill_protocol::{Contradiction, ProtocolTraits, Range, SettingValue, Settings, Time, settings};
 
 settings! {
     /// The times of checks, suspicions and declarations of death. The defaults are those of rumormill's own
@@ -60,6 +60,11 @@ impl BaselineTiming {
     pub(crate) fn answer_timeout(&self) -> Duration {
         self.probe_timeout.min(self.protocol_period)
     }
+}
+
+/// A preset entry that sets a duration.
+pub(crate) const fn milliseconds(name: &'static str, milliseconds: u64) -> (&'static str, SettingValue) {
+    (name, SettingValue::Duration(Duration::from_millis(milliseconds)))
 }
 
 #[cfg(test)]

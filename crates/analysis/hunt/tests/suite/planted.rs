@@ -104,20 +104,14 @@ fn the_crash_of_the_server_is_found_before_those_of_others() {
     assert_eq!(find.sentence, sentence);
 }
 
-/// Each of three shards has a replica. An election needs the votes of two primaries.
+/// Only the server detects failures, so the other two crashes are irrelevant.
 #[test]
-fn two_of_three_crashed_primaries_are_enough() {
+fn a_given_fault_shrinks_to_the_nodes_that_matter() {
     let crash = r#"fault=[{at = "5s", kind = "crash", nodes = [0, 1, 2]}]"#;
-    let settings = ["protocol=valkey", "cluster.nodes=6", crash];
+    let settings = ["protocol=central", "cluster.nodes=6", crash];
     let report = search(&settings, Some(6), vec![FaultKind::Crash], Duration::from_secs(600));
-    let find = report.finds.iter().find(|find| matches!(find.invariant, Invariant::Shards)).expect("a find");
-    assert_eq!(find.scenario.faults[0].nodes.count(6), 2, "{report}");
-}
-
-#[test]
-fn the_plan_has_the_crash_of_most_primaries() {
-    let report = search(&["protocol=redis"], Some(10), vec![FaultKind::Crash], Duration::from_secs(600));
-    assert!(report.finds.iter().any(|find| matches!(find.invariant, Invariant::Shards)), "{report}");
+    let find = report.finds.iter().find(|find| matches!(find.invariant, Invariant::Crashes)).expect("a find");
+    assert_eq!(find.scenario.faults[0].nodes.count(6), 1, "{report}");
 }
 
 #[test]

@@ -8,7 +8,6 @@ use std::{
 
 use anyhow::{Context, ensure};
 use clap::{ArgAction, Args, ValueEnum};
-use rumormill_config::yaml_as_json;
 use rumormill_fleet::{Fleet, HostOptions, Interface, Launcher, PodTemplate, Pods};
 use rumormill_harness::Error;
 use rumormill_local::PortRange;
@@ -233,9 +232,7 @@ fn port_range(text: &str) -> anyhow::Result<PortRange> {
 }
 
 fn pod_template(file: &Path) -> Result<PodTemplate, Error> {
-    let template = read(file)
-        .context("cannot read it")
-        .and_then(|text| PodTemplate::try_from(yaml_as_json(&text).context("it is no pod in YAML or JSON")?));
+    let template = read(file).context("cannot read it").and_then(|text| text.parse());
     template.map_err(|why| bad_input(format!("--pod-template {}: {why:#}", file.display())))
 }
 

@@ -39,7 +39,7 @@ pub(crate) struct CheckArgs {
     /// Built-in scenario, such as idle, writes, crash or join
     #[arg(long, value_name = "NAME")]
     preset: Option<String>,
-    /// Protocol of the nodes, or a product that uses it [default: rumormill]
+    /// Protocol of the nodes [default: rumormill]
     #[arg(long, value_name = "NAME")]
     protocol: Option<String>,
     /// Starts a few nodes of a program, and says how many fit on this machine. Takes a recipe file, or a built-in recipe
@@ -48,7 +48,7 @@ pub(crate) struct CheckArgs {
         value_name = "NAME|FILE.toml",
         conflicts_with_all = [
             "subject", "preset", "protocol", "processes", "duration", "rate", "workload", "values",
-            "value_size", "state_size", "writers", "topology", "seed", "config", "set"
+            "value_size", "state_size", "writers", "topology", "seed", "set"
         ]
     )]
     program: Option<String>,
@@ -146,7 +146,7 @@ mod tests {
         assert!(is_recipe(&crates.join("backends/programs/recipes/serf.toml").to_string_lossy()));
         assert!(!is_recipe(&crates.join("apps/rumormill/tests/scenarios/skew.toml").to_string_lossy()));
         assert!(is_recipe("mine"));
-        assert!(!is_recipe("consul"), "a product");
+        assert!(!is_recipe("memberlist"), "a protocol");
         assert!(!is_recipe("crash"), "a preset");
         assert!(!is_recipe("missing.toml"));
     }

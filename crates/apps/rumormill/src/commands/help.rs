@@ -6,7 +6,7 @@ use rumormill_harness::Registry;
 use rumormill_hunt::Invariant;
 use rumormill_metrics::Strategy;
 use rumormill_report::Distribution;
-use rumormill_scenario::{DeclaredProtocol, presets, topologies};
+use rumormill_scenario::{presets, topologies};
 
 use crate::backends::programs;
 
@@ -17,9 +17,8 @@ pub(super) fn with_choices(parser: Command, registry: &Registry) -> Command {
 }
 
 fn list_choices(option: Arg, registry: &Registry) -> Arg {
-    let protocols = registry.protocols();
     let choices: Vec<&str> = match option.get_id().as_str() {
-        "protocol" | "protocols" => names(protocols.iter()),
+        "protocol" | "protocols" => registry.names().collect(),
         "program" | "programs" if option.get_long().is_some() => programs::built_in().collect(),
         "preset" => presets().collect(),
         "topology" => topologies().collect(),
@@ -27,32 +26,14 @@ fn list_choices(option: Arg, registry: &Registry) -> Arg {
         "faults" => rumormill_hunt::kinds().iter().map(|kind| kind.name()).collect(),
         "invariants" => Invariant::USUAL.map(|(name, _)| name).to_vec(),
         "chart" => Distribution::ALL.map(Distribution::name).to_vec(),
-        "config" => protocols
-            .products()
-            .filter(|product| !product.keys.is_empty())
-            .map(|product| product.name)
-            .collect(),
         _ => return option,
     };
-    let label = if option.get_id() == "config" { "products" } else { "possible values" };
     let help = option.get_help().map(ToString::to_string).unwrap_or_default();
-    let list = format!("[{label}: {}]", choices.join(", "));
+    let list = format!("[possible values: {}]", choices.join(", "));
     match option.get_id().as_str() {
         _ if choices.is_empty() => option,
         // Only --help has these lists, because -h has one line for each option.
-        "preset" | "config" | "topology" => option.long_help(format!("{help}\n\n{list}")),
+        "preset" | "topology" => option.long_help(format!("{help}\n\n{list}")),
         _ => option.help(format!("{help} {list}")),
     }
-}
-
-/// The names of these protocols, and then those of their products.
-fn names<'a>(protocols: impl Iterator<Item = &'a DeclaredProtocol>) -> Vec<&'static str> {
-    let mut names = Vec::new();
-    let mut products = Vec::new();
-    for protocol in protocols {
-        names.push(protocol.name);
-        products.extend(protocol.products.iter().map(|product| product.name));
-    }
-    products.retain(|product| !names.contains(product));
-    [names, products].concat()
 }

@@ -6,7 +6,7 @@ use clap::Args;
 use rumormill_harness::{Error, Progress, Registry};
 use rumormill_hunt::{Find, Hunt, HuntReport, Invariant, KeptFind, News, Outcome, kinds};
 use rumormill_metrics::RunResult;
-use rumormill_protocol::{LIBRARY, Product, text::paragraph};
+use rumormill_protocol::{LIBRARY, text::paragraph};
 use rumormill_report::{damage_sentence, worst_anomaly_sentence};
 use rumormill_scenario::{FaultKind, ScenarioBuilder};
 use rumormill_sweep::{
@@ -38,9 +38,8 @@ const LONG_BUDGET: Duration = Duration::from_secs(180);
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  rumormill hunt --protocol consul --nodes 50 --out hunt
-  rumormill hunt --protocol consul --config /etc/consul.d/consul.hcl --nodes 400
-  rumormill hunt --protocol gossipsub --nodes 100 --require 'convergence-99-max <= 4s' --faults partition,loss
+  rumormill hunt --protocol memberlist --set node.preset=consul --nodes 50 --out hunt
+  rumormill hunt --nodes 100 --require 'convergence-99-max <= 4s' --faults partition,loss
   rumormill hunt incident.toml --budget 10m
 
 The command simulates hundreds of clusters, and tries short faults of one node first. \
@@ -55,7 +54,7 @@ Exit codes: 0 clean: the plan is finished, and no run broke an invariant. 1 a fa
 pub(crate) struct HuntArgs {
     #[command(flatten)]
     pub(crate) source: Source,
-    /// Protocol of the nodes, or a product that uses it [default: rumormill]
+    /// Protocol of the nodes [default: rumormill]
     #[arg(long, value_name = "NAME")]
     protocol: Option<String>,
     /// Command that starts your library as all nodes, such as "python3 gossip.py"
@@ -98,7 +97,7 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
     let mut monitor = Monitor::open(args.output.quiet)?;
     let nodes = conditions.nodes();
     let is_slow = Hunt::is_slow(&scenario, nodes);
-    let leaves_out = scenario.node.product.map(Product::omissions);
+    let leaves_out = scenario.node.traits.leaves_out;
     let hunt = Hunt {
         registry,
         conditions,
@@ -122,7 +121,7 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
     }
     if !args.output.json {
         output::print(&report.to_string())?;
-        if let Some(sentence) = &leaves_out {
+        if let Some(sentence) = leaves_out {
             output::print(&paragraph("", sentence))?;
         }
     }
@@ -145,7 +144,7 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
         Outcome::Undecided => ("undecided", NOT_VALID),
     };
     if args.output.json {
-        output::print_json(&to_json(&report, verdict, leaves_out.as_deref(), &directory))?;
+        output::print_json(&to_json(&report, verdict, leaves_out, &directory))?;
     } else {
         output::print(&next)?;
     }

@@ -97,9 +97,6 @@ fn lines(key: &ScenarioKey) -> String {
             }
         }
     }
-    for (product, paths) in &key.products {
-        text += &paragraph("    ", &format!("{product}: {}.", paths.join(", ")));
-    }
     if !key.kinds.is_empty() {
         text += &paragraph("    ", &format!("For faults of kind {}.", kinds(key)));
     }
@@ -123,7 +120,7 @@ const HEAD: &str = "\
 A key stands in a scenario file, in the table that its path begins with. `--set KEY=VALUE`
 sets it too, and `rumormill run --preset NAME --print` shows a whole file. \
 `repetitions = 5` runs any scenario five times, each with another
-seed. If a product accepts a setting, its meaning ends with the name in the configuration file of that product.
+seed.
 
 Numbers can have the forms that rumormill prints: \
 `10,000`, `10k`, `1.5 kB`, `5%`, `2.4 kB/s`, `10 Mbit/s`, `250 µs` and `2 min 5 s`. A file needs
@@ -175,11 +172,7 @@ fn row(key: &ScenarioKey) -> String {
         key.values.iter().map(|(name, meaning)| format!("`\"{name}\"`: {meaning}")).collect();
     let takes = if values.is_empty() { key.takes.clone() } else { values.join("<br>") };
     let kinds = if key.kinds.is_empty() { String::new() } else { format!(" For {}.", kinds(key)) };
-    let mut products = String::new();
-    for (product, paths) in &key.products {
-        products += &format!("<br>{product}: `{}`", paths.join("`, `"));
-    }
-    format!("| `{name}` | {default} | {takes} | {}{kinds}{products} |\n", key.meaning)
+    format!("| `{name}` | {default} | {takes} | {}{kinds} |\n", key.meaning)
 }
 
 #[cfg(test)]

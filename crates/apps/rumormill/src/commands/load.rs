@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use clap::{Arg, Args};
 use rumormill_harness::{Error, Experiment, Progress, Registry, Variant};
 use rumormill_load::{
-    LoadLimits, LoadOutcome, LoadResult, LoadTest, SustainedLimit, VariantLoad, add_defaults, check_product,
+    LoadLimits, LoadOutcome, LoadResult, LoadTest, SustainedLimit, VariantLoad, add_defaults,
     files::LoadDirectory,
 };
 use rumormill_metrics::{LimitResult, Strategy};
@@ -29,7 +29,7 @@ Examples:
   rumormill load                                                 100 real nodes on this machine
   rumormill load --nodes 200 --on sim --set network.rate=20mbit  simulated nodes with these uplinks
   rumormill load --require 'convergence-p99 <= 200ms' --require 'sustained >= 200'
-  rumormill load --on sim --protocols rumormill,gossipsub --require 'convergence-p99 <= 5s'
+  rumormill load --on sim --protocols rumormill,memberlist --require 'convergence-p99 <= 5s'
 
 The test raises the rate of writes in steps until one is broken, and confirms its answer with a long step. It writes a
 report with charts. rumormill help load lists all options.";
@@ -42,7 +42,7 @@ Examples:
   rumormill load --on sim --set cluster.cpu_per_packet=100us --value-size 256B
   rumormill load --on sim --values mine.jsonl --writers 1
   rumormill load --require 'convergence-p99 <= 200ms' --require 'sustained >= 200'
-  rumormill load --on sim --protocols rumormill,gossipsub --require 'convergence-p99 <= 5s'
+  rumormill load --on sim --protocols rumormill,memberlist --require 'convergence-p99 <= 5s'
   rumormill load --on sim --variants digest,delta-tree --require 'convergence-p99 <= 10s'
   rumormill load --hosts a,b,c                    real nodes on three hosts
   rumormill load --preset crash --on sim          the faults of a scenario happen in the long step
@@ -109,7 +109,7 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
     let matrix_toml = (!lists.is_empty()).then(|| builder.to_toml() + &lists);
     let mut tests = Vec::new();
     for cell in &matrix.cells {
-        let (builder, notes) = args.with_defaults(builder.clone(), cell, registry)?;
+        let (builder, notes) = args.with_defaults(builder.clone(), cell)?;
         if args.options.preview.print {
             return output::print(&matrix_toml.unwrap_or(builder.into_matrix()?.to_toml())).map(|()| DONE);
         }
@@ -264,14 +264,8 @@ impl LoadArgs {
         &self,
         mut builder: ScenarioBuilder,
         cell: &MatrixCell,
-        registry: &Registry,
     ) -> Result<(ScenarioBuilder, Vec<String>), Error> {
         refuse_epidemic(&cell.scenario, "load")?;
-        let compared =
-            self.variants.protocols.iter().filter_map(|name| registry.protocols().find(name).ok()?.product);
-        for product in compared.chain(cell.scenario.node.product) {
-            check_product(product)?;
-        }
         for (key, value) in &cell.values {
             builder.set(&format!("{key}={value}"))?;
         }

@@ -1,7 +1,6 @@
 //! The command `run`: measures one scenario.
 
 use clap::Args;
-use rumormill_config::UserConfig;
 use rumormill_harness::{Error, Experiment, Registry};
 use rumormill_protocol::LIBRARY;
 use rumormill_scenario::{Clock, Matrix, Scenario};
@@ -26,7 +25,7 @@ Examples:
   rumormill run --preset crash --on sim --set node.protocol_period=1s,2s,4s --require 'detection <= 20s'
   rumormill run --preset crash --print > crash.toml
   rumormill run crash.toml --set network.loss=0.01
-  rumormill run --preset crash --on sim --protocol consul --config /etc/consul.d/consul.hcl
+  rumormill run --preset crash --on sim --protocol memberlist --set node.preset=consul
 
 Without a scenario, the nodes make 10 writes per second, and nothing fails. --list shows the presets. --help lists all options.";
 
@@ -38,7 +37,7 @@ Examples:
   rumormill run --preset crash --on sim --set node.protocol_period=1s,2s,4s --require 'detection <= 20s'
   rumormill run --preset crash --print > crash.toml
   rumormill run crash.toml --set node.protocol_period=500ms --set node.probe_timeout=200ms
-  rumormill run --preset crash --on sim --protocol consul --config /etc/consul.d/consul.hcl
+  rumormill run --preset crash --on sim --protocol memberlist --set node.preset=consul
   rumormill run --preset join --nodes 300
   rumormill run --preset writes --nodes 1000 --clock stepped
   rumormill run --preset epidemic --nodes 1000000 --set spread=push-pull --set repetitions=10
@@ -72,7 +71,7 @@ pub(crate) struct RunArgs {
     /// Lists the presets and runs nothing
     #[arg(long, conflicts_with = "Source")]
     pub(crate) list: bool,
-    /// Protocol of the nodes, or a product that uses it [default: rumormill]
+    /// Protocol of the nodes [default: rumormill]
     #[arg(long, value_name = "NAME")]
     pub(crate) protocol: Option<String>,
     /// Program that runs as each node. Takes a recipe file, or a built-in recipe
@@ -94,7 +93,7 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
         return output::print(&presets::list()).map(|()| DONE);
     }
     let is_default = !args.options.source.is_given();
-    let Prepared { matrix, user_config, chosen_clock } = args.prepare_matrix(registry)?;
+    let Prepared { matrix, chosen_clock } = args.prepare_matrix(registry)?;
     if args.options.preview.print {
         return output::print(&matrix.to_toml()).map(|()| DONE);
     }
@@ -105,15 +104,10 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
     args.options.backend.force |=
         matrix.cells.iter().all(|cell| was_sustained(&args.options, &cell.scenario));
     let plan = Plan::new(&matrix, registry, |scenario| args.experiment(scenario, registry))?;
-    let changes = user_config.changes(first, registry.protocols())?;
     if chosen_clock == Some(Clock::Stepped) && !args.options.output.quiet {
         output::print_notes(clock::TOO_SMALL);
     }
     let code = sweep::measure_and_print(plan, &args.options, registry)?;
-    // Each cell of a matrix has its own settings.
-    if !args.options.output.json && matrix.cells.len() == 1 {
-        output::print(&changes)?;
-    }
     if is_default && !args.options.output.json && first.faults.is_empty() && first.epidemic.is_none() {
         output::print(NO_FAULTS)?;
     }
@@ -123,13 +117,12 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
 /// The scenarios of a command line.
 struct Prepared {
     matrix: Matrix,
-    user_config: UserConfig,
     /// The clock of real nodes, if the user has named none.
     chosen_clock: Option<Clock>,
 }
 
 impl RunArgs {
-    /// Fills in the defaults of the command, and reads the scenario and the files of `--config`.
+    /// Fills in the defaults of the command, and reads the scenario.
     fn prepare_matrix(&mut self, registry: &Registry) -> Result<Prepared, Error> {
         if let Some(program) = &self.program {
             self.protocol = Some(programs::protocol(program));
@@ -143,10 +136,10 @@ impl RunArgs {
         self.fleet.imply_backend(&mut self.options.backend);
         self.options.source.built_in = Some(DEFAULT_SCENARIO);
         let mut builder = self.options.base(self.protocol.as_slice(), registry)?;
-        let user_config = self.options.scenario.apply_with_lists(&mut builder)?;
+        self.options.scenario.apply_with_lists(&mut builder)?;
         let chosen_clock =
             clock::choose(ClockRule::ByMachine, false, &mut builder, &self.options.backend, registry)?;
-        Ok(Prepared { matrix: warm_up::with_steady_default(builder)?, user_config, chosen_clock })
+        Ok(Prepared { matrix: warm_up::with_steady_default(builder)?, chosen_clock })
     }
 
     fn experiment(&self, scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {

@@ -7,14 +7,13 @@ use std::{
 
 use clap::Args;
 use humantime::format_duration;
-use rumormill_config::UserConfig;
 use rumormill_harness::{Error, Registry};
 use rumormill_metrics::Strategy;
 use rumormill_protocol::parse_bytes_per_second;
 use rumormill_scenario::{ScenarioBuilder, ValueFile, presets};
 use rumormill_sweep::files::{read_scenario, read_text, read_text_inside, result::SCENARIO};
 
-use super::{config, lists, value_file, values::time};
+use super::{lists, value_file, values::time};
 use crate::terminal::output;
 
 /// The source of a scenario. Options then change single keys.
@@ -84,10 +83,6 @@ pub(crate) struct ScenarioOptions {
     /// Seed of the random numbers (seed)
     #[arg(long, value_name = "S", allow_negative_numbers = true)]
     pub(crate) seed: Option<String>,
-    /// Gossip settings of the product in --protocol: its own file or directory, Helm values,
-    /// or a plain file of flags or variables; may be repeated
-    #[arg(long, value_name = "FILE")]
-    pub(crate) config: Vec<PathBuf>,
     /// Sets any key of the scenario, such as network.loss=1%, or a list such as network.loss=0,1%,5%;
     /// may be repeated. rumormill keys lists them
     #[arg(long, value_name = "KEY=VALUE")]
@@ -96,8 +91,8 @@ pub(crate) struct ScenarioOptions {
 
 impl ScenarioOptions {
     /// Like [`apply_with_lists`](Self::apply_with_lists), for a command that has only one scenario.
-    pub(crate) fn apply(&self, builder: &mut ScenarioBuilder) -> Result<UserConfig, Error> {
-        let user_config = self.apply_with_lists(builder)?;
+    pub(crate) fn apply(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
+        self.apply_with_lists(builder)?;
         let named = self
             .named_options()
             .into_iter()
@@ -109,13 +104,12 @@ impl ScenarioOptions {
             Some(option) => Err(Error::BadInput(format!(
                 "{option}: only run, compare and load take a list: give one value"
             ))),
-            None => Ok(user_config),
+            None => Ok(()),
         }
     }
 
-    /// Applies first the workload and the named options, then the configuration files, then `--set` in the given order.
-    /// Returns the keys that the files have.
-    pub(crate) fn apply_with_lists(&self, builder: &mut ScenarioBuilder) -> Result<UserConfig, Error> {
+    /// Applies first the workload and the named options, then `--set` in the given order.
+    pub(crate) fn apply_with_lists(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
         if let Some(rate) = self.rate.as_deref().filter(|rate| parse_bytes_per_second(rate).is_ok()) {
             return Err(Error::BadInput(format!(
                 "--rate {rate}: give writes per second, or limit the bandwidth with --set network.rate={rate}"
@@ -124,7 +118,7 @@ impl ScenarioOptions {
         set_if_given(builder, "--workload", "workload.name", self.workload.as_deref())?;
         // A named workload replaces the earlier one, so it comes before everything that changes it.
         let (workloads, settings): (Vec<_>, Vec<_>) =
-            self.set.iter().partition(|setting| has_key(setting, &["workload.name"]));
+            self.set.iter().partition(|setting| has_key(setting, "workload.name"));
         for setting in workloads {
             set(builder, &format!("--set {setting}"), setting)?;
         }
@@ -141,23 +135,13 @@ impl ScenarioOptions {
                 None => {}
             }
         }
-        let mut user_config = UserConfig::default();
-        if !self.config.is_empty() {
-            // The product and its preset decide which keys of the files count.
-            for setting in &self.set {
-                if has_key(setting, &["protocol", "node.preset"]) {
-                    set(builder, &format!("--set {setting}"), setting)?;
-                }
-            }
-            user_config = config::apply(builder, &self.config)?;
-        }
         for setting in settings {
             set_value_or_list(builder, &format!("--set {setting}"), setting)?;
         }
         for warning in builder.warnings() {
             output::print_notes(&format!("Warning: {warning}\n"));
         }
-        Ok(user_config)
+        Ok(())
     }
 
     /// The path of `--values`, unless the option names a kind of values.
@@ -222,9 +206,9 @@ impl ScenarioOptions {
     }
 }
 
-/// Whether a setting such as `seed=3` has one of these keys.
-fn has_key(setting: &str, keys: &[&str]) -> bool {
-    setting.split_once('=').is_some_and(|(key, _)| keys.contains(&key.trim()))
+/// Whether a setting such as `seed=3` has this key.
+fn has_key(setting: &str, key: &str) -> bool {
+    setting.split_once('=').is_some_and(|(name, _)| name.trim() == key)
 }
 
 /// An option that sets one key of the scenario.
@@ -263,11 +247,7 @@ fn advice_for_other_file(path: &Path) -> Option<String> {
     let scenario = path.with_file_name(SCENARIO);
     match path.extension()?.to_str()? {
         "html" | "json" | "csv" | "md" if scenario.exists() => Some(format!("give {}", scenario.display())),
-        "hcl" | "conf" | "env" | "json" | "yaml" | "yml" => Some(
-            "give the configuration of a product with --config, or start from rumormill run --print"
-                .to_owned(),
-        ),
-        "html" | "csv" | "md" | "js" | "py" | "lua" | "sh" => {
+        "html" | "csv" | "md" | "json" | "yaml" | "yml" | "js" | "py" | "lua" | "sh" => {
             Some("rumormill run --print shows one".to_owned())
         }
         _ => None,

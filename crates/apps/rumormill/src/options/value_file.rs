@@ -58,7 +58,7 @@ fn read_directory(directory: &Path) -> Result<ValueFile, ValuesError> {
     if paths.len() > ValueFile::COUNT_MAX {
         return Err(ValuesError::TooMany);
     }
-    paths.retain(|path| path.is_file() && !super::config::is_hidden(path));
+    paths.retain(|path| path.is_file() && !is_hidden(path));
     paths.sort();
     let mut hash = Context::new(&SHA256);
     let mut values = Vec::new();
@@ -89,4 +89,8 @@ fn finish(hash: Context, values: Vec<Value>) -> Result<ValueFile, ValuesError> {
     };
     let digits = hash.finish().as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
     ValueFile::new(digits, values).ok_or(refusal)
+}
+
+fn is_hidden(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."))
 }

@@ -66,39 +66,10 @@ fn hunt_replaces_nothing() {
 }
 
 #[test]
-fn invalid_configuration_files() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let run = ["run", "--preset", "idle", "--on", "sim", "--protocol", "consul", "--config", "agent.hcl"];
-    assert!(refusal(home.path(), &run).contains("--config agent.hcl: cannot read the file"));
-    for (text, problem) in [
-        (
-            &b"gossip_lan {\n  probe_interval = 5\n}"[..],
-            "line 2: gossip_lan.probe_interval is 5, but must be a duration",
-        ),
-        (b"gossip_lan {\n", "line 2: the file ends inside a block"),
-        (b"\xff\xfe\0g", "cannot read the file"),
-    ] {
-        fs::write(home.path().join("agent.hcl"), text).expect("writable");
-        let sentence = refusal(home.path(), &run);
-        assert!(sentence.starts_with(&format!("rumormill: --config agent.hcl: {problem}")), "{sentence}");
-    }
-}
-
-#[test]
-fn a_configuration_file_needs_a_product() {
-    let home = tempfile::tempdir().expect("a temporary directory");
-    fs::write(home.path().join("agent.hcl"), "gossip_lan { gossip_nodes = 5 }").expect("writable");
-    for command in [&["run"][..], &["hunt"], &["view"], &["run", "--protocol", "memberlist"]] {
-        let sentence = refusal(home.path(), &[command, &["--config", "agent.hcl"]].concat());
-        assert!(sentence.contains("--protocol with one of") && sentence.contains("consul"), "{sentence}");
-    }
-}
-
-#[test]
 fn a_pod_template_is_read_as_yaml() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let run = ["run", "--engine", "kubernetes", "--agents", "2", "--pod-template", "pod.yaml"];
-    for (text, part) in [("kind: Deployment", "must be Pod"), ("spec: [", "no pod in YAML or JSON: line")] {
+    for (text, part) in [("kind: Deployment", "must be Pod"), ("spec: [", "not valid YAML or JSON: line")] {
         fs::write(home.path().join("pod.yaml"), text).expect("writable");
         let sentence = refusal(home.path(), &run);
         assert!(sentence.contains(part), "{sentence}");
@@ -183,29 +154,28 @@ fn typical_mistakes_name_the_way_out() {
         ("crash", "use rumormill run --preset crash"),
         ("xyzzy", "rumormill help"),
         ("run 100", "did you mean --nodes 100?"),
-        ("run consul", "did you mean --protocol consul?"),
+        ("run central", "did you mean --protocol central?"),
         ("run network.loss=5%", "did you mean --set network.loss=5%?"),
-        ("run agent.hcl", "--config"),
         ("run --loss 5%", "use --set network.loss=VALUE"),
         ("run --crash 3", "kind = \"crash\""),
         ("run --watch 8080", "--watch=8080"),
         ("run --preset crash network.loss=5%", "--set KEY=VALUE"),
-        ("compare foca,consul", "--protocols foca,consul"),
+        ("compare foca,central", "--protocols foca,central"),
         ("compare --protocols full,delta", "use --variants"),
         ("compare --variants foca", "--protocols"),
         ("compare --on sim,local", "--backends sim,local"),
-        ("check consul", "--protocol consul"),
+        ("check central", "--protocol central"),
         ("view --port web", "a port from 1"),
         ("run --vus 5", "use --nodes"),
         ("run -z 10s", "use --duration"),
         ("load --stage 10s:100", "[[stage]]"),
         ("run --protocol memberlsit", "did you mean \"memberlist\"?"),
-        ("run --protocol serf,consul", "compare --protocols serf,consul"),
+        ("run --protocol foca,central", "compare --protocols"),
         ("run --set cluster.duration=5s", "phases.measure"),
         ("run script.js", "which is TOML"),
         ("run --sim", "use --on sim"),
         ("run --time 30s", "use --duration"),
-        ("run --protocols foca,consul", "an option of compare"),
+        ("run --protocols foca,central", "an option of compare"),
         ("run --xyzzy", "rumormill help run"),
         ("run --rate 10mbit", "--set network.rate=10mbit"),
         ("run --duration soon", "a time such as 30s"),
@@ -251,10 +221,16 @@ fn the_name_of_a_program_is_no_protocol() {
         &["run", "--preset", "idle", "--protocol", "redis-cluster"],
         &["\"redis-cluster\"", "use --program redis-cluster"],
     );
-    refused(
-        &["compare", "--protocols", "libp2p,foca"],
-        &["the nearest one, \"gossipsub\"", "lacks peer scoring", "--program libp2p-gossipsub"],
-    );
+    refused(&["compare", "--protocols", "libp2p,foca"], &["--program libp2p-gossipsub"]);
+}
+
+#[test]
+fn an_unknown_protocol_points_to_programs_and_libraries() {
+    for name in ["consul", "serf", "loki", "valkey", "chitchat", "gossipsub", "swim", "Foca", "xyzzy"] {
+        for command in ["run", "load", "hunt", "check"] {
+            refused(&[command, "--protocol", name], &[name, "--program", "--library"]);
+        }
+    }
 }
 
 #[cfg(not(feature = "iroh"))]

@@ -38,14 +38,8 @@ fn run(home: &Path, options: &str) -> (String, Value, Vec<Node>) {
 #[test]
 fn samples_and_nodes_add_up_to_the_bytes_of_the_run_and_all_bytes_arrive() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    for options in
-        ["", "--fidelity quic", "--protocol memberlist", "--protocol gossipsub", "--protocol valkey"]
-    {
-        let load = if options.contains("valkey") {
-            "--preset idle"
-        } else {
-            "--preset writes --set workload.write_bytes=200"
-        };
+    for options in ["", "--fidelity quic", "--protocol memberlist", "--protocol cassandra"] {
+        let load = "--preset writes --set workload.write_bytes=200";
         let (_, variant, nodes) = run(home.path(), &format!("{load} --seconds 20.5 {options}"));
         let bytes = variant["bandwidth"]["reported_wire_bytes"].as_f64().expect("a number");
         let samples = &variant["bandwidth"]["sent_bytes_per_second"];
@@ -68,9 +62,9 @@ fn a_central_node_receives_what_all_others_send() {
 }
 
 #[test]
-fn a_run_has_the_name_of_its_product_and_shows_three_histograms() {
+fn a_run_has_the_name_of_its_protocol_and_shows_three_histograms() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    for name in ["rumormill", "loki"] {
+    for name in ["rumormill", "memberlist"] {
         let (text, variant, _) = run(home.path(), &format!("--preset compare --protocol {name}"));
         assert_eq!(variant["name"], name);
         for (title, file) in
@@ -92,24 +86,11 @@ fn unwrapped(text: &str) -> String {
 }
 
 #[test]
-fn a_result_for_a_product_says_in_one_line_what_it_leaves_out() {
-    let registry = rumormill::standard_registry();
-    for product in registry.protocols().products() {
-        let sentence = product.omissions();
-        assert!(!product.leaves_out.is_empty() && sentence.len() <= 180, "{sentence}");
-        assert!(product.bytes_hold_for.contains(char::is_numeric), "no version: {sentence}");
-    }
-    for (protocol, words) in
-        [("cassandra", "version 5.0"), ("tempo", "version 2 with an ingester in each pod")]
-    {
-        let home = tempfile::tempdir().expect("a temporary directory");
-        let (text, ..) = run(home.path(), &format!("--preset idle --protocol {protocol}"));
-        assert!(unwrapped(&text).contains(words), "{text}");
-    }
+fn a_result_for_cassandra_says_once_what_the_model_leaves_out() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let (text, variant, _) = run(home.path(), "--preset idle --protocol consul");
+    let (text, variant, _) = run(home.path(), "--preset idle --protocol cassandra");
     let sentence = variant["leaves_out"].as_str().expect("a sentence");
-    assert!(sentence.contains("Raft") && unwrapped(&text).contains(sentence), "{text}");
+    assert!(sentence.contains("version 5.0") && unwrapped(&text).contains(sentence), "{text}");
     let page = fs::read_to_string(home.path().join("out/report.html")).expect("the report exists");
     assert!(page.contains(sentence));
     let repeated = [
@@ -121,7 +102,7 @@ fn a_result_for_a_product_says_in_one_line_what_it_leaves_out() {
         "--nodes",
         "6",
         "--protocol",
-        "consul",
+        "cassandra",
         "--repetitions",
         "2",
     ];

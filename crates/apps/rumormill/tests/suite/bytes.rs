@@ -18,8 +18,8 @@ const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/bytes.txt");
 
 /// Full state, deltas and digests with writes and a crash; a boot; gossip with random peers; and elections and consensus. Three
 /// runs have loss, jitter and a rate limit: our node and memberlist with a partition,
-/// and gossipsub with its TCP connections. The last two have the other simulated libraries.
-const RUNS: [&str; 9] = [
+/// and Cassandra with its TCP connections. The last one runs foca.
+const RUNS: [&str; 8] = [
     "compare --nodes 50 --seconds 20",
     "run --preset join --nodes 50 --seconds 5",
     "run --preset writes --nodes 50 --seconds 10 --set node.peers=uniform --set node.dissemination=push-pull",
@@ -34,10 +34,8 @@ const RUNS: [&str; 9] = [
         "--set network.loss=0.05 --set network.jitter=5ms --set network.rate=1mbit ",
         r#"--set fault=[{at="5s",kind="partition",for="10s",between=[[1,2,3],[7,8]]}]"#
     ),
-    "run --preset writes --nodes 20 --seconds 10 --set protocol=gossipsub --set workload.writes_per_second=2 \
+    "run --preset writes --nodes 20 --seconds 10 --set protocol=cassandra --set workload.writes_per_second=2 \
      --set network.loss=0.05 --set network.jitter=5ms --set network.rate=500kbit --set network.down=500kbit",
-    "run --preset writes --nodes 20 --seconds 20 --set protocol=chitchat \
-     --set workload.writes_per_second=2 --set network.jitter=5ms",
     "run --preset writes --nodes 20 --seconds 20 --set protocol=foca --set node.broadcast=push \
      --set workload.writes_per_second=2 --set network.jitter=5ms",
 ];

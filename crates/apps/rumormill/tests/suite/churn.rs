@@ -304,7 +304,7 @@ for = "2m"
 nodes = 4
 "#;
     let home = tempfile::tempdir().expect("a temporary directory");
-    for protocol in ["consul", "rumormill", "foca", "chitchat", "all-to-all"] {
+    for protocol in ["memberlist", "rumormill", "foca", "cassandra", "all-to-all"] {
         let churn = run(home.path(), SCENARIO, &["--protocol", protocol])["churn"].clone();
         let count_at = |path: &str| count(churn.pointer(path).expect("a metric"));
         assert_eq!(
@@ -320,7 +320,7 @@ nodes = 4
         let most = count_at("/restart_missing_us/max") + first;
         assert!(least >= 119_900_000 && most < 130_000_000, "{protocol}: {churn}");
     }
-    let leave = ["--protocol", "consul", "--set", "fault.kind=leave"];
+    let leave = ["--protocol", "memberlist", "--set", "node.preset=consul", "--set", "fault.kind=leave"];
     let churn = run(home.path(), SCENARIO, &leave)["churn"].clone();
     assert_eq!(count(&churn["restarts_declared_dead"]), 0, "they said goodbye: {churn}");
     let missing = ["min", "max"].map(|key| count(&churn["restart_missing_us"][key]));
@@ -388,8 +388,8 @@ nodes = [0, 1, 2, 3]
 #[test]
 fn a_write_that_reached_all_nodes_is_not_lacked() {
     const SCENARIO: &str = r#"
-name = "slow-chitchat"
-protocol = "chitchat"
+name = "slow-cassandra"
+protocol = "cassandra"
 [cluster]
 nodes = 16
 [workload]

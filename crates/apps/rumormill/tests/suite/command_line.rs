@@ -32,8 +32,7 @@ fn the_program_alone_and_the_command_help_print_the_help() {
 #[test]
 fn the_help_lists_each_protocol_product_and_preset() {
     let registry = rumormill::standard_registry();
-    let products = registry.protocols().products().map(|product| product.name);
-    let names: Vec<_> = registry.names().chain(products).chain(rumormill_scenario::presets()).collect();
+    let names: Vec<_> = registry.names().chain(rumormill_scenario::presets()).collect();
     for command in ["run", "compare", "hunt", "check", "view"] {
         let help = printed(&format!("{command} --help"), 0);
         for name in &names {

@@ -34,7 +34,7 @@ fn only_checked_and_equal_content_keeps_a_limit() {
     let home = TempDir::new().expect("a directory");
     fs::write(home.path().join("scenario.toml"), MISSED_WRITE).expect("writable");
     let arguments = "run scenario.toml --on sim --overwrite --out out --require diverged<=0 --require lost-keys<=0 --protocol";
-    for protocol in ["rumormill", "central", "chitchat", "cassandra"] {
+    for protocol in ["rumormill", "central", "cassandra"] {
         words(&mut command(home.path(), &format!("{arguments} {protocol}")), 0);
     }
     for (protocol, problem) in [("all-to-all", "content is 1."), ("foca", "was not checked.")] {
@@ -61,7 +61,7 @@ fn restarted_nodes_end_with_the_same_content_in_each_protocol() {
         "{at = '5s', kind = 'restart', for = '1s', nodes = [4]}, {at = '6s', kind = 'crash', nodes = [5]}",
     ] {
         let scenario = format!("cluster.nodes = 6\nworkload.writes_per_second = 3\nfault = [{faults}]");
-        for protocol in ["rumormill", "all-to-all", "central", "chitchat", "cassandra"] {
+        for protocol in ["rumormill", "all-to-all", "central", "cassandra"] {
             let variant = run(home.path(), &scenario, &["--protocol", protocol]);
             assert_eq!(variant["content"], intact(), "{protocol}: {faults}");
         }

@@ -53,11 +53,11 @@ fn a_pause_is_the_cause_although_a_cut_has_killed_the_same_node_before() {
 #[test]
 fn a_pause_is_the_cause_of_the_slowest_of_many_writes() {
     let scenario = r#"
-        protocol = "chitchat"
+        node.state = "digest"
         cluster.nodes = 4
         workload.writes_per_second = 2
-        node.gossip_interval = "200ms"
-        node.phi_threshold = 50
+        node.full_interval = "200ms"
+        node.suspicion_mult = 50
         phases = { measure = "20s", cool_down = "10s" }
         fault = [{ at = "5s", kind = "pause", nodes = [3], for = "4s" }]
     "#;
@@ -79,25 +79,6 @@ fn the_first_of_two_pauses_causes_the_first_death() {
     let story = story(scenario, "");
     assert!(story.contains("5.000 s n1 stands still → without this, nobody declares n"), "{story}");
     assert!(story.contains(" dead before 50 s"), "{story}");
-}
-
-/// Without two of three primaries, no majority can elect a new one.
-#[test]
-fn a_shard_without_a_primary_is_worse_than_a_quick_write() {
-    let scenario = r#"
-        protocol = "valkey"
-        cluster.nodes = 6
-        phases = { measure = "70s", cool_down = "60s" }
-        write = [{ at = "2s", node = 5 }]
-        fault = [
-            { at = "10s", kind = "partition", nodes = [2], for = "55s" },
-            { at = "15s", kind = "crash", nodes = [1] },
-        ]
-    "#;
-    let story = story(scenario, "");
-    assert!(story.starts_with("The shard of n1 had no primary for "), "{story}");
-    assert!(story.contains("n2 is cut off from the others → without this"), "{story}");
-    assert!(story.contains("all queries were refused for "), "{story}");
 }
 
 /// memberlist gossips to a dead member for only 30 s.
@@ -131,7 +112,7 @@ fn a_cut_of_one_direction_is_not_told_as_a_full_cut() {
 #[test]
 fn a_message_that_is_older_than_a_write_is_not_its_cause() {
     let scenario = r#"
-        protocol = "swarm"
+        protocol = "memberlist"
         cluster.nodes = 5
         topology = "three-zones"
         network.loss = 0.15
@@ -155,9 +136,9 @@ fn a_message_that_is_older_than_a_write_is_not_its_cause() {
 #[test]
 fn a_node_that_is_down_receives_nothing() {
     let scenario = r#"
-        protocol = "mimir"
+        protocol = "memberlist"
         cluster.nodes = 3
-        node.ring_heartbeat_period = "0s"
+        node = { probe_interval = "5s", probe_timeout = "2s" }
         phases = { measure = "9m 25s", cool_down = "25m" }
         fault = [
             { at = "5s", kind = "partition", nodes = [1], for = "1m" },

@@ -25,7 +25,8 @@ fn the_death_of_a_paused_node_does_not_belong_to_an_earlier_cut() {
 #[test]
 fn a_restart_that_all_nodes_knew_is_not_unknown_after_a_later_cut() {
     let scenario = r#"
-        protocol = "serf"
+        protocol = "memberlist"
+        node.preset = "serf"
         cluster.nodes = 4
         phases = { measure = "90s", cool_down = "0s" }
         fault = [
@@ -55,7 +56,7 @@ fn a_run_that_ends_right_after_a_return_says_so() {
 #[test]
 fn the_slowest_of_few_writes_is_in_the_sentence() {
     let scenario = r#"
-        protocol = "chitchat"
+        protocol = "cassandra"
         cluster.nodes = 4
         phases.measure = "60s"
         write = [{ at = "6s", node = 0 }, { at = "50s", node = 0 }]

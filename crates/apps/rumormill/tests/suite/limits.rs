@@ -46,7 +46,7 @@ fn packets_that_wait_for_the_uplink_count_when_they_leave() {
     for (protocol, options) in [
         ("rumormill", ["--fidelity", "quic"]),
         ("rumormill", ["--fidelity", "message"]),
-        ("gossipsub", ["--shards", "1"]),
+        ("cassandra", ["--shards", "1"]),
         ("memberlist", ["--shards", "1"]),
     ] {
         let variant = overloaded(r#"rate = "100kbit""#, protocol, &options);
@@ -62,7 +62,7 @@ fn a_full_downlink_loses_packets_and_is_reported() {
     for (protocol, options) in [
         ("all-to-all", ["--fidelity", "quic"]),
         ("all-to-all", ["--fidelity", "message"]),
-        ("gossipsub", ["--shards", "1"]),
+        ("cassandra", ["--shards", "1"]),
     ] {
         let variant = overloaded(r#"down = "1mbit""#, protocol, &options);
         assert!(wire(&variant) > 50_000.0);

@@ -128,7 +128,7 @@ fn diff_judges_other_nodes_and_only_shows_another_workload() {
         ("base", "--rate 10"),
         ("full", "--set node.state=full"),
         ("busy", "--rate 40"),
-        ("other", "--protocol chitchat"),
+        ("other", "--protocol all-to-all"),
     ] {
         words(&mut command(home, &format!("run --on sim -q -n 20 --out {name} {options}")), 0);
     }

@@ -84,54 +84,6 @@ fn all_to_all_sustains_the_packets_that_a_cpu_can_handle() {
     assert!((0.75..=1.05).contains(&share), "{share}: {variant:#}");
 }
 
-/// Real Redis 7.2.11 sends 2,382 B for each copy of 100 B, and Valkey 146 B.
-/// Each of six nodes sends five copies of a sixth of the writes.
-#[test]
-fn redis_sustains_its_uplink_divided_by_the_full_header() {
-    let options = "--on sim --nodes 6 --protocol redis --duration 10s --set workload.write_bytes=100";
-    let variant = load(home().path(), options, 0);
-    let limit = 10e6 / 8.0 / (2_382.0 * 5.0 / 6.0);
-    let share = number(&variant["sustained_writes_per_second"]) / limit;
-    assert!((0.75..=1.05).contains(&share), "{share}: {variant:#}");
-}
-
-/// Three real servers carry at least 39 writes/s of 1 kB. The entries of a faster step must not burden the slower steps after it.
-#[test]
-fn alertmanager_sustains_what_real_servers_carry() {
-    let variant =
-        load(home().path(), "--on sim --nodes 3 --protocol alertmanager --rate 80 --max-rate 80", 0);
-    assert!(number(&variant["sustained_writes_per_second"]) >= 39.0, "{variant:#}");
-}
-
-#[test]
-fn a_product_without_values_of_its_users_is_refused_and_names_a_library() {
-    let home = home();
-    fs::write(home.path().join("mimir.toml"), "protocol = 'mimir'").expect("writable");
-    for (options, library) in [
-        ("--protocol cassandra --on sim", "chitchat"),
-        ("--protocol loki", "memberlist"),
-        ("--protocol tempo", "memberlist"),
-        ("--protocol weaviate", "memberlist"),
-        ("--protocol swarm", "memberlist"),
-        ("--protocol nomad", "serf"),
-        ("--protocols foca,metallb", "memberlist"),
-        ("mimir.toml", "memberlist"),
-    ] {
-        let refused = output(home.path(), &format!("load {options} --nodes 5 --out out"));
-        let message = String::from_utf8_lossy(&refused.stderr);
-        assert_eq!(refused.status.code(), Some(2), "{options}: {message}");
-        assert!(
-            message.contains(&format!("--protocol {library}")) && !home.path().join("out").exists(),
-            "{options}: {message}"
-        );
-    }
-    let registry = rumormill::standard_registry();
-    for library in registry.protocols().products().filter_map(|product| product.nearest_library) {
-        let protocol = registry.protocols().find(library).expect("a known protocol");
-        assert!(protocol.product.is_none_or(|product| product.nearest_library.is_none()), "{library}");
-    }
-}
-
 #[test]
 fn a_slow_protocol_gets_a_command_with_the_latency_that_it_needs() {
     let home = home();

@@ -8,7 +8,6 @@ mod churn;
 mod clock;
 mod command_line;
 mod compare;
-mod config;
 mod content;
 mod diff;
 mod epidemic;

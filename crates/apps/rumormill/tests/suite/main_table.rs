@@ -34,8 +34,12 @@ fn other_seeds_are_within_the_difference_that_a_result_shows() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let mut results = Vec::new();
     for seed in 1..=4 {
-        let (text, variant) =
-            run(home.path(), &format!("--preset idle --protocol consul --nodes 400 --set seed={seed}"));
+        let (text, variant) = run(
+            home.path(),
+            &format!(
+                "--preset idle --protocol memberlist --set node.preset=consul --nodes 400 --set seed={seed}"
+            ),
+        );
         assert!(cell(&text, "Bandwidth (sent per node), mean").contains('±'), "{text}");
         let wire = "bandwidth.wire_bytes_per_node_per_second.mean";
         let bytes = variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"].as_f64();
@@ -145,10 +149,10 @@ fn a_fault_while_the_failure_detector_learns_gives_a_warning() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let pause = r#"--set fault=[{at="20s",kind="pause",nodes=1,for="5s"}]"#;
     for (protocol, boot, options, warns) in [
-        ("chitchat", "join", "", true),
+        ("cassandra", "join", "", true),
         ("cassandra", "join", pause, true),
-        ("chitchat", "join", "--set phases.warm_up=3m", false),
-        ("chitchat", "warm", "", false),
+        ("cassandra", "join", "--set phases.warm_up=3m", false),
+        ("cassandra", "warm", "", false),
     ] {
         let options =
             format!("--preset crash --nodes 20 --protocol {protocol} --set cluster.boot={boot} {options}");
@@ -219,18 +223,10 @@ fn a_lower_bound_is_never_told_as_an_event_that_happened() {
 #[test]
 fn what_a_protocol_does_on_purpose_is_no_mistake() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    // gossipsub sends nothing between two messages.
-    let silent = "protocol = \"gossipsub\"\ncluster.nodes = 10\nwrite = [{ at = \"1s\" }]";
-    let Printed { text, explained, .. } = run_and_explain(home.path(), silent, "");
-    assert!(
-        text.starts_with("Each node sends ") && !explained.contains("sends messages"),
-        "{text}{explained}"
-    );
-    // chitchat forgets dead members after the grace period.
+    // memberlist forgets dead members after `gossip_to_the_dead_time`.
     let forgotten = r#"
-        protocol = "chitchat"
+        protocol = "memberlist"
         cluster.nodes = 20
-        node.dead_node_grace_period = "30s"
         phases = { warm_up = "2m", measure = "2m", cool_down = "10s" }
         fault = [{ at = "5s", kind = "crash", nodes = 2 }]
     "#;
@@ -247,7 +243,8 @@ fn what_a_protocol_does_on_purpose_is_no_mistake() {
 fn the_sentence_the_table_the_limit_and_explain_have_the_same_false_deaths() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let late = r#"
-        protocol = "consul"
+        protocol = "memberlist"
+        node.preset = "consul"
         cluster.nodes = 50
         phases = { measure = "30s", cool_down = "3m" }
         fault = [{ at = "27s", kind = "partition", nodes = 3, for = "8s" }]

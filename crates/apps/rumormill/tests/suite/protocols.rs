@@ -230,18 +230,7 @@ fn each_preset_and_many_faults_fit_each_protocol() {
         }
     };
     thread::scope(|scope| {
-        for protocol in [
-            "rumormill",
-            "all-to-all",
-            "central",
-            "cassandra",
-            "foca",
-            "memberlist",
-            "consul",
-            "serf",
-            "nomad",
-            "alertmanager",
-        ] {
+        for protocol in ["rumormill", "all-to-all", "central", "cassandra", "foca", "memberlist"] {
             scope.spawn(move || fits(protocol));
         }
     });
@@ -255,7 +244,19 @@ fn a_boot_lasts_until_all_agents_know_each_other() {
     let mut longest = 0.0_f64;
     for seed in 1..=24 {
         let seed = seed.to_string();
-        let run = ["run", "--preset", "join", "--protocol", "consul", "--nodes", "60", "--seconds", "2"];
+        let run = [
+            "run",
+            "--preset",
+            "join",
+            "--protocol",
+            "memberlist",
+            "--set",
+            "node.preset=consul",
+            "--nodes",
+            "60",
+            "--seconds",
+            "2",
+        ];
         let variants = variants(&[&run[..], &["--seed", &seed]].concat());
         assert_eq!(variants[0]["boot"]["nodes_up"], 60, "seed {seed}");
         longest = longest.max(variants[0]["boot"]["seconds"].as_f64().expect("a number"));
@@ -267,8 +268,9 @@ fn a_boot_lasts_until_all_agents_know_each_other() {
 #[test]
 fn the_servers_of_nomad_send_as_much_as_real_ones() {
     let sent = |options: &[&str]| {
-        let cluster = ["run", "--protocol", "nomad", "--nodes", "20", "--set", "cluster.boot=join"];
-        let bandwidth = &variants(&[&cluster[..], options].concat())[0]["bandwidth"];
+        let cluster = ["run", "--protocol", "memberlist", "--nodes", "20", "--set", "cluster.boot=join"];
+        let nomad = ["--set", "node={preset='wan', serf=true, tags='nomad', name='n{}.global'}"];
+        let bandwidth = &variants(&[&cluster[..], &nomad, options].concat())[0]["bandwidth"];
         let all = bandwidth["wire_bytes_per_node_per_second"]["mean"].as_f64().expect("a number");
         (all, all - bandwidth["tcp_bytes_per_node_per_second"].as_f64().expect("a number"))
     };
@@ -284,7 +286,19 @@ fn the_servers_of_nomad_send_as_much_as_real_ones() {
 #[test]
 fn a_result_says_if_messages_about_members_hold_up_writes() {
     let held_up = |loss: &str| {
-        let run = ["run", "--preset", "writes", "--protocol", "serf", "--nodes", "100", "--set", loss];
+        let run = [
+            "run",
+            "--preset",
+            "writes",
+            "--protocol",
+            "memberlist",
+            "--set",
+            "node.preset=serf",
+            "--nodes",
+            "100",
+            "--set",
+            loss,
+        ];
         let gossip = ["--set", "node.gossip_nodes=1", "--set", "node.gossip_interval=1s"];
         let load = ["--set", "workload.write_bytes=128", "--set", "workload.writes_per_second=2"];
         let variants = variants(&[&run[..], &gossip, &load, &["--set", "phases.warm_up=30s"]].concat());

@@ -127,19 +127,6 @@ fn simulated_messages_have_the_bytes_of_quic_packets_with_json() {
     }
 }
 
-/// Base64 has 6 bits of information in each character, so zstd brings it back to the size of the random value, and not below.
-#[test]
-fn chitchat_carries_all_information_of_a_random_value() {
-    let home = tempfile::tempdir().expect("a directory");
-    let sent = |size: &str| {
-        let scenario = "protocol = 'chitchat'\ncluster = { nodes = 2, keys_per_node = 100 }\nworkload.writes_per_second = 1";
-        let variant = run(home.path(), scenario, &["--value-size", size]);
-        number(&variant["bandwidth"]["layers_bytes_per_node_per_second"]["payload"]) * 2.0
-    };
-    let per_byte = (sent("9kB") - sent("3kB")) / 6_000.0;
-    assert!((0.95..1.2).contains(&per_byte), "{per_byte}");
-}
-
 #[test]
 fn a_named_workload_suits_protocols_without_a_state_and_keeps_other_options() {
     let home = tempfile::tempdir().expect("a directory");
@@ -154,7 +141,7 @@ fn a_named_workload_suits_protocols_without_a_state_and_keeps_other_options() {
         [544.0, 0.4]
     );
     assert_eq!(
-        codes(&result(home.path(), "run --on sim --nodes 10 --protocol gossipsub --workload config")),
+        codes(&result(home.path(), "run --on sim --nodes 10 --protocol cassandra --workload config")),
         [""; 0]
     );
 }

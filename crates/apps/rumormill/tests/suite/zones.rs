@@ -117,21 +117,3 @@ between = ["zone:a", "zone:b"]
         assert!(dead.keys().eq(members), "{observer} declared dead: {dead:?}");
     }
 }
-
-#[test]
-fn members_that_gossip_in_their_zones_need_bridges_or_failover() {
-    let (scenario, _) =
-        include_str!("../../../../../scenarios/zone-bridges.toml").split_once("[matrix]").expect("a matrix");
-    let home = tempfile::tempdir().expect("a temporary directory");
-    let mut costs = Vec::new();
-    for (routing, is_cut_off) in [("off", false), ("strict", true), ("failover", false)] {
-        let variant = run(home.path(), scenario, &["--set", &format!("node.zone_routing={routing}")]);
-        costs.push(variant["bandwidth"]["across_zones_cost_per_month"].as_f64().expect("a cost"));
-        // The bridges of zone c are dead for three quarters of the time.
-        let lacked = count(&variant["convergence"]["unconverged_writes"]);
-        assert_eq!(lacked > 0, is_cut_off, "{routing}: some node lacked {lacked} writes");
-        assert!(!is_cut_off || lacked * 5 > count(&variant["convergence"]["writes"]), "{routing}: {lacked}");
-    }
-    let [off, strict, failover] = costs[..] else { panic!("three costs") };
-    assert!(strict < off / 2.0 && failover < off / 2.0, "{costs:?}");
-}

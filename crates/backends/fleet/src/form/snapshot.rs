@@ -74,7 +74,7 @@ impl SnapshotReader {
             self.last.nodes.iter_mut().zip(form.nodes)
         {
             add(&mut node.traffic_counters, &more);
-            let NodeLook { links_up, links_pending, alive, crashed, queues, meshes } = look;
+            let NodeLook { links_up, links_pending, alive, crashed, queues } = look;
             let traffic_counters = std::mem::take(&mut node.traffic_counters);
             *node = NodeSnapshot {
                 traffic_counters,
@@ -84,7 +84,6 @@ impl SnapshotReader {
                 messages_dropped,
                 crashed,
                 queues,
-                meshes,
                 own_bytes,
             };
         }

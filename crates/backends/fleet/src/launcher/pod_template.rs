@@ -1,9 +1,11 @@
 //! The file of `--pod-template`.
 
+use std::str::FromStr;
+
 use anyhow::{Context, bail, ensure};
 use serde_json::{Map, Value, json};
 
-use super::kubernetes::CONTAINER;
+use super::{kubernetes::CONTAINER, yaml::yaml_as_json};
 
 /// Parts of a pod in YAML or JSON. They are merged into each pod as in a JSON merge patch (RFC 7386),
 /// but containers are merged by their names.
@@ -13,6 +15,14 @@ pub struct PodTemplate {
     patch: Map<String, Value>,
     containers: Vec<Map<String, Value>>,
     namespace: Option<String>,
+}
+
+impl FromStr for PodTemplate {
+    type Err = anyhow::Error;
+
+    fn from_str(text: &str) -> anyhow::Result<Self> {
+        yaml_as_json(text).context("it is not valid YAML or JSON")?.try_into()
+    }
 }
 
 impl TryFrom<Value> for PodTemplate {

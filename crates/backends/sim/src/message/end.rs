@@ -7,13 +7,11 @@ use rumormill_net::PACKETS_UNDER_WAY_MAX;
 use rumormill_protocol::{Channel, NodeId, Time};
 
 use super::{
+    connections::{OutgoingMessage, Stage},
     cost::{self, QuicTimeouts},
     dedup::Dedup,
 };
-use crate::{
-    connections::{ConnectionEnd, OutgoingMessage, Stage},
-    simulated::FlightSize,
-};
+use crate::simulated::FlightSize;
 
 /// Maximum number of stream flights that arrived too early on one connection. With more, the connection is
 /// closed. Real nodes have no more packets in flight.
@@ -101,8 +99,8 @@ pub(super) enum Arrived<M> {
     Overflow,
 }
 
-impl<M> ConnectionEnd for End<M> {
-    fn new(peer: NodeId, stage: Stage, now: Time) -> Self {
+impl<M> End<M> {
+    pub(super) fn new(peer: NodeId, stage: Stage, now: Time) -> Self {
         Self {
             peer,
             stage,
@@ -131,22 +129,13 @@ impl<M> ConnectionEnd for End<M> {
         }
     }
 
-    fn peer(&self) -> NodeId {
-        self.peer
-    }
-
-    fn stage_mut(&mut self) -> &mut Stage {
-        &mut self.stage
-    }
-
-    fn record_activity(&mut self, now: Time) {
+    /// Notes that a packet arrived from the peer.
+    pub(super) fn record_activity(&mut self, now: Time) {
         self.idle_since = now;
         self.sent_since = false;
         self.acks.heard_at = now;
     }
-}
 
-impl<M> End<M> {
     /// Records a sent packet that needs an acknowledgement.
     pub(super) const fn record_sent(&mut self, now: Time) {
         if !self.sent_since {

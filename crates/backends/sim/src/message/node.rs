@@ -1,30 +1,31 @@
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    net::SocketAddr,
+    sync::Arc,
+    time::Duration,
+};
 
-use rumormill_harness::TransitTimes;
-use rumormill_net::{CloseReason, Generation, NetworkConfig, TrafficCounters};
-use rumormill_protocol::{BoxedMessage, DelayQueue, Event, LinkConfig, MakeNode, NodeId, Time};
+use rumormill_net::{
+    CloseReason, Directory, Generation, Links, NetworkConfig, NodeGeneration, TrafficCounters,
+};
+use rumormill_protocol::{
+    AnyNode, BoxedMessage, Command, DelayQueue, Event, LinkConfig, MakeNode, NodeId, Output, Time, View,
+};
 
 use super::{
+    connections::{Control, OutgoingMessage, Stage},
     cost::{self, BACK_OFF_MAX, QuicTimeouts},
     end::{Arrived, End},
     flight::{FlightContent, LostFlight, MessageFlight},
 };
 use crate::{
     connection_id::ConnectionId,
-    connections::{ConnectedNode, ConnectionEnd, ConnectionModel, Control, OutgoingMessage, Stage},
     shortcut::{Shortcut, ShortcutCounters},
-    simulated::{FlightSize, Outbox, Simulated, Volume},
+    simulated::{Outbox, Simulated, Volume},
 };
 
 /// The usual longest queue of a downlink.
 const QUEUE_MAX: Duration = Duration::from_secs(1);
-
-/// One in this many messages is encoded to check its declared size. Long messages are checked less often,
-/// because compressing them takes long. Checking one in a thousand of them took a fifth of the time in runs
-/// with full state.
-const CHECKED_ONE_IN: u64 = 1_024;
-const LONG_CHECKED_ONE_IN: u64 = 16 * CHECKED_ONE_IN;
-const LONG_BYTES: usize = 4_096;
 
 /// The data to create simulated nodes. All nodes share it.
 pub struct Template {
@@ -86,13 +87,27 @@ impl QuicModel {
 
 /// Transfers whole messages. It models QUIC's handshakes, packets, acknowledgements and retransmissions. It does not
 /// model congestion control and flow control.
-pub(crate) type MessageNode = ConnectedNode<QuicMessages>;
-
-/// Packets that leave with the next `transmit`.
-pub(crate) struct QuicMessages {
+pub(crate) struct MessageNode {
+    pub(super) me: NodeId,
+    pub(super) generation: u32,
+    pub(super) protocol: Box<dyn AnyNode>,
+    /// Whether the node was started. Before that it refuses connections.
+    pub(super) started: bool,
+    pub(super) links: Links<ConnectionId, OutgoingMessage>,
+    pub(super) directory: Directory,
+    pub(super) ends: BTreeMap<ConnectionId, End<BoxedMessage>>,
+    /// Requests of the protocol that are carried out after the current packet.
+    pub(super) requests: VecDeque<Output<BoxedMessage>>,
+    pub(super) events: VecDeque<Event>,
+    pub(super) traffic_counters: TrafficCounters,
+    pub(super) dials: u64,
+    /// The next timeout of any end, or an earlier time.
+    pub(super) wake: Option<Time>,
+    pub(super) model: Arc<QuicModel>,
+    pub(super) shortcut: Shortcut,
     /// The UDP port of the node, and whether it had another one in an earlier generation.
     port: u16,
-    has_moved: bool,
+    pub(super) has_moved: bool,
     /// Connections with something to send, such as messages or acknowledgements. A connection can be listed several times.
     pub(super) dirty: Vec<ConnectionId>,
     /// Handshake and closing packets to send.
@@ -102,16 +117,31 @@ pub(crate) struct QuicMessages {
     /// Flights that were lost at their receiver, by the time of their retransmission.
     pub(super) lost: DelayQueue<(ConnectionId, LostFlight)>,
     /// Number of messages so far.
-    messages: u64,
+    pub(super) messages: u64,
 }
 
-impl ConnectionModel for QuicMessages {
-    type End = End<BoxedMessage>;
-    type Queued = OutgoingMessage;
+impl NodeGeneration for MessageNode {
+    type Template = Template;
 
-    fn new(generation: Generation, port: u16) -> Self {
+    fn new(template: &Self::Template, generation: Generation, now: Time) -> Self {
+        let me = generation.node;
+        let start = generation.start(template.seed, &template.book);
         Self {
-            port,
+            me,
+            generation: generation.number,
+            protocol: template.make.node(&start, now),
+            started: false,
+            links: Links::new(me, Arc::clone(&template.model.links)),
+            directory: Directory::new(template.book.clone()),
+            ends: BTreeMap::new(),
+            requests: VecDeque::new(),
+            events: VecDeque::new(),
+            traffic_counters: TrafficCounters::default(),
+            dials: 0,
+            wake: None,
+            model: Arc::clone(&template.model),
+            shortcut: Shortcut::new(&template.model.shortcut_counters),
+            port: start.address.port(),
             has_moved: generation.moves > 0,
             dirty: Vec::new(),
             answers: Vec::new(),
@@ -121,75 +151,59 @@ impl ConnectionModel for QuicMessages {
         }
     }
 
+    fn handle_timeout(&mut self, now: Time) {
+        if self.protocol.poll_timeout().is_some_and(|timeout| timeout <= now) {
+            self.protocol.handle_timeout(now);
+        }
+        self.links.handle_timeout(now);
+        if self.wake.take_if(|wake| *wake <= now).is_some() {
+            let connection_ids: Vec<ConnectionId> = self.ends.keys().copied().collect();
+            for connection_id in connection_ids {
+                self.expire_end(now, connection_id);
+            }
+            self.serve_links(now);
+        }
+    }
+
+    fn handle_command(&mut self, now: Time, command: Command) {
+        self.started |= matches!(command, Command::Warm(_) | Command::Join { .. });
+        self.directory.learn(&command);
+        self.protocol.handle_command(now, command);
+    }
+
+    fn handle_blocked(&mut self, now: Time, blocked: bool) {
+        self.protocol.handle_blocked(now, blocked);
+    }
+
     fn poll_timeout(&self) -> Option<Time> {
-        self.lost.next_at()
+        let timeouts =
+            [self.protocol.poll_timeout(), self.links.poll_timeout(), self.lost.next_at(), self.wake];
+        timeouts.into_iter().flatten().min()
     }
 
-    fn queue(node: &mut MessageNode, _now: Time, sent: OutgoingMessage) -> OutgoingMessage {
-        node.transport.check(&sent.message, sent.sizes.payload);
-        sent
-    }
-
-    fn hand_over(node: &mut MessageNode, _now: Time, connection_id: ConnectionId, queued: OutgoingMessage) {
-        let Some(end) = node.ends.get_mut(&connection_id) else { return };
-        if end.outgoing.is_empty() {
-            node.transport.dirty.push(connection_id);
-        }
-        end.outgoing.push(queued);
-    }
-
-    fn control(node: &mut MessageNode, now: Time, to: NodeId, connection_id: ConnectionId, control: Control) {
-        match control {
-            // Packets to the previous generation go to its old address. If the node has moved, there is no answer.
-            Control::Unknown if node.transport.has_moved => return,
-            Control::Hello => node.wake_by(now + cost::INITIAL_TIMEOUT),
-            _ => {}
-        }
-        node.transport.answers.push((to, connection_id, control));
-    }
-
-    fn handle_confirmed(node: &mut MessageNode, now: Time, from: NodeId, connection_id: ConnectionId) {
-        if let Some(end) = node.ends.get_mut(&connection_id) {
-            end.confirms_handshake = true;
-        }
-        let FlightSize { packets, bytes } = cost::HANDSHAKE_DONE;
-        node.shortcut.send_ahead(&mut node.traffic_counters, from, packets as u64, bytes as u64);
-        node.traffic_counters.handshake_bytes += bytes as u64;
-        node.wake_by(now + node.model.idle_timeout);
-    }
-
-    /// The overdue acknowledgements of an end still count.
-    fn handle_ended(node: &mut MessageNode, now: Time, end: &End<BoxedMessage>) {
-        node.transport
-            .acks
-            .extend(end.overdue_ack_bytes(now, node.model.links.ack_delay).map(|bytes| (end.peer, bytes)));
-    }
-
-    fn expire(node: &mut MessageNode, now: Time) {
-        let connection_ids: Vec<ConnectionId> = node.ends.keys().copied().collect();
-        for connection_id in connection_ids {
-            node.expire_end(now, connection_id);
-        }
-    }
-
-    fn add_traffic_to(node: &MessageNode, now: Time, sent: &mut TrafficCounters) {
-        for end in node.ends.values() {
-            if let Some(bytes) = end.overdue_ack_bytes(now, node.model.links.ack_delay) {
-                node.model.count_ack(sent, end.peer, bytes);
+    fn add_traffic_to(&self, now: Time, sent: &mut TrafficCounters) {
+        sent.add(&self.traffic_counters);
+        for end in self.ends.values() {
+            if let Some(bytes) = end.overdue_ack_bytes(now, self.model.links.ack_delay) {
+                self.model.count_ack(sent, end.peer, bytes);
             }
         }
     }
-}
 
-impl QuicMessages {
-    /// Encodes some messages to check their declared size.
-    fn check(&mut self, message: &BoxedMessage, payload: usize) {
-        self.messages += 1;
-        let one_in = if payload < LONG_BYTES { CHECKED_ONE_IN } else { LONG_CHECKED_ONE_IN };
-        if self.messages.is_multiple_of(one_in) {
-            let encoded = message.encode(&mut Vec::new()).payload;
-            assert_eq!(encoded, payload, "the declared size of a message must be right");
-        }
+    fn links_up(&self) -> usize {
+        self.links.up()
+    }
+
+    fn links_pending(&self) -> usize {
+        self.links.pending()
+    }
+
+    fn messages_dropped(&self) -> u64 {
+        self.links.dropped()
+    }
+
+    fn view(&self) -> &dyn View {
+        self.protocol.view()
     }
 }
 
@@ -235,7 +249,7 @@ impl Simulated for MessageNode {
         let connection_id = flight.connection_id;
         match flight.content {
             // No node listens at the address of the previous generation.
-            FlightContent::Hello { port } if port != self.transport.port => {}
+            FlightContent::Hello { port } if port != self.port => {}
             FlightContent::Hello { .. } => self.accept(now, from, connection_id),
             FlightContent::Welcome => {
                 if self.handle_welcome(now, connection_id) {
@@ -268,11 +282,16 @@ impl Simulated for MessageNode {
     }
 
     fn buffer_outputs(&mut self) {
-        self.take_requests();
+        while let Some(output) = self.protocol.poll_output() {
+            match output {
+                Output::Event(event) => self.events.push_back(event),
+                request => self.requests.push_back(request),
+            }
+        }
     }
 
-    fn poll_event(&mut self) -> Option<(Event, Option<TransitTimes>)> {
-        self.next_event()
+    fn poll_event(&mut self) -> Option<Event> {
+        self.events.pop_front()
     }
 
     fn transmit(&mut self, now: Time, outbox: &mut Outbox<'_, Self::Packet>) {
@@ -307,11 +326,10 @@ impl MessageNode {
             }
             Arrived::Messages(messages) => messages,
         };
-        self.transport
-            .acks
+        self.acks
             .extend(end.record_received(now, packets, self.model.links.ack_delay).map(|bytes| (peer, bytes)));
         if end.acknowledges_now() || end.owes_sign_of_life(now, self.model.idle_timeout) {
-            self.transport.dirty.push(connection_id);
+            self.dirty.push(connection_id);
         }
         if !messages.is_empty() {
             self.links.received(now, peer);
@@ -329,7 +347,7 @@ impl MessageNode {
                 if end.hello_at <= now {
                     end.hello_at = now + 2 * cost::INITIAL_TIMEOUT;
                     // A client without an answer sends two packets (RFC 9002, section 6.2.4).
-                    self.transport.answers.extend([(peer, connection_id, Control::Hello); 2]);
+                    self.answers.extend([(peer, connection_id, Control::Hello); 2]);
                 }
                 let next = end.hello_at;
                 self.wake_by(next);
@@ -344,7 +362,7 @@ impl MessageNode {
                 }
                 let again_at = end.stall.as_ref().map(|stall| stall.again_at);
                 if again_at.is_some_and(|again_at| again_at <= now) {
-                    self.transport.dirty.push(connection_id);
+                    self.dirty.push(connection_id);
                 }
                 self.wake_by(
                     again_at.filter(|&again_at| again_at > now).map_or(idle_at, |at| at.min(idle_at)),

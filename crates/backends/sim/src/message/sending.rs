@@ -4,6 +4,7 @@ use rumormill_net::CloseReason;
 use rumormill_protocol::{BACKLOG_BYTES, NodeId, Time};
 
 use super::{
+    connections::{Control, OutgoingMessage, Stage},
     cost,
     end::Retransmission,
     flight::{FlightContent, LostFlight, MessageFlight},
@@ -11,7 +12,6 @@ use super::{
 };
 use crate::{
     connection_id::ConnectionId,
-    connections::{Control, OutgoingMessage, Stage},
     simulated::{FlightSize, Outbox, Undelivered, Volume},
 };
 
@@ -27,18 +27,18 @@ impl MessageNode {
     /// Sends everything that waits.
     pub(super) fn send_all(&mut self, now: Time, outbox: &mut Outbox<'_, MessageFlight>) {
         // Handshake packets are first, because the peer must know the connection before its messages arrive.
-        for (to, connection_id, answer) in std::mem::take(&mut self.transport.answers) {
+        for (to, connection_id, answer) in std::mem::take(&mut self.answers) {
             self.send_control(to, connection_id, answer, outbox);
         }
-        while let Some((connection_id, flight)) = self.transport.lost.pop_due(now) {
+        while let Some((connection_id, flight)) = self.lost.pop_due(now) {
             self.send_again(now, connection_id, flight, outbox);
         }
-        let mut dirty = std::mem::take(&mut self.transport.dirty);
+        let mut dirty = std::mem::take(&mut self.dirty);
         for connection_id in dirty.drain(..) {
             self.flush(now, connection_id, outbox);
         }
-        self.transport.dirty = dirty;
-        for (to, bytes) in self.transport.acks.drain(..) {
+        self.dirty = dirty;
+        for (to, bytes) in self.acks.drain(..) {
             if outbox.occupy(to, bytes) {
                 self.traffic_counters.packets += 1;
                 self.traffic_counters.quic_bytes += bytes as u64;
@@ -63,7 +63,7 @@ impl MessageNode {
         if end.lost_bytes > BACKLOG_BYTES {
             self.abort(now, connection_id, CloseReason::Overflow);
         } else {
-            self.transport.lost.push(now + wait, (connection_id, flight));
+            self.lost.push(now + wait, (connection_id, flight));
         }
     }
 
@@ -165,7 +165,7 @@ impl MessageNode {
         let ack_delay = self.model.links.ack_delay;
         if let Some(bytes) = end.overdue_ack_bytes(now, ack_delay) {
             end.record_separate_ack(ack_delay);
-            self.transport.acks.push((end.peer, bytes));
+            self.acks.push((end.peer, bytes));
         }
         if end.stall.is_some() {
             self.detect_loss(now, connection_id, !flush.is_empty(), outbox);
@@ -200,7 +200,7 @@ impl MessageNode {
                     MessageFlight { connection_id, content: FlightContent::Ack },
                 );
             } else if end.acknowledges_now() {
-                self.transport.acks.push((end.peer, end.send_separate_ack(now)));
+                self.acks.push((end.peer, end.send_separate_ack(now)));
             }
             return;
         }

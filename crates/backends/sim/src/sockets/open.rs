@@ -12,8 +12,6 @@ pub(super) struct Connection {
     closed: u32,
     /// The generation of the receiver.
     pub(super) receiver: u32,
-    /// Whether answers take another connection.
-    pub(super) is_one_way: bool,
 }
 
 /// The connection to a member that this node has opened or closed, or that has restarted.
@@ -33,9 +31,7 @@ impl SocketNode {
     /// Whether a message or handshake still belongs to the connection to a member. `None` for segments of other connections.
     pub(super) fn is_current(&self, to: NodeId, content: &FlightContent) -> Option<bool> {
         match content {
-            FlightContent::Message(connection, _) => {
-                Some(Connection { is_one_way: false, ..*connection } == self.connection(to))
-            }
+            FlightContent::Message(connection, _) => Some(*connection == self.connection(to)),
             FlightContent::Hello(connection_id) => Some(self.open.get(&to)?.dial == Some(*connection_id)),
             _ => None,
         }

@@ -56,7 +56,7 @@ fn measure(protocol: &str, change: Option<&str>) -> (VariantResult, Vec<Remark>)
 
 #[test]
 fn no_key_is_ignored_silently() {
-    for protocol in ["rumormill", "memberlist", "gossipsub", "foca"] {
+    for protocol in ["rumormill", "memberlist", "cassandra", "foca"] {
         let (usual, _) = measure(protocol, None);
         for change in CHANGES {
             let (variant, warnings) = measure(protocol, Some(change));

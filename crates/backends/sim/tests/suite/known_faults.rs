@@ -17,7 +17,7 @@ fn measure(protocol: &str, fault: &str) -> VariantResult {
     measure_with(protocol, fault, &[])
 }
 
-pub(crate) fn measure_with(protocol: &str, fault: &str, settings: &[&str]) -> VariantResult {
+fn measure_with(protocol: &str, fault: &str, settings: &[&str]) -> VariantResult {
     let mut builder = registry().builder();
     let protocol = format!("protocol={protocol}");
     let fault = format!("fault=[{{at = \"5s\", {fault}}}]");
@@ -58,55 +58,43 @@ fn memberlist_suspects_nobody_if_a_firewall_passes_only_tcp() {
     assert_eq!(variant.faults[0].declared_dead, 1);
 }
 
-/// Docker's own code lost names of healthy nodes for up to 39 s before moby/moby#53142, and for up to 0.5 s since then.
-#[test]
-fn healthy_services_of_docker_swarm_are_missing_for_less_than_a_second_since_the_repair() {
-    for (services, expected_us) in [("hidden", 1..1_000_000), ("deleted", 5_000_000..70_000_000)] {
-        let mut longest_us = 0;
-        for seed in 1..=8 {
-            let seed = format!("seed={seed}");
-            let services = format!("node.services={services}");
-            let settings = ["phases.measure=3m", &seed, &services];
-            let variant = measure_with("swarm", r#"kind = "partition", for = "30s", nodes = 1"#, &settings);
-            let deaths = variant.detection.deaths_in_reach.filter(|deaths| deaths.healthy > 0);
-            longest_us = longest_us.max(deaths.map_or(0, |deaths| deaths.longest_us));
-        }
-        assert!(expected_us.contains(&longest_us), "{services}: {longest_us}");
-    }
-}
-
-/// dskit opens a TCP connection for each packet, and allows 10 MiB in it (`tcp_transport.go`).
-#[test]
-fn loki_sends_everything_over_tcp_also_long_writes() {
-    let settings = ["workload.write_bytes=1000000", r#"write=[{at="2s"}]"#];
-    let variant = measure_with("loki", r#"kind = "crash", nodes = [3]"#, &settings);
-    let bandwidth = &variant.bandwidth;
-    let tcp = bandwidth.tcp_bytes_per_node_per_second.expect("there are TCP packets");
-    assert!((tcp / bandwidth.wire_bytes_per_node_per_second.mean - 1.0).abs() < 0.01, "{tcp}");
-    assert_eq!((variant.convergence.writes, variant.convergence.unconverged_writes), (1, 0));
-    assert_eq!(variant.detection.undetected, 0);
-}
-
-/// memberlist forgets dead members. Serf reconnects to one of them every 30 s,
-/// Alertmanager to all of them every 10 s, and Grafana's dskit joins again if `rejoin_interval` is set.
-/// Docker Swarm and MetalLB look for missing members themselves.
+/// memberlist forgets dead members, so something has to reconnect to them or rejoin. Serf reconnects every 30 s.
 #[test]
 fn a_partition_of_five_minutes_heals_only_if_nodes_reconnect() {
-    for (protocol, rejoin, heals) in [
-        ("memberlist", "node.rejoin_interval=0s", false),
-        ("memberlist", "node.rejoin_interval=1m", true),
-        ("alertmanager", "node.rejoin_interval=0s", true),
-        ("serf", "node.rejoin_interval=0s", true),
-        ("loki", "node.rejoin_interval=0s", false),
-        ("swarm", "node.rejoin_interval=0s", true),
-        ("weaviate", "node.rejoin_interval=0s", false),
-        ("weaviate", "node.rejoin_interval=30s", true),
-        ("metallb", "node.rejoin_interval=0s", true),
+    for (setting, heals) in [
+        ("node.preset=lan", false),
+        ("node.rejoin_interval=1m", true),
+        ("node.reconnect_interval=10s", true),
+        ("node.preset=serf", true),
     ] {
-        let settings = ["phases.measure=6m", "phases.cool_down=2m", "node.ring_heartbeat_period=0s", rejoin];
-        let variant = measure_with(protocol, r#"kind = "partition", for = "5m", nodes = 6"#, &settings);
-        assert_eq!(variant.faults[0].healed_us.is_some(), heals, "{protocol}, {rejoin}");
+        let settings = ["phases.measure=6m", "phases.cool_down=2m", setting];
+        let variant = measure_with("memberlist", r#"kind = "partition", for = "5m", nodes = 6"#, &settings);
+        assert_eq!(variant.faults[0].healed_us.is_some(), heals, "{setting}");
     }
+}
+
+/// The `life` tag saturates at 9 restarts, which must not look like a restart that nobody noticed.
+#[test]
+fn all_nodes_know_a_node_after_its_twelfth_restart() {
+    let fault = r#"kind = "restart", nodes = [2], for = "2s", every = "10s", during = "115s""#;
+    for preset in ["node.preset=lan", "node.preset=consul"] {
+        let variant = measure_with("memberlist", fault, &["cluster.nodes=4", "phases.measure=4m", preset]);
+        assert_eq!(variant.membership.old_life_pairs, 0, "{preset}");
+        assert_eq!(variant.membership.alive_pairs, 16, "{preset}");
+    }
+}
+
+/// The kernel resets the connections of a killed process and refuses new ones, whereas a dead host stays silent.
+#[test]
+fn only_a_live_host_refuses_connections_to_a_killed_process() {
+    let failed_dials = |host| {
+        let fault = format!(r#"kind = "crash", nodes = [3], host = "{host}""#);
+        measure_with("cassandra", &fault, &["phases.measure=10s", "phases.cool_down=1s"])
+            .transport
+            .handshakes_failed
+    };
+    assert_eq!(failed_dials("down"), 0);
+    assert!(failed_dials("up") > 0);
 }
 
 /// Indirect probes are in SWIM for this case: the link fails, but the node lives.

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_models::{Post, Rpc};
-use rumormill_protocol::{Dot, LinkConfig, NodeId, Wire};
+use rumormill_protocol::LinkConfig;
 use rumormill_scenario::{BackendKind, Scenario};
 
 use crate::simulated::registry;
@@ -24,16 +23,4 @@ fn connections_stay_open_between_two_probes() {
         let links = limits(&scenario, BackendKind::Local);
         assert_eq!(links.linger, linger, "{preset}");
     }
-}
-
-#[test]
-fn the_longest_write_of_gossipsub_fits_into_a_message() {
-    let mut builder = registry().builder();
-    builder.set("protocol=gossipsub").expect("a protocol");
-    let scenario = builder.finish().expect("a valid scenario");
-    let id = Dot { writer: NodeId(1), counter: 1 };
-    let bytes = scenario.node.traits.write_bytes_max.expect("it has a limit") as u32;
-    let longest = Rpc::Publish(Post { id, topic: 0, bytes }).sizes().payload;
-    let links = limits(&scenario, BackendKind::Sim);
-    assert!((10 << 20..=links.message_bytes).contains(&longest));
 }

@@ -1,6 +1,5 @@
 //! All integration tests are in one program, because that builds faster.
 
-mod blobs;
 mod cassandra;
 mod changes;
 mod content;
@@ -11,18 +10,14 @@ mod effect;
 mod experiment;
 mod faults;
 mod fidelity;
-mod gossipsub;
+mod fixed_writes;
 mod known_faults;
 mod limits;
 mod memory;
-mod products;
-mod shards;
 mod simulated;
 mod sockets;
-mod streams;
 mod support;
 mod throughput;
 mod utilization;
 mod warm_up;
-mod write_bytes;
 mod zones;

@@ -25,12 +25,9 @@ fn the_estimate_matches_measurements() {
         ("rumormill", 10_000, 240.0),
         ("rumormill", 30_000, 643.0),
         ("central", 30_000, 478.0),
-        ("gossipsub", 10_000, 794.0),
-        ("gossipsub", 30_000, 2_267.0),
         ("memberlist", 5_000, 402.0),
         ("memberlist", 14_000, 2_611.0),
         ("cassandra", 800, 89.0),
-        ("chitchat", 800, 119.0),
         ("foca", 800, 87.0),
         ("all-to-all", 400, 478.0),
     ] {

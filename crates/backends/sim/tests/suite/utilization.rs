@@ -13,7 +13,7 @@ const TRANSPORTS: [&[&str]; 4] = [
     &["protocol=all-to-all"],
     &["protocol=all-to-all", "fidelity=quic"],
     &["protocol=memberlist"],
-    &["protocol=gossipsub"],
+    &["protocol=cassandra"],
 ];
 
 /// Measures 10 nodes for 5 s.

@@ -61,13 +61,9 @@ fn differences(protocol: &str, fault: &str) -> Vec<String> {
 #[test]
 fn each_protocol_detects_alike_after_the_default_warm_up_and_after_ten_minutes() {
     let registry = registry();
-    let mut names: Vec<&str> = registry.names().collect();
-    names.extend(registry.protocols().products().map(|product| product.name));
-    names.sort_unstable();
-    names.dedup();
     let found: Vec<String> = thread::scope(|scope| {
         let mut threads = Vec::new();
-        for protocol in names {
+        for protocol in registry.names() {
             threads.extend([CRASH, PAUSE].map(|fault| scope.spawn(move || differences(protocol, fault))));
         }
         threads.into_iter().flat_map(|thread| thread.join().expect("the runs end")).collect()
@@ -83,34 +79,15 @@ fn mean_detection_us(protocol: &str, settings: &[&str]) -> f64 {
 }
 
 /// Nodes that join begin with empty windows, so they have only intervals that they have measured.
-/// A node checks its members once per second, so chitchat needs a high threshold to show the mean interval precisely.
 #[test]
 fn a_warm_boot_gives_phi_the_intervals_that_joined_nodes_measure() {
-    for (protocol, settings) in [
-        ("cassandra", &["node.fd_max_interval=2s"][..]),
-        ("cassandra", &["node.fd_max_interval=1day"]),
-        ("chitchat", &["node.phi_threshold=40"]),
-        ("chitchat", &["node.phi_threshold=40", "network.loss=0.3"]),
-    ] {
+    for (protocol, settings) in
+        [("cassandra", &["node.fd_max_interval=2s"][..]), ("cassandra", &["node.fd_max_interval=1day"])]
+    {
         let joined_us =
             mean_detection_us(protocol, &[settings, &["cluster.boot=join", "phases.warm_up=15m"]].concat());
         let share = mean_detection_us(protocol, settings) / joined_us;
         assert!((0.92..1.08).contains(&share), "{protocol}, {settings:?}: {share}");
-    }
-}
-
-/// With the same seed, the rounds of chitchat have the same order after each warm-up.
-/// Observers late in this order have shorter intervals.
-/// With one mean interval for all, the last observer would be 8 to 13 % too early.
-#[test]
-fn the_last_chitchat_node_needs_as_long_after_a_warm_boot_as_after_ten_minutes() {
-    for nodes in ["cluster.nodes=4", "cluster.nodes=10"] {
-        let crash = r#"fault=[{at = "1s", kind = "crash", nodes = 1}]"#;
-        let sum_us = |warm_up| -> u64 {
-            (1..=40).map(|seed| measure("chitchat", seed, &[nodes, crash, warm_up]).all_dead_us.max).sum()
-        };
-        let share = sum_us("phases.warm_up=5s") as f64 / sum_us("phases.warm_up=10m") as f64;
-        assert!((0.95..1.05).contains(&share), "{nodes}: {share}");
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use rumormill_models::{GossipsubSettings, MemberlistSettings};
+use rumormill_models::MemberlistSettings;
 use rumormill_node::NodeSettings;
 use rumormill_scenario::{Protocols, RUMORMILL, Scenario, ScenarioBuilder, presets};
 
@@ -13,7 +13,6 @@ fn directory() -> &'static Path {
 fn builder() -> ScenarioBuilder {
     let mut protocols = Protocols::default();
     protocols.add::<NodeSettings>(RUMORMILL);
-    protocols.add::<GossipsubSettings>("gossipsub");
     protocols.add::<MemberlistSettings>("memberlist");
     ScenarioBuilder::new(protocols)
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use rumormill_net::TrafficCounters;
-use rumormill_protocol::{Cause, Meshes, NodeId};
+use rumormill_protocol::{Cause, NodeId};
 use rumormill_scenario::{FaultKind, Scenario};
 
 use super::{Bandwidth, PER_SECOND};
@@ -84,7 +84,6 @@ pub(crate) fn finish(
         let mean = write_bytes.unwrap_or(scenario.workload.write_bytes as f64);
         bandwidth.wire_bytes_per_write_byte = Some(bandwidth.reported_wire_bytes as f64 / (applied * mean));
     }
-    bandwidth.mesh_peers = mesh_peers(traffic);
     bandwidth.sent_bytes_per_second = details.histograms.keep(PER_SECOND, traffic.sent_per_second.clone());
     if is_steady(end) {
         let errors =
@@ -92,16 +91,6 @@ pub(crate) fn finish(
         details.standard_errors.extend(errors);
     }
     bandwidth
-}
-
-/// The mean size of a mesh at the end of the phase. `None` if the protocol has no meshes.
-fn mesh_peers(traffic: &Traffic<'_>) -> Option<f64> {
-    let mut all = Meshes::default();
-    for meshes in traffic.after.snapshot.nodes.iter().filter_map(|node| node.meshes) {
-        all.count += meshes.count;
-        all.peers += meshes.peers;
-    }
-    (all.count > 0).then(|| all.peers as f64 / all.count as f64)
 }
 
 /// The parts of the phase that no fault disturbs, and their length in seconds. `None` if they are too short.

@@ -91,15 +91,7 @@ impl Restarts {
         })?;
         let at_us = micros_between(start, from);
         let kind = AnomalyKind::RestartMissing;
-        Some(Anomaly {
-            kind,
-            at_us,
-            node: node.0,
-            first: last_observer.0,
-            nodes: 1,
-            write: None,
-            lasts_us: None,
-        })
+        Some(Anomaly { kind, at_us, node: node.0, first: last_observer.0, nodes: 1, write: None })
     }
 
     fn latest_stop_mut(&mut self, node: NodeId) -> Option<&mut NodeStop> {

@@ -162,7 +162,6 @@ impl ConvergenceTotals {
             first: first.0,
             nodes,
             write: Some(reach.number()),
-            lasts_us: None,
         };
         let dot = reach.dot;
         let mut lacking = reach.awaited().filter(|pair| pair.received_at.is_none());

@@ -32,11 +32,10 @@ impl Route {
     }
 
     fn add_hop(&mut self, times: TransitTimes) {
-        let TransitTimes { distance_us, links_us, windows_us, losses_us } = times;
+        let TransitTimes { distance_us, links_us, losses_us } = times;
         self.hops += 1;
         self.times.distance_us += u64::from(distance_us);
         self.times.links_us += u64::from(links_us);
-        self.times.windows_us += u64::from(windows_us);
         self.times.losses_us += u64::from(losses_us);
     }
 }
@@ -55,11 +54,10 @@ impl LastDeliveries {
     pub(super) fn add(&mut self, time: Duration, route: &Route) {
         self.count += 1;
         self.hops += u64::from(route.hops);
-        let LastTimes { distance_us, links_us, windows_us, losses_us, .. } = route.times;
-        let known_us = distance_us + links_us + windows_us + losses_us;
+        let LastTimes { distance_us, links_us, losses_us, .. } = route.times;
+        let known_us = distance_us + links_us + losses_us;
         self.times.distance_us += distance_us;
         self.times.links_us += links_us;
-        self.times.windows_us += windows_us;
         self.times.losses_us += losses_us;
         self.times.nodes_us += (time.as_micros() as u64).saturating_sub(known_us);
     }
@@ -75,7 +73,6 @@ impl LastDeliveries {
         (sums.distance_us > 0).then(|| LastTimes {
             distance_us: sums.distance_us / self.count,
             links_us: sums.links_us / self.count,
-            windows_us: sums.windows_us / self.count,
             losses_us: sums.losses_us / self.count,
             nodes_us: sums.nodes_us / self.count,
         })

@@ -45,7 +45,6 @@ impl Sightings {
             first: sighting.first.0,
             nodes: sighting.count,
             write: None,
-            lasts_us: None,
         })
     }
 }

@@ -19,10 +19,6 @@ pub(super) fn judge(verdict: &mut Verdict, variant: &VariantResult, conditions: 
         nodes_without_leader: if has_led { election.map_or(0, |election| election.not_following) } else { 0 },
         wrongly_gone_pairs: variant.membership.wrongly_gone_pairs,
         may_lose_writes: conditions.may_lose_writes,
-        has_too_few_primaries: variant
-            .shards
-            .as_ref()
-            .is_some_and(|shards| 2 * shards.unserved_at_end >= shards.shards),
     };
     if !events.is_empty() {
         verdict.add(Problem::MissingEvents(events));

@@ -112,8 +112,6 @@ pub struct MissingEvents {
     pub wrongly_gone_pairs: u64,
     /// Whether a node that missed a write never gets it.
     pub may_lose_writes: bool,
-    /// Whether so many primaries of shards are gone that the others cannot agree on a failover.
-    pub has_too_few_primaries: bool,
 }
 
 impl MissingEvents {

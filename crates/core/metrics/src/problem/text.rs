@@ -376,9 +376,6 @@ fn missing_events(events: &MissingEvents) -> Vec<String> {
 }
 
 fn advice_for_missing_events(events: &MissingEvents) -> Vec<&'static str> {
-    if events.has_too_few_primaries {
-        return vec!["A failover needs the votes of most primaries, so a longer run does not help."];
-    }
     let mut advice = Vec::new();
     if events.may_lose_writes && events.writes > 0 {
         advice.push("Nodes may never get writes that they missed.");

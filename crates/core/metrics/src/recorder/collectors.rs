@@ -16,7 +16,6 @@ use crate::{
     fault::RecoveryCollector,
     membership::MembershipCollector,
     queues::QueuesCollector,
-    shards::ShardsCollector,
     stages::StagesCollector,
     throughput::ThroughputCollector,
     traffic::checks_per_period,
@@ -29,7 +28,6 @@ use crate::{
 pub(super) struct Collectors {
     pub(super) election: ElectionCollector,
     consensus: ConsensusCollector,
-    shards: ShardsCollector,
     conflicts: ConflictsCollector,
     churn: ChurnCollector,
     membership: MembershipCollector,
@@ -54,7 +52,6 @@ impl Collectors {
         Self {
             election: ElectionCollector::new(elects, nodes, truth.generations.residents(), start),
             consensus: ConsensusCollector::default(),
-            shards: ShardsCollector::new(start),
             conflicts: ConflictsCollector::new(scenario.workload.hot_keys > 0, nodes),
             churn: ChurnCollector::default(),
             membership: MembershipCollector::default(),
@@ -75,7 +72,6 @@ impl Collectors {
     pub(super) fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
         self.election.observe(at, observation, truth);
         self.consensus.observe(at, observation, truth);
-        self.shards.observe(at, observation, truth);
         self.conflicts.observe(at, observation, truth);
         self.churn.observe(at, observation, truth);
         self.membership.observe(at, observation, truth);
@@ -95,7 +91,6 @@ impl Collectors {
         // Convergence comes last, because it looks at all writes.
         self.election.is_settled(truth)
             && self.consensus.is_settled(truth)
-            && self.shards.is_settled(truth)
             && self.conflicts.is_settled(truth)
             && self.churn.is_settled(truth)
             && self.membership.is_settled(truth)
@@ -124,7 +119,6 @@ impl Collectors {
         VariantResult {
             election: self.election.finish(end, details),
             consensus: self.consensus.finish(end, details),
-            shards: self.shards.finish(end, details),
             conflicts: self.conflicts.finish(end, details),
             churn: self.churn.finish(end, details),
             membership: self.membership.finish(end, details),

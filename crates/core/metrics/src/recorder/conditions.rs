@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_net::TrafficCounters;
-use rumormill_protocol::{Cause, NodeId, NodeKind, TextEncoding, connections_kept};
+use rumormill_protocol::{Cause, NodeId, NodeKind, connections_kept};
 use rumormill_scenario::{Boot, PlannedFault, Scenario};
 
 use super::{Ending, Recorder};
@@ -52,9 +52,7 @@ impl Recorder<'_> {
             held_up: began.iter().any(|fault| fault.kind.holds_up()),
             cut_off: began.iter().any(|fault| fault.kind.cuts_off()),
             writes_asked: scenario.has_writes(),
-            can_be_silent: !scenario.has_writes()
-                && (ending.capabilities.has_partial_views(scenario)
-                    || scenario.node.traits.is_silent_without_writes),
+            can_be_silent: !scenario.has_writes() && ending.capabilities.has_partial_views(scenario),
             writes_due: self.writes_due,
             refusal: self.truth.writes.refusal(),
             leaderless: is_leaderless.then(|| {
@@ -70,8 +68,6 @@ impl Recorder<'_> {
             steady: ending.is_steady,
             state_drift: drift::of_state(traffic, &self.truth, variant.convergence.writes),
             bandwidth_drift: drift::of_bandwidth(traffic, variant.convergence.writes),
-            has_letters: scenario.node.traits.text_encoding == Some(TextEncoding::Letters)
-                && !scenario.values.are_text(),
             handshakes: handshake_cause(traffic, &variant.transport, variant.detection.failures),
             may_lose_writes: scenario.node.traits.may_lose_writes,
             probe_timeout_too_short: probe_timeout_too_short(traffic, variant.detection.false_suspicions),

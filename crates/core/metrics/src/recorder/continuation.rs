@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::{Dot, Event, Key, NodeId, Time};
+use rumormill_protocol::{Dot, Key, NodeId, Time};
 
 use super::{InitialState, Recorder};
 use crate::{TimedEvent, truth::WriteHistory};
@@ -15,31 +15,8 @@ pub struct EarlierRuns {
     spread_writes: Vec<Dot>,
     /// The keys that their writers have deleted, or were asked to delete.
     deleted_keys: Vec<(NodeId, Key)>,
-    roles: Roles,
-}
-
-/// The last events with which nodes have reported their leaders and shards.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Roles(BTreeMap<(NodeId, RoleKind), TimedEvent>);
-
-/// A later event of a node replaces an earlier one of the same kind.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum RoleKind {
-    Leader,
-    Shard(u32),
-    Refusal,
-}
-
-impl Roles {
-    pub(super) fn add(&mut self, timed: TimedEvent) {
-        let kind = match timed.event {
-            Event::LeaderChosen { .. } | Event::LeaderLost => RoleKind::Leader,
-            Event::Serves(shard) | Event::Yields(shard) => RoleKind::Shard(shard),
-            Event::Refuses(_) => RoleKind::Refusal,
-            _ => return,
-        };
-        self.0.insert((timed.node, kind), timed);
-    }
+    /// Each node's latest event about its leader.
+    leader_events: BTreeMap<NodeId, TimedEvent>,
 }
 
 impl Recorder<'_> {
@@ -53,7 +30,7 @@ impl Recorder<'_> {
             writes: self.truth.writes.history(),
             spread_writes: self.truth.catch_up.spread_writes().collect(),
             deleted_keys: self.truth.keys.deleted().chain(pending_deletes).collect(),
-            roles: self.roles.clone(),
+            leader_events: self.leader_events.clone(),
         };
         InitialState { at, earlier_runs, ..self.start.clone() }
     }
@@ -66,8 +43,8 @@ impl Recorder<'_> {
         for (writer, key) in &earlier.deleted_keys {
             self.truth.keys.record_delete(*writer, key.clone());
         }
-        for &role in earlier.roles.0.values() {
-            self.event(role);
+        for &event in earlier.leader_events.values() {
+            self.event(event);
         }
     }
 }

@@ -35,12 +35,8 @@ impl Recorder<'_> {
             // These do not show that a node has caught up, or that a fault has healed.
             Event::Ignored(_) | Event::Dropped(_) => return,
             // These change no ground truth.
-            Event::LeaderChosen { .. }
-            | Event::LeaderLost
-            | Event::Serves(_)
-            | Event::Yields(_)
-            | Event::Refuses(_) => {
-                self.roles.add(TimedEvent { at, node, event, delivery });
+            Event::LeaderChosen { .. } | Event::LeaderLost => {
+                self.leader_events.insert(node, TimedEvent { at, node, event, delivery });
             }
             Event::Conflict(..) | Event::Settled { .. } => {}
         }
@@ -74,7 +70,7 @@ impl Recorder<'_> {
             return;
         }
         let progress = self.truth.writes.record_applied(dot, arrival);
-        self.recent.record_arrival(arrival.at, dot, progress, &self.truth);
+        self.recent.record_arrival(arrival.at, progress, &self.truth);
         self.observe(arrival.at, Observation::Applied { node, dot });
         if !has_earlier {
             return self.truth.writes.mark_unordered();

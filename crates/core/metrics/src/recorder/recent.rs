@@ -1,6 +1,6 @@
 //! Counts the latest writes for the live view and the time series.
 
-use rumormill_protocol::{Dot, NodeId, Time, TopicSet, Topics};
+use rumormill_protocol::Time;
 
 use crate::{
     Histogram,
@@ -20,47 +20,22 @@ pub struct Recent {
     pub convergence_p99_us: Option<u64>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct RecentWrites {
     offered: u64,
     delivered_writes: f64,
     convergence: Histogram,
-    /// The topics of each node, and the number of subscribers of each topic after the boot. Both are empty with a single topic.
-    topics: Vec<TopicSet>,
-    subscribers: Vec<usize>,
 }
 
 impl RecentWrites {
-    pub(super) fn new(truth: &GroundTruth) -> Self {
-        let mut topics = Vec::new();
-        let mut subscribers = Vec::new();
-        if truth.writes.topics.count() > 1 {
-            topics.extend(
-                (0..truth.generations.nodes() as u32)
-                    .map(|node| truth.writes.topics.node_topics(NodeId(node))),
-            );
-            subscribers.resize(Topics::MAX, 0);
-            for topic in topics[..truth.generations.residents()].iter().flat_map(|topics| topics.iter()) {
-                subscribers[usize::from(topic)] += 1;
-            }
-        }
-        Self { offered: 0, delivered_writes: 0.0, convergence: Histogram::default(), topics, subscribers }
-    }
-
     pub(super) const fn record_offer(&mut self) {
         self.offered += 1;
     }
 
     /// A write arrived at a node.
     #[inline]
-    pub(super) fn record_arrival(
-        &mut self,
-        at: Time,
-        dot: Dot,
-        progress: WriteProgress,
-        truth: &GroundTruth,
-    ) {
-        let receivers = self.receivers(dot, truth);
+    pub(super) fn record_arrival(&mut self, at: Time, progress: WriteProgress, truth: &GroundTruth) {
+        let receivers = truth.generations.count_up().saturating_sub(1);
         // Skip arrivals beyond the expected receivers: restarted nodes get old writes again.
         if progress.count == 0 || progress.count > receivers {
             return;
@@ -71,14 +46,6 @@ impl RecentWrites {
         {
             self.convergence.record(at - intended);
         }
-    }
-
-    fn receivers(&self, dot: Dot, truth: &GroundTruth) -> usize {
-        let Some(writer_topics) = self.topics.get(dot.writer.index()) else {
-            return truth.generations.count_up().saturating_sub(1);
-        };
-        let topic = truth.writes.topics.write_topic(dot);
-        self.subscribers[usize::from(topic)].saturating_sub(usize::from(writer_topics.contains(topic)))
     }
 
     pub(super) fn take(&mut self) -> Recent {

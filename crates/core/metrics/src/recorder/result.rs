@@ -1,8 +1,6 @@
 //! Puts the result of a run together.
 
-use std::cmp::Reverse;
-
-use rumormill_protocol::{NodeId, Product, Time};
+use rumormill_protocol::{NodeId, Time};
 
 use super::Recorder;
 use crate::{
@@ -87,10 +85,7 @@ impl<'a> Recorder<'a> {
         let has_partial_views = ending.capabilities.has_partial_views(scenario);
         let mut anomalies = self.worst_anomalies(std::mem::take(&mut details.anomalies));
         // Some protocols send nothing between two writes.
-        if !has_partial_views
-            && !traits.is_silent_without_writes
-            && let Some(silence) = silence(traffic)
-        {
+        if !has_partial_views && let Some(silence) = silence(traffic) {
             anomalies.insert(0, silence);
         }
         let unreported = ending.capabilities.unreported.iter().copied().flat_map(Gap::for_unreported);
@@ -102,8 +97,7 @@ impl<'a> Recorder<'a> {
             name: ending.name.clone(),
             protocol: ending.protocol.clone(),
             follows: traits.follows.map(str::to_owned),
-            leaves_out: scenario.node.product.map(Product::omissions),
-            hides: traits.hides.map(str::to_owned),
+            leaves_out: traits.leaves_out.map(str::to_owned),
             ip: scenario.network.ip,
             nodes: scenario.cluster.nodes as u64,
             measured_seconds: traffic.seconds(),
@@ -137,7 +131,7 @@ impl<'a> Recorder<'a> {
         all.sort_by_cached_key(|anomaly| {
             let has_fault = anomaly.kind == AnomalyKind::FalseDeath
                 && self.truth.faults.ever_hits(NodeId(anomaly.node), NodeId(anomaly.first));
-            (anomaly.kind, has_fault, Reverse(anomaly.lasts_us), anomaly.at_us, anomaly.node)
+            (anomaly.kind, has_fault, anomaly.at_us, anomaly.node)
         });
         let mut worst: Vec<Anomaly> = Vec::new();
         for anomaly in all {
@@ -153,5 +147,5 @@ impl<'a> Recorder<'a> {
 fn silence(traffic: &Traffic<'_>) -> Option<Anomaly> {
     let at_us = micros(traffic.silent_since()?) as i64;
     let nodes = traffic.after.snapshot.nodes.iter().filter(|node| !node.crashed).count() as u64;
-    Some(Anomaly { kind: AnomalyKind::Silence, at_us, node: 0, first: 0, nodes, write: None, lasts_us: None })
+    Some(Anomaly { kind: AnomalyKind::Silence, at_us, node: 0, first: 0, nodes, write: None })
 }

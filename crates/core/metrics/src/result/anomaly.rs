@@ -21,9 +21,6 @@ pub struct Anomaly {
     /// Missing if it is not about a write, or if a long run has forgotten it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write: Option<u64>,
-    /// For a shard without a primary: how long it had none, in microseconds. The time ends with the run.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub lasts_us: Option<u64>,
 }
 
 /// The kinds of [`Anomaly`], the worst first.
@@ -47,9 +44,6 @@ pub enum AnomalyKind {
     LostWrite,
     /// A live node does not consider a crashed node dead at the end.
     CrashUnnoticed,
-    /// A shard had no primary for at least 1 s.
-    /// `node` is its last primary, and `first` is the next one, or `node` if there was none.
-    ShardUnserved,
     /// A live node was declared dead, because a fault held up this node or the other one.
     DeathByFault,
     /// A live node was declared dead by nodes from which a partition separated it. A result has only the first case.
@@ -66,7 +60,7 @@ impl Anomaly {
 
     /// Whether the cluster made a mistake that no fault of the scenario explains.
     pub fn is_bad(&self) -> bool {
-        self.kind < AnomalyKind::ShardUnserved
+        self.kind < AnomalyKind::DeathByFault
     }
 }
 
@@ -94,10 +88,6 @@ impl fmt::Display for Anomaly {
                 write!(out, "n{node} joined, and {who} did not know it until the end")
             }
             AnomalyKind::Split => write!(out, "n{node} was up, and {who} considered it dead until the end"),
-            AnomalyKind::ShardUnserved => {
-                let lasts = units::duration_us(self.lasts_us.unwrap_or_default());
-                write!(out, "The shard of n{node} had no primary for {lasts}")
-            }
             AnomalyKind::FalseDeath | AnomalyKind::DeathByFault => {
                 write!(out, "n{node} was up, and {who} declared it dead")
             }

@@ -56,7 +56,6 @@ impl Disappeared {
             first: first.0,
             nodes: losses.len() as u64,
             write: request.map(|(number, _)| number),
-            lasts_us: None,
         })
     }
 }

@@ -157,7 +157,6 @@ impl ExpectedKeys {
         }
         let has_passed = |kept_for| at >= stopped_at + kept_for;
         writer.has_said_goodbye && self.expiry.after_goodbye.is_some_and(has_passed)
-            || self.expiry.after_down_for.is_some_and(has_passed)
     }
 
     /// The number of keys of live writers that a survivor has had, and that the report lacks.

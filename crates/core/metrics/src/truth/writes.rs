@@ -6,7 +6,7 @@ mod reach;
 
 use std::{collections::BTreeMap, ops::Range, time::Duration};
 
-use rumormill_protocol::{Dot, Key, NodeId, NodeSet, Refusal, Time, Topics, is_shared};
+use rumormill_protocol::{Dot, Key, NodeId, NodeSet, Refusal, Time, is_shared};
 
 use super::receivers::Receivers;
 use crate::bits::Bits;
@@ -50,8 +50,6 @@ pub(crate) struct Writes {
     pub(crate) from_origin: bool,
     /// Whether the protocol spreads each write separately, so that a node can lack earlier writes.
     is_unordered: bool,
-    /// Only subscribers of its topic receive a write.
-    pub(crate) topics: Topics,
     /// Nodes whose writes do not count, and that need no writes.
     pub(crate) ignored_nodes: NodeSet,
     /// Whether the final inspection took place. It does not if the run is interrupted.
@@ -125,7 +123,6 @@ impl Writes {
             unmade: 0,
             from_origin: false,
             is_unordered: false,
-            topics: Topics::ONE,
             ignored_nodes: NodeSet::default(),
             is_inspected: false,
         }
@@ -414,8 +411,6 @@ impl Writes {
         let mut writer = None;
         // The earliest generation of a writer of which a visited write has arrived anywhere.
         let mut heard_generation = None;
-        let topics: Vec<_> =
-            receivers.all().iter().map(|receiver| self.topics.node_topics(receiver.node)).collect();
         let writes = self.open.iter().rev();
         for (&dot, write) in writes.filter(|(_, write)| write.intended_at.is_none_or(|at| at >= start)) {
             if writer.replace(dot.writer) != Some(dot.writer) || self.is_unordered {
@@ -453,8 +448,6 @@ impl Writes {
                 received_at: &received_at,
                 reported: &reported,
                 receivers,
-                topics: &topics,
-                topic: self.topics.write_topic(dot),
             };
             if !check(&reach) {
                 return false;

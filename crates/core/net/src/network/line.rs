@@ -43,11 +43,6 @@ impl RateLimit {
         Some(done)
     }
 
-    /// When the last packet has left.
-    pub(super) fn free_at(&self) -> Time {
-        self.waiting.back().map_or(Time::ZERO, |packet| packet.leaves_at)
-    }
-
     /// See [`Uplink::turns`](super::Uplink::turns).
     pub(super) fn turns(&self, flights: &[(usize, usize)]) -> Vec<(Duration, Duration)> {
         // The time that each flight takes, its number of packets, and the mean time of one.

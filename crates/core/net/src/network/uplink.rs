@@ -280,12 +280,6 @@ impl Uplink {
         self.path_to(self.zone_of(Some(to))).latency
     }
 
-    /// When the queue of the rate limit for packets to this node is empty. `None` without a limit.
-    pub fn free_at(&self, to: NodeId) -> Option<Time> {
-        let route = self.routes.get(self.zone_of(Some(to))).and_then(|route| route.line.as_ref());
-        route.or(self.line.as_ref()).map(RateLimit::free_at)
-    }
-
     /// The sending times of several flights that start at the same time. A flight is its receiver, a number of
     /// packets and their total UDP payload. The first time of a flight applies if the flights share the rate
     /// packet by packet. The second one applies if they are sent one after the other. Without a rate limit both

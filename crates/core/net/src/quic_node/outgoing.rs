@@ -1,5 +1,7 @@
 use quinn_proto::ConnectionHandle;
-use rumormill_protocol::{BoxedMessage, Cause, Channel, LinkEvent, NodeId, Output, Sizes, Time};
+use rumormill_protocol::{
+    BoxedMessage, Cause, Channel, LinkEvent, MAX_MESSAGE_BYTES, NodeId, Output, Sizes, Time,
+};
 
 use super::QuicNode;
 use crate::{
@@ -71,7 +73,7 @@ impl QuicNode {
         if cause == Cause::Probe {
             self.traffic_counters.checks += 1;
         }
-        assert!(body.len() <= self.links.config().message_bytes, "a protocol must split larger data");
+        assert!(body.len() <= MAX_MESSAGE_BYTES, "a protocol must split larger data");
         assert!(to != self.me, "a protocol must not send to itself");
         if let Some(handle) = self.links.use_connection(now, to) {
             self.hand_over(now, to, handle, &queued);
@@ -123,7 +125,7 @@ impl QuicNode {
             return;
         };
         self.traffic_counters.dials += 1;
-        self.connections.insert(handle, Connection::new(quic, Stage::Dialling(peer), self.links.config()));
+        self.connections.insert(handle, Connection::new(quic, Stage::Dialling(peer)));
         self.links.dialling(peer, handle);
     }
 

@@ -15,7 +15,7 @@ pub(crate) fn frames(bytes: &[u8]) {
 
 /// Reads a stream in chunks of this length. Returns its messages, and the error if there is one.
 fn read(stream: &[u8], chunk: usize) -> (Vec<Bytes>, Option<Oversized>) {
-    let mut reader = FrameReader::new(MAX_MESSAGE_BYTES);
+    let mut reader = FrameReader::default();
     let mut messages = Vec::new();
     for chunk in stream.chunks(chunk.max(1)) {
         let mut chunk = Bytes::copy_from_slice(chunk);

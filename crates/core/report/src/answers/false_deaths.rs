@@ -100,14 +100,7 @@ fn describe_deaths(variant: &VariantResult) -> String {
         1 => ". 1 more node was still considered dead at the end".to_owned(),
         _ => format!(". {} more nodes were still considered dead at the end", units::count(lasting)),
     };
-    let hidden = match (&variant.hides, &variant.follows) {
-        (Some(hidden), Some(version)) => {
-            let whose = if each.is_empty() { "its" } else { "their" };
-            format!(". In this time, users did not find {whose} {hidden} ({version})")
-        }
-        _ => String::new(),
-    };
-    format!("{who}, {when}, {each}for {}{others}{at_end}{hidden}", time_range(shortest_us, longest_us))
+    format!("{who}, {when}, {each}for {}{others}{at_end}", time_range(shortest_us, longest_us))
 }
 
 /// The only fault that can explain a false death of a healthy node. `None` if there are several.

@@ -55,34 +55,6 @@ pub(super) fn ends_too_early(variant: &VariantResult) -> bool {
         && waited.is_some_and(|waited| waited < Detection::RECOVERY_WAIT_MIN)
 }
 
-/// Shards that never got another primary.
-pub(super) fn failovers(variant: &VariantResult) -> Option<String> {
-    let times = variant.shards.as_ref()?.unserved_us;
-    let missing = times.at_least?.missing;
-    Some(match (times.count, missing) {
-        (0, 1) => "No replica replaced the dead primary".to_owned(),
-        (0, _) => "No replica replaced the dead primaries".to_owned(),
-        (replaced, _) => {
-            let all = units::count(replaced + missing);
-            let missing = units::count(missing);
-            format!("No replica replaced {missing} of {all} dead primaries")
-        }
-    })
-}
-
-/// Queries that were refused until the end.
-pub(super) fn refused(variant: &VariantResult) -> Option<String> {
-    let shards = variant.shards.as_ref().filter(|shards| shards.refused_us.at_least.is_some())?;
-    let lacking = units::count(shards.unserved_at_end);
-    let all = units::count(shards.shards);
-    let reason = match shards.unserved_at_end {
-        // After a partition into equal halves, no node reaches most primaries.
-        0 => String::new(),
-        _ => format!(", because {lacking} of {all} shards had no primary"),
-    };
-    Some(format!("All queries were refused until the end{reason}"))
-}
-
 /// Proposed values on which not all nodes acted.
 pub(super) fn agreement(variant: &VariantResult) -> Option<String> {
     let ConsensusResult { proposals, settled, open, .. } = variant.consensus.as_ref()?;

@@ -3,7 +3,7 @@
 use rumormill_metrics::{
     MetricSpec, MetricValue,
     Statistic::{Max, P50, P99},
-    VariantResult, boot, churn, consensus, convergence, detection, election, epidemic, shards,
+    VariantResult, boot, churn, consensus, convergence, detection, election, epidemic,
 };
 
 use super::{measured_value, missed, text};
@@ -137,19 +137,8 @@ pub(super) const WRITES: Times = Times {
     also: Some(("99 % of the writes need at most {}", convergence::T100.at(P99))),
 };
 
-pub(super) const REFUSED: Times = Times {
-    question: "Refused queries",
-    meaning: "for which the cluster refused all queries",
-    sentence: "All queries were refused for {}",
-    unfinished: None,
-    missed: Some(missed::refused),
-    cases: None,
-    steps: &[("all queries are refused", shards::REFUSED)],
-    also: None,
-};
-
 /// Questions that only some scenarios ask.
-pub(super) const OTHERS: [Times; 6] = [
+pub(super) const OTHERS: [Times; 5] = [
     Times {
         question: "New nodes",
         meaning: "until all nodes know a new node (median)",
@@ -196,20 +185,6 @@ pub(super) const OTHERS: [Times; 6] = [
         cases: Some(|variant| variant.election.as_ref().map_or(0, |election| election.agreement_us.count)),
         steps: &[("all nodes follow it", election::AGREEMENT.at(P50))],
         also: Some(("The time without a leader is {}", election::WITHOUT_LEADER)),
-    },
-    Times {
-        question: "Failover",
-        meaning: "for which a shard had no primary (median)",
-        sentence: "A shard without a primary is served again after {}",
-        unfinished: Some("Some shard had no primary at the end, after {}"),
-        missed: Some(missed::failovers),
-        cases: Some(|variant| variant.shards.as_ref().map_or(0, |shards| shards.unserved_us.count)),
-        steps: &[
-            ("first node suspects a dead node", detection::FIRST_SUSPECT.at(P50)),
-            ("all nodes know that it is dead", detection::ALL_DEAD.at(P50)),
-            ("a node serves the shard", shards::UNSERVED.at(P50)),
-        ],
-        also: Some(("The slowest shard waits for {}", shards::UNSERVED.at(Max))),
     },
     Times {
         question: "Agreement",

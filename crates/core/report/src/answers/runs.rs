@@ -2,19 +2,14 @@
 
 use rumormill_metrics::{
     MetricSpec,
-    Statistic::P50,
     bandwidth::WIRE,
     content::{DIVERGED, LOST_KEYS},
     convergence::UNCONVERGED,
     detection::{FALSE_DEATHS, UNDETECTED},
-    shards,
 };
 use rumormill_protocol::units;
 
-use super::{
-    NOTICED_OUTAGE_US_MIN,
-    questions::{DETECTION, OTHERS, PARTITION, RECOVERY, REFUSED, Times, WRITES},
-};
+use super::questions::{DETECTION, OTHERS, PARTITION, RECOVERY, Times, WRITES};
 use crate::{
     Header, Index,
     estimates::VariantRuns,
@@ -24,8 +19,6 @@ use crate::{
         curve, map, ratio,
     },
 };
-
-const UNSERVED: MetricSpec = shards::UNSERVED.at(P50);
 
 /// The answer of many runs with their conditions.
 pub(crate) fn index_header(index: &Index) -> Header {
@@ -107,31 +100,28 @@ fn repetition_sentences(row: &VariantRuns<'_>) -> String {
             "Live nodes were declared dead in {with_deaths} of {runs} runs, {mean} nodes per run on average."
         ));
     }
-    sentences.extend(time_sentence(row, &REFUSED, NOTICED_OUTAGE_US_MIN));
     sentences.extend(mean_sentence(row, WIRE, "Each node sends {}"));
     sentences.extend(mean_sentence(row, DETECTION.main(), DETECTION.sentence));
     sentences.extend(
         runs_with(row, UNDETECTED).map(|runs| format!("Some node missed a dead one in {runs} runs.")),
     );
-    sentences.extend(time_sentence(row, &PARTITION, 0.0));
-    sentences.extend(time_sentence(row, &RECOVERY, 0.0));
+    sentences.extend(time_sentence(row, &PARTITION));
+    sentences.extend(time_sentence(row, &RECOVERY));
     sentences.extend(mean_sentence(row, WRITES.main(), WRITES.sentence));
     sentences.extend(
         runs_with(row, UNCONVERGED)
             .map(|runs| format!("Some node lacked a write at the end of {runs} runs.")),
     );
     for question in &OTHERS {
-        let is_outage = question.main().path() == UNSERVED.path();
-        let outage = if is_outage { outage(row) } else { None };
-        sentences.extend(outage.or_else(|| time_sentence(row, question, 0.0)));
+        sentences.extend(time_sentence(row, question));
     }
     sentences.join(" ")
 }
 
-/// The answer to a question about times, if their mean is above `least_us`. If runs ended before the event, it counts these runs.
-fn time_sentence(row: &VariantRuns<'_>, question: &Times, least_us: f64) -> Option<String> {
+/// The answer to a question about times, if their mean is above zero. If runs ended before the event, it counts these runs.
+fn time_sentence(row: &VariantRuns<'_>, question: &Times) -> Option<String> {
     let path = question.main().path();
-    let estimate = row.estimate(&path).filter(|estimate| estimate.interval.mean > least_us)?;
+    let estimate = row.estimate(&path).filter(|estimate| estimate.interval.mean > 0.0)?;
     if !estimate.is_bound {
         return mean_sentence(row, question.main(), question.sentence);
     }
@@ -157,17 +147,6 @@ fn runs_with(row: &VariantRuns<'_>, count: MetricSpec) -> Option<String> {
     let counts: Vec<f64> = row.runs.iter().filter_map(|(_, run)| run.metric_value(&count.path())).collect();
     let above_zero = counts.iter().filter(|count| **count > 0.0).count();
     (above_zero > 0).then(|| format!("{above_zero} of {}", counts.len()))
-}
-
-/// How long shards had no primary. The worst run counts, because users of the shard then have no service.
-fn outage(row: &VariantRuns<'_>) -> Option<String> {
-    let median = row.estimate(&UNSERVED.path()).filter(|median| !median.is_bound)?;
-    let worst = row.worst(&UNSERVED.metric()).filter(|worst| !worst.is_bound)?;
-    let median = units::duration_us(median.interval.mean as u64);
-    let worst = units::duration_us(worst.max as u64);
-    Some(format!(
-        "A shard without a primary is served again after {median}, and after {worst} in the worst case."
-    ))
 }
 
 /// The rows with the lowest and the highest value of the main metric.

@@ -41,7 +41,7 @@ struct Panel {
     scale: fn(f64, f64) -> Scale,
 }
 
-const PANELS: [Panel; 7] = [
+const PANELS: [Panel; 6] = [
     Panel {
         title: "Convergence over time",
         caption: "Time until all nodes have a write, 99th percentile of the writes that reach their last node in each second.",
@@ -103,14 +103,6 @@ const PANELS: [Panel; 7] = [
         label: percent,
         scale: |_, _| Scale::up_to(1.0),
     },
-    Panel {
-        title: "Shards without a primary over time",
-        caption: "Share of the shards whose slots no live node served.",
-        name: "shards without a primary",
-        points: unserved,
-        label: percent,
-        scale: |_, largest| Scale::up_to(largest),
-    },
 ];
 
 fn sample_points((.., spans): &TimelineSeries<'_>, value: fn(&Span) -> f64) -> Vec<(f64, f64)> {
@@ -123,18 +115,6 @@ fn reliability((_, variant, _): &TimelineSeries<'_>) -> Vec<(f64, f64)> {
         return Vec::new();
     }
     variant.convergence.over_time.iter().map(|part| (part.from_us as f64 / 1e6, part.reliability)).collect()
-}
-
-/// The share of shards without a primary. It changes in steps.
-fn unserved((_, variant, _): &TimelineSeries<'_>) -> Vec<(f64, f64)> {
-    let Some(shards) = &variant.shards else { return Vec::new() };
-    let mut points = vec![(0.0, 0.0)];
-    for at in &shards.over_time {
-        let time = at.from_us as f64 / 1e6;
-        let before = points[points.len() - 1].1;
-        points.extend([(time, before), (time, at.shards as f64 / shards.shards.max(1) as f64)]);
-    }
-    points
 }
 
 /// The time series of all variants. Charts without data or with flat lines are left out.

@@ -18,7 +18,7 @@ pub(super) fn verdict(result: &RunResult) -> Markup {
     status_section(verdict.status, reasons)
 }
 
-/// The sentences that say what the models of products leave out.
+/// The sentences that say what the models leave out.
 pub(super) fn omissions(sentences: BTreeSet<&str>) -> Markup {
     html! { @for sentence in sentences { p class="note" { (printable(sentence)) } } }
 }

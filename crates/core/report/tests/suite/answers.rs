@@ -10,7 +10,7 @@ use rumormill_scenario::{BackendKind, FaultKind};
 /// A cluster of 900 nodes with a partition. Live nodes were declared dead six times.
 fn cut_off() -> VariantResult {
     let mut one = VariantResult {
-        name: "consul".into(),
+        name: "serf".into(),
         nodes: 900,
         measured_seconds: 180.0,
         ..VariantResult::default()
@@ -140,7 +140,7 @@ fn a_protocol_that_misses_all_crashes_has_an_answer_too() {
     blind.detection.failures = 1;
     let page = page(vec![blind]);
     assert!(answers(&page).contains(&("Detection".into(), "never".into(), 0)), "{page}");
-    assert!(page.contains("consul does not detect dead nodes"));
+    assert!(page.contains("serf does not detect dead nodes"));
 }
 
 #[test]
@@ -166,7 +166,7 @@ fn each_variant_has_its_own_colour_and_none_is_marked_as_the_best() {
     let page = page(vec![cut_off(), cheap]);
     let (_, body) = page.split_once("<main>").expect("a page");
     assert!(!body.contains("bar main"));
-    for (name, colour) in [("consul", "fill s8"), ("foca", "fill s2")] {
+    for (name, colour) in [("serf", "fill s15"), ("foca", "fill s2")] {
         let bars: Vec<_> = body.lines().filter(|line| line.contains(&format!("<title>{name}: "))).collect();
         assert!(bars.len() > 1 && bars.iter().all(|bar| bar.contains(colour)), "{bars:?}");
     }

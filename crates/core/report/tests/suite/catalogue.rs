@@ -5,7 +5,7 @@ use rumormill_diff::{ComparedCell, Comparison, Criteria, Sides};
 use rumormill_metrics::{
     Busiest, Conflicts, ConsensusResult, DeathsInReach, ElectionResult, Environment, EpidemicResult,
     LastTimes, Level, METHOD_VERSION, Metric, QueueDepths, Record, Reduction, RunResult, SCHEMA_VERSION,
-    Shards, Staleness, Throughput, Utilization, VariantResult, Verdict, cause_path, metrics,
+    Staleness, Throughput, Utilization, VariantResult, Verdict, cause_path, metrics,
 };
 use rumormill_report::{Detail, Index, IndexEntry, MergedHistograms, comparison, exports};
 use rumormill_scenario::BackendKind;
@@ -77,7 +77,6 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
         consensus: Some(ConsensusResult::default()),
         workload: Some(rumormill_metrics::WorkloadResult::default()),
         queues: Some(QueueDepths::default()),
-        shards: Some(Shards::default()),
         throughput: Some(Throughput::default()),
         utilization: Utilization {
             uplink: busiest,

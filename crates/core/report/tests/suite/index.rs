@@ -118,17 +118,17 @@ fn repetitions_begin_with_what_happened() {
     );
 }
 
-/// In four of ten runs, one of three hosts had so many primaries that the last shard waited for 84 s or more.
+/// A long outage in a single run would otherwise hide behind the median.
 #[test]
 fn repetitions_show_the_worst_run_of_a_time_without_service() {
     let run = |repetition, longest: f64| {
-        let metrics = [("shards.unserved_us.p50", 24_600_000.0), ("shards.unserved_us.max", longest)];
+        let metrics =
+            [("churn.restart_missing_us.p50", 24_600_000.0), ("churn.restart_missing_us.max", longest)];
         run("", repetition, VerdictStatus::Valid, &metrics)
     };
     let index = index(vec![run(1, 26_000_000.0), run(2, 87_300_000.0), run(3, 25_000_000.0)]);
     let summary = file(&index, "summary.txt").replace('\n', " ");
-    let sentence =
-        "A shard without a primary is served again after 24.6 s, and after 87.3 s in the worst case.";
+    let sentence = "Restarted nodes were missing for 24.6 s.";
     assert!(summary.starts_with(sentence) && summary.contains("  24.6 s, worst 87.3 s"), "{summary}");
     assert!(file(&index, "index.html").contains(">24.6 s, worst 87.3 s<"));
 }

@@ -255,57 +255,6 @@ fn the_table_of_10_000_real_nodes_equals_the_kept_results() {
     is_shown(&table(&["scenario", "clock", "verdict", "bandwidth", "memory", "wall clock"], rows));
 }
 
-/// Over TCP, times differ by at most 15 %, and copies and bytes by at most 10 %.
-/// Over QUIC, all differ by at most 25 %, except the last node of long messages.
-#[test]
-fn simulated_gossipsub_nodes_match_real_ones() {
-    let mut rows = Vec::new();
-    let five_seeds = [
-        kept!("gossipsub/32000/1"),
-        kept!("gossipsub/32000/2"),
-        kept!("gossipsub/32000/3"),
-        kept!("gossipsub/32000/4"),
-        kept!("gossipsub/32000/5"),
-    ];
-    for (name, texts, [half, last, copies]) in [
-        ("1 kB", &[kept!("gossipsub/1000")][..], [0.15, 0.15, 0.1]),
-        ("32 kB", &five_seeds, [0.15, 0.15, 0.1]),
-        ("96 kB", &[kept!("gossipsub/96000")], [0.15, 0.15, 0.1]),
-        ("32 kB, 5 % loss", &[kept!("gossipsub/32000-loss")], [0.15, 0.15, 0.1]),
-        ("32 kB over QUIC", &[kept!("gossipsub/32000-quic")], [0.25; 3]),
-        ("96 kB over QUIC", &[kept!("gossipsub/96000-quic")], [0.25, 0.4, 0.25]),
-    ] {
-        let runs: Vec<RunResult> = texts.iter().map(|text| result(text)).collect();
-        for run in &runs {
-            let [_, real] = &run.variants[..] else { panic!("two variants") };
-            assert_eq!(real.program_version.as_deref(), Some("0.50.1"));
-            assert_eq!(real.congestion_control.as_deref(), Some("reno"));
-            assert!(real.convergence.writes >= 50, "{name}: {} writes", real.convergence.writes);
-        }
-        let of = |limit: f64, metric: fn(&VariantResult) -> f64, shown: fn(f64) -> String| {
-            let mean = |side: usize| {
-                runs.iter().map(|run| metric(&run.variants[side])).sum::<f64>() / runs.len() as f64
-            };
-            let sim = mean(0);
-            let real = mean(1);
-            assert!((sim / real - 1.0).abs() <= limit, "{name}: {sim} simulated, {real} measured");
-            format!("{}, {}", shown(real), shown(sim))
-        };
-        let time = |us: f64| units::duration_us(us as u64);
-        rows.push(row([
-            name.to_owned(),
-            of(half, |v| v.convergence.t50_us.p50 as f64, time),
-            of(last, |v| v.convergence.t100_us.mean as f64, time),
-            of(copies, |v| v.bandwidth.copies_per_write.unwrap_or_default(), units::significant),
-            of(copies, |v| v.bandwidth.wire_bytes_per_write_byte.unwrap_or_default(), units::significant),
-        ]));
-    }
-    is_shown(&table(
-        &["message", "half of the nodes", "all nodes", "copies per node", "bytes per byte"],
-        rows,
-    ));
-}
-
 /// Bytes and times differ by at most 10 %.
 #[test]
 fn simulated_memberlist_matches_the_library() {
@@ -375,35 +324,6 @@ fn simulated_cassandra_nodes_match_real_ones() {
         rows.push(row([nodes, "a node counts as dead in a pause of 30 s".to_owned(), real, sim]));
     }
     is_shown(&table(&["nodes", "metric", "real nodes", "simulated"], rows));
-}
-
-/// Bytes differ by at most 5 %, and times by at most 15 %.
-#[test]
-fn simulated_chitchat_nodes_match_real_ones() {
-    let [idle, writes, crash] =
-        [kept!("chitchat/idle"), kept!("chitchat/writes"), kept!("chitchat/crash")].map(result);
-    let bytes = |v: &VariantResult| v.bandwidth.wire_bytes_per_node_per_second.mean;
-    let metrics: [(&str, &RunResult, Read); 6] = [
-        ("sent per node and second, idle", &idle, bytes),
-        ("the same with 2 writes per second", &writes, bytes),
-        ("a write reaches half of the nodes, p50", &writes, |v| v.convergence.t50_us.p50 as f64),
-        ("a write reaches all nodes, p50", &writes, |v| v.convergence.t100_us.p50 as f64),
-        ("half of the nodes know of a crash, p50", &crash, |v| v.detection.half_dead_us.p50 as f64),
-        ("all nodes know of a crash, p50", &crash, |v| v.detection.all_dead_us.p50 as f64),
-    ];
-    let mut rows = Vec::new();
-    for (index, (name, result, metric)) in metrics.into_iter().enumerate() {
-        let [sim, real] = &result.variants[..] else { panic!("two variants") };
-        assert_eq!(real.program_version.as_deref(), Some("0.13.0"));
-        let (limit, shown): (f64, Show) =
-            if index < 2 { (0.05, units::bytes) } else { (0.15, |us| units::duration_us(us as u64)) };
-        let [sim, real] = [sim, real].map(metric);
-        assert!((sim / real - 1.0).abs() <= limit, "{name}: {sim} simulated, {real} measured");
-        rows.push(row([name.to_owned(), shown(real), shown(sim)]));
-    }
-    assert!(writes.variants.iter().all(|v| v.convergence.writes >= 50));
-    assert!(crash.variants.iter().all(|v| v.detection.failures >= 5));
-    is_shown(&table(&["metric", "real nodes", "simulated"], rows));
 }
 
 #[test]

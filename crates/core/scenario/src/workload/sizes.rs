@@ -1,6 +1,6 @@
 //! The sizes of values and of the state: how their keys follow each other, and what the protocols accept.
 
-use rumormill_protocol::{MAX_VALUE_BYTES, ProtocolTraits, Range, TextEncoding, units};
+use rumormill_protocol::{MAX_VALUE_BYTES, ProtocolTraits, Range, units};
 use toml::{Table, Value};
 
 use super::{WorkloadKey, values};
@@ -173,11 +173,7 @@ impl ScenarioBuilder {
             let settings = self.protocols.find(&protocol).and_then(|declared| declared.settings(node));
             let Some(traits) = settings.ok().map(|settings| settings.traits).filter(counts) else { continue };
             let bytes = traits.write_bytes_max.unwrap_or(MAX_VALUE_BYTES);
-            limits.push(if traits.text_encoding == Some(TextEncoding::Base64) && !self.values().are_text() {
-                SizeLimit { protocol, bytes: bytes / 4 * 3, cause: " bytes that it has to encode as Base64" }
-            } else {
-                SizeLimit { protocol, bytes, cause: traits.write_limit }
-            });
+            limits.push(SizeLimit { protocol, bytes, cause: traits.write_limit });
         }
         limits.into_iter().min_by_key(|limit| limit.bytes)
     }

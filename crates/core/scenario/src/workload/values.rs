@@ -72,17 +72,6 @@ impl Values {
         if let Self::File(file) = self { Some(file) } else { None }
     }
 
-    /// Whether all values are UTF-8. A file without its content counts as text.
-    pub fn are_text(&self) -> bool {
-        match self {
-            Self::Random => false,
-            Self::Json => true,
-            Self::File(file) => {
-                file.content().unwrap_or_default().iter().all(|value| str::from_utf8(value).is_ok())
-            }
-        }
-    }
-
     /// Checks that the values can be made.
     ///
     /// # Errors

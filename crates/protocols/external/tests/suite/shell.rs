@@ -20,6 +20,10 @@ fn registry(command: &str) -> Registry {
 }
 
 fn experiment(registry: &Registry) -> Result<Experiment, Error> {
+    experiment_with(registry, &[])
+}
+
+fn experiment_with(registry: &Registry, more: &[&str]) -> Result<Experiment, Error> {
     let mut builder = registry.builder();
     let settings = [
         "protocol=library",
@@ -30,7 +34,7 @@ fn experiment(registry: &Registry) -> Result<Experiment, Error> {
         "phases.warm_up=0s",
         r#"write=[{at = "1s", node = 0}]"#,
     ];
-    for setting in settings {
+    for setting in settings.iter().chain(more) {
         builder.set(setting)?;
     }
     rumormill_sim::simulated(builder.finish()?, registry)
@@ -62,6 +66,25 @@ fn packets_arrive_and_are_counted() {
     let bytes = variant.bandwidth.wire_bytes_per_node_per_second.mean;
     assert!((bytes / expected - 1.0).abs() < 0.11, "{bytes} instead of {expected}");
     assert_eq!(variant.follows.as_deref(), Some(ONE_PER_SECOND));
+}
+
+/// The first fragment of a 1,800-byte datagram fills a 1,500-byte packet (RFC 791, RFC 8200).
+#[test]
+fn a_path_with_a_small_mtu_drops_fragmented_datagrams() {
+    let word = "AAAA".repeat(600);
+    let registry = registry(&ONE_PER_SECOND.replace("aGVsbG8=", &word));
+    for (ip, longest, is_answered) in [(4, 1_400, false), (6, 1_400, false), (4, 1_472, true)] {
+        let settings = [
+            format!("node.word={word}"),
+            format!("network.ip={ip}"),
+            format!("fault=[{{at='0s', kind='filter', nodes=[1], longest={longest}, for='10s'}}]"),
+        ];
+        let experiment = experiment_with(&registry, &settings.each_ref().map(String::as_str)).expect("valid");
+        let (result, _) = experiment.measure_variants(&registry, &mut Silent).expect("it runs");
+
+        let acks = result.variants[0].bandwidth.by_cause_bytes_per_node_per_second.get("ack");
+        assert_eq!(acks.is_some_and(|bytes| *bytes > 0.0), is_answered, "IPv{ip}, {longest} bytes");
+    }
 }
 
 #[test]

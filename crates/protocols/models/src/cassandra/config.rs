@@ -1,8 +1,6 @@
 use std::time::Duration;
 
-use rumormill_protocol::{
-    KeyExpiry, NodeId, Notation, Product, ProductKey, ProtocolTraits, Range, Settings, Similar, settings,
-};
+use rumormill_protocol::{KeyExpiry, NodeId, ProtocolTraits, Range, Settings, settings};
 
 use super::GOSSIP_INTERVAL;
 
@@ -26,34 +24,7 @@ settings! {
 /// After this many rounds of gossip, the mean interval of a new member differs by less than a tenth from that of a full window.
 const LEARNING_ROUNDS: u32 = 120;
 
-/// A Java property with a number of milliseconds.
-const fn property(setting: &'static str, option: &'static str) -> ProductKey {
-    ProductKey { notation: Notation::Milliseconds, ..ProductKey::same(setting, option) }
-}
-
 impl Settings for CassandraSettings {
-    const PRODUCTS: &'static [Product] = &[Product {
-        name: "cassandra",
-        title: "Cassandra",
-        leaves_out: "queries, hints, streaming, and the pauses that they cause",
-        bytes_hold_for: "version 5.0 without TLS",
-        nearest_library: Some("chitchat"),
-        keys: &[
-            ProductKey::same("phi_convict_threshold", "phi_convict_threshold"),
-            ProductKey::same("num_tokens", "num_tokens"),
-            property("fd_initial_value", "-Dcassandra.fd_initial_value_ms"),
-            property("fd_max_interval", "-Dcassandra.fd_max_interval_ms"),
-            property("max_local_pause", "-Dcassandra.max_local_pause_in_ms"),
-        ],
-        ..Product::FIXED
-    }];
-
-    const SIMILAR: &'static [Similar] = &[Similar {
-        software: &["scylla", "scylladb"],
-        product: None,
-        differs: "ScyllaDB detects failures by pings with a fixed timeout, and not by phi",
-    }];
-
     fn fit(&mut self, is_set: impl Fn(&str) -> bool) {
         if !is_set("fd_max_interval") {
             self.fd_max_interval = self.fd_initial_value;
@@ -71,6 +42,10 @@ impl Settings for CassandraSettings {
             may_lose_writes: true,
             key_expiry: KeyExpiry { after_restart: true, ..KeyExpiry::default() },
             follows: Some("Cassandra 5.0.9"),
+            leaves_out: Some(
+                "The model of Cassandra leaves out queries, hints, streaming, and the pauses that they cause. \
+                 Its bytes hold for version 5.0 without TLS.",
+            ),
             ..ProtocolTraits::default()
         }
     }

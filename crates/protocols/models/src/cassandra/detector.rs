@@ -6,11 +6,9 @@ use rumormill_protocol::{Event, NodeId, Time};
 
 use super::{
     Cassandra, GOSSIP_INTERVAL, ROUND_TIME_MAX,
+    arrivals::{Arrivals, Sampling},
     member::Liveness,
     message::{REQUEST_TIMEOUT, Verb},
-};
-use crate::{
-    arrivals::{Arrivals, Prior, Sampling},
     past_gossip::PastGossip,
 };
 
@@ -30,13 +28,10 @@ impl Cassandra {
             nodes,
             period: GOSSIP_INTERVAL + ROUND_TIME_MAX / 2,
             fanout: 1.0 + (1.0 - seed_share) * seed_share,
-            messages_increase_heartbeat: false,
-            // TCP repeats lost packets.
-            delivered_share: 1.0,
         };
         let sampling = self.sampling();
         // The rounds of two nodes drift apart, so all pairs have the same mean.
-        Arrivals::full(now, gossip.intervals(sampling.max_interval, self.start.seed).mean(), sampling)
+        Arrivals::full(now, gossip.mean_interval(sampling.max_interval, self.start.seed), sampling)
     }
 
     pub(super) fn record_heartbeat(&mut self, now: Time, node: NodeId) {
@@ -96,7 +91,7 @@ impl Cassandra {
         }
         let threshold = settings.phi_convict_threshold;
         for node in self.others(Liveness::is_live) {
-            let missed = self.members[node.index()].arrivals.missed_intervals(now, Prior::default());
+            let missed = self.members[node.index()].arrivals.missed_intervals(now);
             if missed.is_some_and(|missed| missed * LOG10_E > threshold) {
                 self.mark_down(node);
             }

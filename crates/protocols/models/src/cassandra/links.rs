@@ -49,7 +49,7 @@ impl Links {
         if self.connected.contains(to) {
             let cause = verb.cause();
             let message = CassandraMessage(Envelope { is_ipv6: self.is_ipv6, verb });
-            return self.out.send(to, Channel::Connection, cause, message);
+            return self.out.send(to, Channel::Stream, cause, message);
         }
         let dial = self.dials.entry(to).or_insert_with(|| {
             self.out.connect(to);

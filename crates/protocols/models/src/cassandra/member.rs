@@ -3,7 +3,7 @@
 use rumormill_protocol::Status;
 use serde::{Deserialize, Serialize};
 
-use crate::arrivals::Arrivals;
+use super::arrivals::Arrivals;
 
 /// The version of a member's state. Cassandra numbers heartbeats and application states with one counter.
 /// The two counters here sort versions in the same order.

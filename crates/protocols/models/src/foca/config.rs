@@ -5,11 +5,11 @@ use std::{
 
 use foca::{Config, PeriodicParams};
 use rumormill_protocol::{
-    Contradiction, Preset, Product, ProtocolTraits, Range, SettingValue, Settings, choices, settings,
+    Contradiction, Preset, ProtocolTraits, Range, SettingValue, Settings, choices, settings,
 };
 
 use super::{KEY_BYTES, PACKET_BYTES, WRITE_BYTES_MAX};
-use crate::timing::BaselineTiming;
+use crate::timing::{BaselineTiming, milliseconds};
 
 settings! {
     /// The settings of foca that a scenario can change, with the names of foca's `Config`. The defaults are
@@ -76,10 +76,6 @@ choices! {
     }
 }
 
-const fn milliseconds(name: &'static str, milliseconds: u64) -> (&'static str, SettingValue) {
-    (name, SettingValue::Duration(Duration::from_millis(milliseconds)))
-}
-
 /// The settings of Corrosion (`make_foca_config`). All but the last are those of `Config::new_wan`.
 const CORROSION: &[(&str, SettingValue)] = &[
     milliseconds("probe_period", 5_000),
@@ -104,16 +100,6 @@ impl Settings for FocaSettings {
         },
         Preset { name: "corrosion", meaning: "`wan`, with the broadcasts of Corrosion.", values: CORROSION },
     ];
-
-    const PRODUCTS: &'static [Product] = &[Product {
-        name: "corrosion",
-        title: "Corrosion",
-        leaves_out: "the sync that repairs missed changes, and SQLite",
-        bytes_hold_for: "commit 0d0dd7a6, with one message for each change",
-        values: &[("preset", SettingValue::Name("corrosion"))],
-        presets: &["corrosion"],
-        ..Product::FIXED
-    }];
 
     fn fit(&mut self, is_set: impl Fn(&str) -> bool) {
         if !is_set("probe_rtt") && self.probe_rtt >= self.probe_period {

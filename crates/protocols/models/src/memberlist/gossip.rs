@@ -3,7 +3,7 @@ use std::time::Duration;
 use rumormill_protocol::{Cause, Time};
 
 use super::{
-    Memberlist, MemberlistSettings, Packets,
+    Memberlist, MemberlistSettings,
     address::Address,
     member::State,
     message::MemberlistMessage,
@@ -11,20 +11,15 @@ use super::{
     queue::transmissions,
 };
 
-/// The longest packet over UDP and over TCP, before compression.
+/// The longest datagram, before compression.
 const DATAGRAM_BYTES: usize = 1_400;
-const CONNECTION_BYTES: usize = 10 << 20;
 /// Bytes that memberlist reserves for the header of a compound message, and for each part of it.
 const HEADER_BYTES: usize = 2;
 const PART_BYTES: usize = 2;
 
 /// The bytes of a packet that messages can use.
 const fn payload_capacity(config: &MemberlistSettings) -> usize {
-    let packet = match config.packets {
-        Packets::Udp | Packets::Alertmanager => DATAGRAM_BYTES,
-        Packets::Tcp => CONNECTION_BYTES,
-    };
-    packet - HEADER_BYTES - if config.encrypt { SEAL_BYTES } else { 0 }
+    DATAGRAM_BYTES - HEADER_BYTES - if config.encrypt { SEAL_BYTES } else { 0 }
 }
 
 /// The length of the longest message that is ever gossiped, with its type.
@@ -47,16 +42,8 @@ impl Memberlist {
             room = self.news.take(room, PART_BYTES, transmissions(mult, self.table.listed()), messages);
         }
         if !self.user_messages.queue.is_empty() {
-            let mult = match self.config.packets {
-                Packets::Udp | Packets::Tcp => mult,
-                Packets::Alertmanager => self.config.gossip_nodes,
-            };
             let times = transmissions(mult, self.table.up_count());
             room = self.user_messages.queue.take(room, PART_BYTES, times, messages);
-        }
-        if !self.ring.queue.is_empty() {
-            let times = transmissions(mult, self.table.up_count());
-            room = self.ring.queue.take(room, PART_BYTES, times, messages);
         }
         if !self.serf.has_news() {
             return;
@@ -68,10 +55,7 @@ impl Memberlist {
     }
 
     fn has_news(&self) -> bool {
-        !self.news.is_empty()
-            || self.serf.has_news()
-            || !self.user_messages.queue.is_empty()
-            || !self.ring.queue.is_empty()
+        !self.news.is_empty() || self.serf.has_news() || !self.user_messages.queue.is_empty()
     }
 
     /// Does a round of gossip if one is due.
@@ -81,9 +65,16 @@ impl Memberlist {
         }
         self.next_gossip = None;
         let gossip_to_dead_for = self.config.gossip_to_the_dead_time;
-        let peers = self.choose_peers(self.config.gossip_nodes, |table, id, state| {
-            state.is_up() || state == State::Dead && table.died_within(id, now, gossip_to_dead_for)
-        });
+        let table = &self.table;
+        let peers = table.choose(
+            self.config.member_choice,
+            self.config.gossip_nodes,
+            &mut self.random,
+            |id, state| {
+                let died_recently = state == State::Dead && table.died_within(id, now, gossip_to_dead_for);
+                id != self.start.me && (state.is_up() || died_recently)
+            },
+        );
         for peer in peers {
             let mut messages = Vec::new();
             self.take_news(payload_capacity(&self.config), &mut messages);

@@ -69,10 +69,6 @@ const NOMAD_TAGS: [&[u8]; 11] = [
     b"\xa6expect\xa13",
 ];
 
-/// The metadata of dskit without the last letter of the zone: version, role, length of the name, and a name as on AWS
-/// (`EncodeNodeMetadata`). Nodes know the true zone and role from [`ZoneRoles`](super::ZoneRoles).
-const DSKIT_METADATA: &[u8] = b"\x01\x01\x0aus-east-1";
-
 /// The highest generation that fits into the tag.
 pub(super) const GENERATION_MAX: u32 = 9;
 
@@ -126,24 +122,17 @@ pub(super) fn put_tags(out: &mut impl Sink, id: NodeId, generation: u32, encodin
 fn put_tag_map(out: &mut impl Sink, id: NodeId, generation: u32, encoding: Encoding) {
     let generation = generation.min(GENERATION_MAX) as u8;
     let own: &[&[u8]] = match encoding.tags {
-        Tags::None | Tags::Dskit => &[],
+        Tags::None => &[],
         Tags::Consul => &CONSUL_TAGS,
         Tags::Nomad => &NOMAD_TAGS,
     };
-    match encoding.tags {
-        Tags::Dskit => {
-            out.put(DSKIT_METADATA);
-            out.put(&[b'a' + (id.0 % 3) as u8]);
-        }
-        // Without Serf, a member without tags has no metadata.
-        Tags::None if !encoding.serf => {}
-        _ => {
-            out.put(&[TAGS]);
-            put_map(out, own.len() + usize::from(generation > 0));
-        }
+    // Without Serf, a member without tags has no metadata.
+    if encoding.serf || !own.is_empty() {
+        out.put(&[TAGS]);
+        put_map(out, own.len() + usize::from(generation > 0));
     }
     if !own.is_empty() {
-        put_product_tags(out, id, own);
+        put_agent_tags(out, id, own);
     }
     if generation > 0 {
         out.put(GENERATION_TAG);
@@ -153,7 +142,7 @@ fn put_tag_map(out: &mut impl Sink, id: NodeId, generation: u32, encoding: Encod
 
 /// Writes the tags in an order that depends on the member. Go writes them in random order, and tables are then
 /// less compressible.
-fn put_product_tags(out: &mut impl Sink, id: NodeId, tags: &[&[u8]]) {
+fn put_agent_tags(out: &mut impl Sink, id: NodeId, tags: &[&[u8]]) {
     /// These numbers have no common divisor with 9 and 11, the numbers of tags. So each tag comes once.
     const STEPS: [usize; 6] = [1, 2, 4, 5, 7, 8];
     let first = id.index();
@@ -214,10 +203,8 @@ mod tests {
     /// Nomad sets eleven tags in `nomad/server.go`. The names have 56 bytes, and the values 36 + 5 + 6 + 3 + 5 + 40 + 1 + 1 + 9 +
     /// 4 + 1 = 111. The UUID and the revision have headers of 3 bytes, and the 20 other texts have one of 1 byte. The sum is
     /// 2 + 56 + 111 + 6 + 20 = 195.
-    ///
-    /// dskit writes version, role, length and name of the zone. An AWS zone such as `us-east-1a` has 10 bytes, so the sum is 13.
     #[test]
-    fn tags_are_as_long_as_those_of_consul_nomad_and_dskit() {
+    fn tags_are_as_long_as_those_of_consul_and_nomad() {
         for id in (0..100).map(NodeId) {
             // The tag `life` has 7 bytes. memberlist allows 512 bytes in all.
             for (tags, generation, bytes) in [
@@ -225,8 +212,6 @@ mod tests {
                 (Tags::Consul, 3, 125 + 7),
                 (Tags::Nomad, 0, 195),
                 (Tags::Nomad, 3, 195 + 7),
-                (Tags::Dskit, 0, 13),
-                (Tags::Dskit, 3, 13 + 7),
             ] {
                 let mut out = Vec::new();
                 put_tags(&mut out, id, generation, Encoding { tags, ..Encoding::PLAIN });

@@ -35,7 +35,8 @@ impl Memberlist {
                 let sequence = self.prober.next_sequence();
                 suspicion.last_ping = Some(sequence);
                 self.suspicions_end.set(node, now + self.config.probe_timeout);
-                let ping = MemberlistMessage::Ping { sequence, to: node, from: self.table.address(self.me) };
+                let ping =
+                    MemberlistMessage::Ping { sequence, to: node, from: self.table.address(self.start.me) };
                 return self.send_with_news(self.table.address(node), Cause::Probe, ping);
             }
             if is_cut_off && now < suspicion.waits_until() {
@@ -44,7 +45,7 @@ impl Memberlist {
             }
         }
         let incarnation = self.member(node).incarnation();
-        self.declare_dead(now, Accusation { incarnation, node, from: self.me });
+        self.declare_dead(now, Accusation { incarnation, node, from: self.start.me });
     }
 
     /// Ends a suspicion if this ack answers its last ping. Returns whether it does.
@@ -54,7 +55,7 @@ impl Memberlist {
         if is_last {
             self.clear_suspicion(from);
             self.set(now, from, self.member(from).with_state(State::Alive));
-            self.report(from, Event::Alive);
+            self.out.emit(Event::Alive(from));
         }
         is_last
     }

@@ -43,14 +43,14 @@ impl Memberlist {
         }
         self.enter(LeaveStep::Intends, now + BROADCAST_TIMEOUT);
         let time = self.serf.clock;
-        let node = self.me;
+        let node = self.start.me;
         self.handle_leave(now, time, node);
         self.serf.pass_on_intent(MemberlistMessage::Leave { time, node }, self.encoding());
     }
 
     fn announce_leave(&mut self, now: Time) {
         self.enter(LeaveStep::SaysGoodbye, now + BROADCAST_TIMEOUT);
-        let me = self.me;
+        let me = self.start.me;
         let incarnation = self.member(me).incarnation();
         self.declare_dead(now, Accusation { incarnation, node: me, from: me });
     }
@@ -62,7 +62,7 @@ impl Memberlist {
     /// Takes the next step if the message of the present step was sent often enough.
     pub(super) fn continue_leaving(&mut self, now: Time) {
         let Stage::Leaving(Leaving { step, until }) = self.stage else { return };
-        let me = self.me;
+        let me = self.start.me;
         let is_announced = match step {
             LeaveStep::Intends => !self.serf.intents.announces_leave(me),
             LeaveStep::SaysGoodbye => !self.news.announces_leave(me),

@@ -13,7 +13,7 @@ use super::{
 impl Memberlist {
     /// Announces this node after its start.
     pub(super) fn introduce_myself(&mut self, now: Time) {
-        let me = self.me;
+        let me = self.start.me;
         let generation = self.start.generation;
         let member = self.member(me).with_state(State::Alive).with_incarnation(1).with_generation(generation);
         self.set(now, me, member);
@@ -43,7 +43,7 @@ impl Memberlist {
         if moves && !self.may_move(now, node) {
             return;
         }
-        if node == self.me {
+        if node == self.start.me {
             let is_known = incarnation == before.incarnation() && generation == before.generation();
             if self.stage == Stage::Running && incarnation >= before.incarnation() && !is_known {
                 self.refute(now, incarnation);
@@ -64,12 +64,8 @@ impl Memberlist {
         }
         self.set(now, node, member);
         self.table.set_address(address);
-        if member.generation() > before.generation() {
-            self.record_published_services(node);
-        }
-        let is_news = before.state() != State::Alive || member.generation() > before.generation();
-        if is_news && !self.missing_services.are_missing(node) {
-            self.report(node, Event::Alive);
+        if before.state() != State::Alive || member.generation() > before.generation() {
+            self.out.emit(Event::Alive(node));
         }
     }
 
@@ -101,7 +97,7 @@ impl Memberlist {
         if before.state() != State::Alive {
             return;
         }
-        if node == self.me {
+        if node == self.start.me {
             self.refute(now, incarnation);
             return;
         }
@@ -118,7 +114,7 @@ impl Memberlist {
         let suspicion = Suspicion::new(now, from, timeouts);
         self.suspicions_end.set(node, suspicion.ends());
         self.suspicions.insert(node, suspicion);
-        self.report(node, Event::Suspected);
+        self.out.emit(Event::Suspected(node));
     }
 
     /// Declares a member dead. If the message comes from the member itself, it has left.
@@ -132,7 +128,7 @@ impl Memberlist {
         if !before.state().is_up() {
             return;
         }
-        if node == self.me && self.stage == Stage::Running {
+        if node == self.start.me && self.stage == Stage::Running {
             self.refute(now, incarnation);
             return;
         }
@@ -142,18 +138,18 @@ impl Memberlist {
         let leaves = before.is_leaving() || state == State::Left && !self.config.serf;
         let member = before.with_state(state).with_incarnation(incarnation).with_leaving(leaves);
         self.set(now, node, member);
-        if node != self.me {
+        if node != self.start.me {
             if member.status() == Status::Left {
-                self.report(node, Event::Left);
-            } else if self.delete_services(node) {
-                self.report(node, Event::DeclaredDead);
+                self.out.emit(Event::Left(node));
+            } else {
+                self.out.emit(Event::DeclaredDead(node));
             }
         }
     }
 
     /// Refutes a suspicion or death of this node in the incarnation `accused`.
     fn refute(&mut self, now: Time, accused: u32) {
-        let me = self.me;
+        let me = self.start.me;
         let before = self.member(me);
         let incarnation = before.incarnation().max(accused).saturating_add(1);
         let member = before.with_incarnation(incarnation);

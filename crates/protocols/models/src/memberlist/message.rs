@@ -13,7 +13,6 @@ use super::{
         read_u32,
     },
     names::{number, put_name, read_name},
-    ring::{self, RingEntry},
     state::PushPull,
     user_message::{self, UserMessage},
 };
@@ -60,10 +59,6 @@ pub(super) enum MemberlistMessage {
     Event(Arc<UserEvent>),
     /// A write without Serf.
     User(Arc<UserMessage>),
-    /// The same on a TCP connection of its own, without an answer (`SendReliable`).
-    DirectUser(Arc<UserMessage>),
-    /// dskit: the entry of an ingester in the ring.
-    Heartbeat(RingEntry),
     /// The complete table, which is sent over TCP.
     PushPull(Arc<PushPull>),
 }
@@ -214,15 +209,14 @@ impl MemberlistMessage {
             Self::IndirectPing { .. } | Self::Nack { .. } => Cause::Indirect,
             Self::Suspect(_) | Self::Alive { .. } | Self::Dead(_) | Self::Join { .. } => Cause::News,
             Self::Leave { .. } => Cause::Leave,
-            Self::Event(_) | Self::User(_) | Self::DirectUser(_) => Cause::Delta,
-            Self::Heartbeat(_) => Cause::Heartbeat,
+            Self::Event(_) | Self::User(_) => Cause::Delta,
             Self::PushPull(_) => Cause::Members,
         }
     }
 
     /// Whether LZW can make the message shorter. Other messages are too short for that.
     pub(super) const fn is_compressible(&self) -> bool {
-        matches!(self, Self::Event(_) | Self::User(_) | Self::DirectUser(_) | Self::PushPull(_))
+        matches!(self, Self::Event(_) | Self::User(_) | Self::PushPull(_))
     }
 
     pub(super) fn put(&self, out: &mut impl Sink, encoding: Encoding) {
@@ -296,16 +290,6 @@ impl MemberlistMessage {
                 out.put(&[kind::USER]);
                 message.put(out);
             }
-            Self::DirectUser(message) => {
-                out.put(&[kind::USER]);
-                put_map(out, 1);
-                put_number(put_field(out, "UserMsgLen"), length(|out| message.put(out)) as u64);
-                message.put(out);
-            }
-            Self::Heartbeat(entry) => {
-                out.put(&[kind::USER]);
-                ring::put_entries(out, &[*entry]);
-            }
             Self::PushPull(state) => state.put(out, encoding),
         }
     }
@@ -363,12 +347,6 @@ impl MemberlistMessage {
         let mut ahead = *reader;
         if ahead.u8()? == user_message::FIRST_BYTE {
             return Ok(Self::User(Arc::new(UserMessage::read(reader)?)));
-        }
-        let mut ahead = *reader;
-        if expect_map(&mut ahead, 1).is_ok() {
-            *reader = ahead;
-            read_number(read_field(reader, "UserMsgLen")?)?;
-            return Ok(Self::DirectUser(Arc::new(UserMessage::read(reader)?)));
         }
         Ok(match reader.u8()? {
             serf::JOIN => {

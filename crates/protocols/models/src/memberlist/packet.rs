@@ -24,8 +24,6 @@ pub(super) struct Form {
     pub(super) encoding: Encoding,
     /// Whether the packet is compressed if that makes it shorter. Messages over TCP are then always compressed.
     pub(super) compress: bool,
-    /// Whether the packet has a TCP connection of its own.
-    pub(super) is_connection: bool,
     /// Whether the packet is as long as an encrypted one. The simulation does not encrypt anything.
     pub(super) is_sealed: bool,
     pub(super) carrier: PacketTransport,
@@ -36,7 +34,6 @@ impl Form {
     const PLAIN: Self = Self {
         encoding: Encoding::PLAIN,
         compress: true,
-        is_connection: false,
         is_sealed: false,
         carrier: PacketTransport::Datagram,
     };
@@ -52,15 +49,7 @@ pub(super) enum PacketTransport {
     Stream,
 }
 
-/// The largest number of messages in a packet, and the longest message beside others.
-const PARTS_MAX: usize = u8::MAX as usize;
-const PART_BYTES_MAX: usize = u16::MAX as usize;
-
 const CHECKSUM_BYTES: usize = 1 + 4;
-
-/// The bytes that dskit adds to a packet on a connection of its own:
-/// its type, the sender's address with its length, and an MD5 digest.
-const CONNECTION_BYTES: usize = 1 + 1 + "10.128.3.45:7946".len() + 16;
 
 /// The bytes that encryption adds to a datagram: the version, the nonce and the tag of AES-GCM.
 pub(super) const SEAL_BYTES: usize = 1 + 12 + 16;
@@ -72,14 +61,6 @@ impl MemberlistPacket {
     /// Creates a packet. There must be at least one message.
     pub(super) fn new(messages: Vec<MemberlistMessage>, form: Form) -> Self {
         Self { messages, form }
-    }
-
-    /// Creates packets for messages that are too many or too long for one (`makeCompoundMessages`).
-    pub(super) fn several(messages: Vec<MemberlistMessage>, form: Form) -> Vec<Self> {
-        let is_long = |message: &MemberlistMessage| message.length(form.encoding) > PART_BYTES_MAX;
-        let (long, short): (Vec<_>, Vec<_>) = messages.into_iter().partition(is_long);
-        let alone = long.into_iter().map(|message| Self::new(vec![message], form));
-        alone.chain(short.chunks(PARTS_MAX).map(|some| Self::new(some.to_vec(), form))).collect()
     }
 
     pub(super) fn into_messages(self) -> Vec<MemberlistMessage> {
@@ -106,11 +87,7 @@ impl MemberlistPacket {
     }
 
     fn may_compress(&self) -> bool {
-        // LZW makes random tokens longer, so memberlist sends such a packet as it is.
-        let has_tokens =
-            self.messages.iter().any(|message| matches!(message, MemberlistMessage::Heartbeat(_)));
         self.form.compress
-            && !has_tokens
             && (self.is_on_stream()
                 || self.messages.len() > 1
                 || self.messages.iter().any(MemberlistMessage::is_compressible))
@@ -145,8 +122,7 @@ impl MemberlistPacket {
     const fn header_bytes(&self) -> usize {
         let checksum =
             if matches!(self.form.carrier, PacketTransport::CheckedDatagram) { CHECKSUM_BYTES } else { 0 };
-        let connection = if self.form.is_connection { CONNECTION_BYTES } else { 0 };
-        checksum + self.seal_bytes() + connection
+        checksum + self.seal_bytes()
     }
 
     const fn seal_bytes(&self) -> usize {
@@ -197,9 +173,6 @@ impl Wire for MemberlistPacket {
                 body = wrapped;
             }
         }
-        if self.form.is_connection {
-            out.resize(out.len() + CONNECTION_BYTES, 0);
-        }
         if self.seal_bytes() > 0 {
             let end = out.len() + self.seal_bytes();
             out.extend([kind::ENCRYPTED, u8::from(self.is_on_stream())]);
@@ -221,7 +194,7 @@ impl Wire for MemberlistPacket {
         Sizes { payload: body.payload + header_bytes, compressed: body.compressed + header_bytes }
     }
 
-    /// Reads only messages with default names and without a ring.
+    /// Reads only messages with default names.
     /// Simulated nodes exchange their messages without encoding them, so only tests need this.
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let seal = match bytes {
@@ -250,10 +223,7 @@ impl Wire for MemberlistPacket {
         let packet = Self::new(messages, Form { encoding, is_sealed, carrier, ..Form::PLAIN });
         // Only TCP messages can contain tables, or be compressed although that makes them longer.
         let is_on_stream = is_compressed && !packet.may_compress()
-            || matches!(
-                &*packet.messages,
-                [MemberlistMessage::PushPull(_) | MemberlistMessage::DirectUser(_)]
-            );
+            || matches!(&*packet.messages, [MemberlistMessage::PushPull(_)]);
         let carrier = if is_on_stream { PacketTransport::Stream } else { carrier };
         Ok(Self { form: Form { carrier, ..packet.form }, ..packet })
     }

@@ -3,7 +3,7 @@ use std::{collections::VecDeque, time::Duration};
 use rumormill_protocol::{Cause, NodeId, Time};
 
 use super::{
-    Memberlist, MemberlistSettings, Packets,
+    Memberlist, MemberlistSettings,
     address::Address,
     member::State,
     message::{Accusation, MemberlistMessage},
@@ -118,7 +118,7 @@ impl Memberlist {
         }
         self.prober.is_due = false;
         let remembered = self.config.gossip_to_the_dead_time;
-        let Some(target) = self.table.next_probe(now, self.me, remembered, &mut self.random) else {
+        let Some(target) = self.table.next_probe(now, self.start.me, remembered, &mut self.random) else {
             return;
         };
         self.prober.probe = Some(Probe {
@@ -164,7 +164,7 @@ impl Memberlist {
     }
 
     fn ping(&mut self, target: NodeId, sequence: u32) {
-        let me = self.me;
+        let me = self.start.me;
         let ping = MemberlistMessage::Ping { sequence, to: target, from: self.table.address(me) };
         let member = self.member(target);
         let address = self.table.address(target);
@@ -182,7 +182,7 @@ impl Memberlist {
     }
 
     fn send_indirect_pings(&mut self, target: NodeId, sequence: u32, is_over: bool) {
-        let me = self.me;
+        let me = self.start.me;
         let MemberlistSettings { member_choice, indirect_checks, .. } = self.config;
         let helpers = self.table.choose(member_choice, indirect_checks, &mut self.random, |id, state| {
             id != me && id != target && state == State::Alive
@@ -196,7 +196,7 @@ impl Memberlist {
             let request = MemberlistMessage::IndirectPing { sequence, target: address, from };
             self.send_with_news(self.table.address(helper), Cause::Indirect, request);
         }
-        if !is_over && self.config.packets != Packets::Tcp {
+        if !is_over {
             let ping = MemberlistMessage::Ping { sequence, to: target, from };
             self.send(address, PacketTransport::Stream, Cause::Indirect, vec![ping]);
         }
@@ -214,7 +214,7 @@ impl Memberlist {
             if probe.expected_nacks > 0 { probe.expected_nacks.saturating_sub(probe.nacks) } else { 1 };
         self.change_health(missing as i32);
         let Probe { incarnation, target, .. } = probe;
-        self.suspect(now, Accusation { incarnation, node: target, from: self.me });
+        self.suspect(now, Accusation { incarnation, node: target, from: self.start.me });
     }
 
     pub(super) fn handle_ack(&mut self, now: Time, from: NodeId, sequence: u32, is_on_stream: bool) {
@@ -250,13 +250,14 @@ impl Memberlist {
     }
 
     pub(super) fn relay_ping(&mut self, now: Time, origin_sequence: u32, target: Address, origin: Address) {
-        if self.prober.relays.len() >= RELAYS_MAX || target.id() == self.me {
+        if self.prober.relays.len() >= RELAYS_MAX || target.id() == self.start.me {
             return;
         }
         let sequence = self.prober.next_sequence();
         let until = now + self.config.probe_timeout;
         self.prober.relays.push_back(Relay { until, sequence, origin, origin_sequence });
-        let ping = MemberlistMessage::Ping { sequence, to: target.id(), from: self.table.address(self.me) };
+        let ping =
+            MemberlistMessage::Ping { sequence, to: target.id(), from: self.table.address(self.start.me) };
         self.send_with_news(target, Cause::Indirect, ping);
     }
 

@@ -8,12 +8,11 @@ use rand::RngExt;
 use rumormill_protocol::{Cause, Contact, NodeId, Random, Time};
 
 use super::{
-    Memberlist, MemberlistSettings, RejoinWhen, Services,
+    Memberlist, MemberlistSettings,
     address::Address,
     member::State,
     message::{Accusation, MemberlistMessage},
     packet::PacketTransport,
-    renaming::Endpoint,
     state::{ListedMember, PushPull, UserState},
 };
 
@@ -37,7 +36,7 @@ pub(super) struct Exchanges {
     /// `None` if the node never joins again.
     rejoin_at: Option<Time>,
     /// The peers that have not answered.
-    open: BTreeMap<Endpoint, PushPullPurpose>,
+    open: BTreeMap<NodeId, PushPullPurpose>,
     /// The peers that this node has answered, with the time and the peer's generation.
     /// If two nodes start a push/pull with each other at the same time, each takes the other's request for the answer.
     /// Without this list, they would then answer each other's answers forever.
@@ -112,8 +111,7 @@ impl Memberlist {
 
     fn ask_next_seed(&mut self, now: Time) {
         while let Some(seed) = self.exchanges.unasked.pop_front() {
-            let endpoint = self.table.renaming.endpoint(seed);
-            if seed.id() != self.start.me && !self.exchanges.open.contains_key(&endpoint) {
+            if seed.id() != self.start.me && !self.exchanges.open.contains_key(&seed.id()) {
                 return self.start_push_pull(seed, PushPullPurpose::Join);
             }
         }
@@ -137,7 +135,8 @@ impl Memberlist {
         if self.exchanges.push_pull_at <= now {
             self.exchanges.push_pull_at = now + self.config.push_pull_every(self.table.listed());
             if !std::mem::take(&mut self.exchanges.skips_next) {
-                for peer in self.choose_peers(self.push_pull_nodes(), |_, _, state| state == State::Alive) {
+                let is_peer = |id, state| id != self.start.me && state == State::Alive;
+                for peer in self.table.choose(self.config.member_choice, 1, &mut self.random, is_peer) {
                     self.start_push_pull(self.table.address(peer), PushPullPurpose::Regular);
                 }
             }
@@ -148,62 +147,38 @@ impl Memberlist {
         }
         if self.exchanges.rejoin_at.is_some_and(|at| at <= now) {
             self.exchanges.rejoin_at = Some(now + self.config.rejoin_interval);
-            self.rejoin(now);
+            self.ask_seeds(now);
         }
     }
 
-    /// Joins again through the seed nodes, if `rejoin_when` demands it.
-    fn rejoin(&mut self, now: Time) {
-        match self.config.rejoin_when {
-            RejoinWhen::Missing if self.table.up_count() >= self.config.expected_members => {}
-            RejoinWhen::Always | RejoinWhen::Missing => self.ask_seeds(now),
-            RejoinWhen::SeedMissing => {
-                let table = &self.table;
-                let is_missing = |seed: &Address| {
-                    !table.member(table.latest(table.renaming.node(seed.id()))).state().is_up()
-                };
-                let missing: Vec<_> = self.exchanges.seeds.iter().copied().filter(is_missing).collect();
-                for seed in missing {
-                    self.start_push_pull(seed, PushPullPurpose::Join);
-                }
-            }
-        }
-    }
-
-    /// Tries to reconnect. Alertmanager tries each member that failed or left, and Docker Swarm one after the other.
+    /// Tries to reconnect. Without Serf, a node tries every member that failed or left.
     /// Serf tries a random failed member, with a probability such that all nodes together try each failed member
     /// about once per interval.
     fn reconnect(&mut self) {
-        let is_swarm = self.config.services != Services::None;
-        if is_swarm && self.exchanges.open.values().any(|purpose| *purpose == PushPullPurpose::Reconnect) {
-            return;
-        }
-        if !self.config.serf && !is_swarm {
+        if !self.config.serf {
             let gone: Vec<NodeId> = self.table.gone_members().collect();
             for member in gone {
                 self.start_push_pull(self.table.address(member), PushPullPurpose::Reconnect);
             }
             return;
         }
-        // Docker Swarm gives up a member whose address has a new name (`purgeReincarnation` in moby).
-        let is_purged = |member: NodeId| is_swarm && self.table.has_successor_at_its_address(member);
-        let failed: Vec<NodeId> = self.table.failed_members().filter(|&member| !is_purged(member)).collect();
+        let failed: Vec<NodeId> = self.table.failed_members().collect();
         if failed.is_empty() {
             return;
         }
         let probability = failed.len() as f64 / self.table.up_count().max(1) as f64;
-        if is_swarm || self.random.random_range(0.0..1.0) <= probability {
+        if self.random.random_range(0.0..1.0) <= probability {
             let member = failed[self.random.random_range(0..failed.len())];
             self.start_push_pull(self.table.address(member), PushPullPurpose::Reconnect);
         }
     }
 
     fn start_push_pull(&mut self, peer: Address, purpose: PushPullPurpose) {
-        let endpoint @ (node, _) = self.table.renaming.endpoint(peer);
-        if node == self.start.me || self.exchanges.open.contains_key(&endpoint) {
+        let node = peer.id();
+        if node == self.start.me || self.exchanges.open.contains_key(&node) {
             return;
         }
-        self.exchanges.open.insert(endpoint, purpose);
+        self.exchanges.open.insert(node, purpose);
         let cause = match purpose {
             PushPullPurpose::Join => Cause::Meet,
             PushPullPurpose::Regular => Cause::Members,
@@ -218,45 +193,34 @@ impl Memberlist {
         } else {
             UserState::Program(self.user_messages.recent())
         };
-        let state = PushPull {
-            joins,
-            members: self.table.list(),
-            user,
-            ring: self.ring_entries(),
-            missing_services: self.missing_services.clone(),
-        };
+        let state = PushPull { joins, members: self.table.list(), user };
         self.send(peer, PacketTransport::Stream, cause, vec![MemberlistMessage::PushPull(Arc::new(state))]);
     }
 
-    /// Handles a peer that did not answer. Among several open exchanges with it, the one with the oldest address ends.
+    /// Handles a peer that did not answer.
     pub(super) fn handle_failed_exchange(&mut self, now: Time, peer: NodeId) {
-        let open = &mut self.exchanges.open;
-        let oldest = open.range((peer, 0)..=(peer, u16::MAX)).next().map(|(endpoint, _)| *endpoint);
-        if oldest.and_then(|endpoint| open.remove(&endpoint)) == Some(PushPullPurpose::Join) {
+        if self.exchanges.open.remove(&peer) == Some(PushPullPurpose::Join) {
             self.ask_next_seed(now);
         }
     }
 
     pub(super) fn handle_push_pull(&mut self, now: Time, from: NodeId, state: &PushPull) {
-        let renaming = self.table.renaming;
-        let own_records = state.members.iter().filter(|record| renaming.node(record.id()) == from);
-        let sender = own_records.max_by_key(|record| record.id());
-        // This node may not know the new name of the sender yet.
-        let address = match sender {
-            Some(sender) if renaming.is_on() => sender.address,
-            _ => self.table.address(from),
-        };
-        let purpose = self.exchanges.open.remove(&renaming.endpoint(address));
+        let purpose = self.exchanges.open.remove(&from);
         let interval = self.config.push_pull_every(self.table.listed());
         let answered_for = (interval / 2).clamp(ANSWERED_MIN, ANSWERED_MAX);
         let answered = &mut self.exchanges.answered;
         answered.retain(|_, (at, _)| now.since(*at) < answered_for);
         // A table from another generation of the peer is a new request, because the peer has restarted.
+        let sender = state.members.iter().find(|record| record.id() == from);
         let generation = sender.map(|record| record.member.generation());
         let is_answer = answered.get(&from).is_some_and(|(_, answered)| *answered == generation);
         if purpose.is_none() && !is_answer {
             answered.insert(from, (now, generation));
-            self.push(address, state.joins, if state.joins { Cause::Meet } else { Cause::Members });
+            self.push(
+                self.table.address(from),
+                state.joins,
+                if state.joins { Cause::Meet } else { Cause::Members },
+            );
         }
         if let UserState::Serf(serf) = &state.user {
             self.serf.witness(serf.clock.saturating_sub(1));
@@ -280,15 +244,6 @@ impl Memberlist {
                 }
             }
         }
-        for entry in &state.ring {
-            self.merge_entry(*entry);
-        }
-        self.learn_networks(
-            now,
-            address.id(),
-            state,
-            state.joins || purpose == Some(PushPullPurpose::Reconnect),
-        );
         if purpose == Some(PushPullPurpose::Join) {
             self.exchanges.has_joined = true;
             self.ask_next_seed(now);
@@ -307,7 +262,7 @@ impl Memberlist {
             State::Left => self.declare_dead(now, Accusation { incarnation, node, from: node }),
             // The peer can be wrong. So the member is only suspected here, and can refute the suspicion.
             State::Dead | State::Suspect => {
-                self.suspect(now, Accusation { incarnation, node, from: self.me });
+                self.suspect(now, Accusation { incarnation, node, from: self.start.me });
             }
             State::Forgotten | State::Unknown => {}
         }

@@ -115,12 +115,11 @@ impl Queue {
     }
 }
 
-/// The member that a message of memberlist or a heartbeat is about.
+/// The member that a message of memberlist is about.
 const fn message_subject(message: &MemberlistMessage) -> Option<NodeId> {
     match message {
         MemberlistMessage::Alive { node, .. } => Some(node.id()),
         MemberlistMessage::Suspect(accusation) | MemberlistMessage::Dead(accusation) => Some(accusation.node),
-        MemberlistMessage::Heartbeat(entry) => Some(entry.node),
         _ => None,
     }
 }

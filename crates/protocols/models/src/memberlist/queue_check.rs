@@ -32,7 +32,7 @@ impl Limits {
     /// Consul switches the warnings off, and its maximum depth grows with the cluster (`lib/serf.go`).
     fn for_cluster(tags: Tags, members: usize) -> Self {
         match tags {
-            Tags::None | Tags::Nomad | Tags::Dskit => Self { warning: 128, depth_max: 4_096 },
+            Tags::None | Tags::Nomad => Self { warning: 128, depth_max: 4_096 },
             Tags::Consul => Self { warning: 1_000_000, depth_max: (2 * members).max(4_096) },
         }
     }

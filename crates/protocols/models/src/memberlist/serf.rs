@@ -154,7 +154,7 @@ impl Memberlist {
     /// Announces that this node has joined, or that it does not leave.
     pub(super) fn announce_join(&mut self, now: Time) {
         let time = self.serf.clock;
-        let node = self.me;
+        let node = self.start.me;
         self.handle_join(now, time, node);
         self.serf.pass_on_intent(MemberlistMessage::Join { time, node }, self.encoding());
     }
@@ -184,13 +184,13 @@ impl Memberlist {
         if !member.precedes(time) {
             return false;
         }
-        if node == self.me && self.stage == Stage::Running {
+        if node == self.start.me && self.stage == Stage::Running {
             self.announce_join(now);
             return false;
         }
         self.set(now, node, member.with_time(time).with_leaving(true));
         if !member.state().is_up() && !member.is_leaving() {
-            self.report(node, Event::Left);
+            self.out.emit(Event::Left(node));
         }
         true
     }

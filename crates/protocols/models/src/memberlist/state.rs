@@ -17,8 +17,6 @@ use super::{
         read_bool, read_field, read_map, read_number, read_text, read_u32,
     },
     names::{put_name, read_name},
-    ring::{self, RingEntry},
-    services::MissingServices,
     user_message::{self, UserMessage},
 };
 
@@ -36,10 +34,6 @@ pub(super) struct PushPull {
     pub(super) joins: bool,
     pub(super) members: Vec<ListedMember>,
     pub(super) user: UserState,
-    /// The ring of dskit. Empty for other programs.
-    pub(super) ring: Vec<RingEntry>,
-    /// The members whose services the sender lacks. It stands for the tables of Docker Swarm, and has no bytes.
-    pub(super) missing_services: MissingServices,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -74,13 +68,12 @@ impl PushPull {
         } else {
             UserState::Program(Vec::new())
         };
-        Self { joins: false, members, user, ring: Vec::new(), missing_services: MissingServices::default() }
+        Self { joins: false, members, user }
     }
 
-    /// Whether the state has writes or a ring.
-    pub(super) const fn has_data(&self) -> bool {
+    /// Whether the state has writes.
+    pub(super) const fn has_writes(&self) -> bool {
         match &self.user {
-            _ if !self.ring.is_empty() => true,
             UserState::Serf(serf) => !serf.events.is_empty(),
             UserState::Program(messages) => !messages.is_empty(),
         }
@@ -103,9 +96,6 @@ impl PushPull {
         match &self.user {
             UserState::Serf(serf) => self.put_serf(out, serf, names),
             UserState::Program(messages) => user_message::put_state(out, messages),
-        }
-        if !self.ring.is_empty() {
-            ring::put_entries(out, &self.ring);
         }
     }
 
@@ -162,7 +152,7 @@ impl PushPull {
             }
             program => UserState::Program(user_message::read_state(Reader::new(program))?),
         };
-        Ok(Self { joins, members, user, ring: Vec::new(), missing_services: MissingServices::default() })
+        Ok(Self { joins, members, user })
     }
 }
 

@@ -7,7 +7,6 @@ use super::{
     address::Address,
     config::MemberChoice,
     member::{Member, State},
-    renaming::Renaming,
     state::ListedMember,
 };
 use crate::roster::MAX_MEMBERS;
@@ -18,11 +17,8 @@ const DRAWS_PER_MEMBER: usize = 3;
 /// All members that a node knows, and the order in which it probes them. A member needs 12 bytes.
 #[derive(Debug, Default)]
 pub(super) struct MemberlistTable {
-    pub(super) renaming: Renaming,
-    /// The first member of each node, by node number.
+    /// Indexed by node number.
     members: Vec<Member>,
-    /// The members that nodes became with new names, by node and member.
-    renamed: BTreeMap<(NodeId, NodeId), Member>,
     /// The members that memberlist lists, including this node, in the order of probes.
     probe_order: Vec<NodeId>,
     next: usize,
@@ -37,10 +33,6 @@ pub(super) struct MemberlistTable {
 }
 
 impl MemberlistTable {
-    pub(super) fn new(renaming: Renaming) -> Self {
-        Self { renaming, ..Self::default() }
-    }
-
     /// Fills the table as in a running cluster: all members are alive, and joined one after the other.
     pub(super) fn load(&mut self, count: usize, random: &mut Random) {
         let joined = 1..=count.min(MAX_MEMBERS) as u32;
@@ -52,42 +44,14 @@ impl MemberlistTable {
     }
 
     pub(super) fn member(&self, id: NodeId) -> Member {
-        let renamed = || self.renamed.get(&(self.renaming.node(id), id));
-        self.members.get(id.index()).or_else(renamed).copied().unwrap_or_default()
+        self.members.get(id.index()).copied().unwrap_or_default()
     }
 
     fn member_mut(&mut self, id: NodeId) -> &mut Member {
-        let node = self.renaming.node(id);
-        if node != id {
-            return self.renamed.entry((node, id)).or_default();
-        }
         if id.index() >= self.members.len() {
             self.members.resize(id.index() + 1, Member::default());
         }
         &mut self.members[id.index()]
-    }
-
-    /// The latest known member of a node.
-    pub(super) fn latest(&self, node: NodeId) -> NodeId {
-        let mut later = self.renamed.range((node, node)..=(node, NodeId(u32::MAX)));
-        later.next_back().map_or(node, |(&(_, member), _)| member)
-    }
-
-    /// Whether the node of a member has a later name at the same address.
-    pub(super) fn has_successor_at_its_address(&self, member: NodeId) -> bool {
-        let node = self.renaming.node(member);
-        let endpoint = |member| self.renaming.endpoint(self.address(member));
-        let names = self.renamed.range((node, member)..=(node, NodeId(u32::MAX)));
-        names.map(|(&(_, name), _)| name).any(|name| name != member && endpoint(name) == endpoint(member))
-    }
-
-    /// The number of members that are alive or suspected, although their node has a later name.
-    pub(super) fn old_names_up(&self) -> usize {
-        if self.renamed.is_empty() {
-            return 0;
-        }
-        let is_old = |id: NodeId| self.latest(self.renaming.node(id)) != id;
-        self.listed_members().filter(|&id| self.member(id).state().is_up() && is_old(id)).count()
     }
 
     /// Sets the state of a member. A new member gets a random position in the order of probes.
@@ -132,11 +96,6 @@ impl MemberlistTable {
     /// The number of members that memberlist lists. memberlist uses it as the size of the cluster.
     pub(super) const fn listed(&self) -> usize {
         self.probe_order.len()
-    }
-
-    /// The members that memberlist lists, in the order of probes.
-    pub(super) fn listed_members(&self) -> impl Iterator<Item = NodeId> {
-        self.probe_order.iter().copied()
     }
 
     pub(super) const fn up_count(&self) -> usize {

@@ -20,7 +20,7 @@ use super::{
 /// With longer tags, fewer members are enough.
 const fn sample_members(tags: Tags) -> usize {
     match tags {
-        Tags::None | Tags::Dskit => 256,
+        Tags::None => 256,
         Tags::Consul | Tags::Nomad => 48,
     }
 }
@@ -38,17 +38,13 @@ const TYPICAL_MEMBERS_MAX: usize = 2_048;
 pub(super) fn compressed_bytes(state: &PushPull, plain_bytes: usize, encoding: Encoding) -> usize {
     let ratio = ratio(&state.members[..sample_members(encoding.tags)], encoding)
         * gain(state.members.len(), encoding);
-    if !state.has_data() {
+    if !state.has_writes() {
         return (plain_bytes as f64 * ratio) as usize;
     }
-    // Writes and tokens can have any content, so they are always compressed.
+    // Writes can have any content, so they are always compressed.
     let mut plain = Vec::new();
-    PushPull {
-        user: state.user.clone(),
-        ring: state.ring.clone(),
-        ..PushPull::from_members(Vec::new(), encoding.serf)
-    }
-    .put(&mut plain, encoding);
+    PushPull { user: state.user.clone(), ..PushPull::from_members(Vec::new(), encoding.serf) }
+        .put(&mut plain, encoding);
     lzw::compressed_bytes(&plain) + ((plain_bytes - plain.len()) as f64 * ratio) as usize
 }
 
@@ -127,7 +123,6 @@ mod tests {
         const RANDOM: &str = "??????????????????????????";
         for (tags, serf, names, events) in [
             (Tags::None, true, NUMBERED, 0),
-            (Tags::Dskit, true, NUMBERED, 0),
             (Tags::Consul, true, NUMBERED, 0),
             (Tags::None, true, NUMBERED, 500),
             (Tags::Consul, true, NUMBERED, 500),

@@ -7,14 +7,13 @@ use std::{
 };
 
 use rumormill_protocol::{
-    Cause, DecodeError, Dot, Event, NodeId, Reader, Sink, Value, length, put_bytes, put_varint, to_letters,
+    DecodeError, Dot, Event, NodeId, Reader, Sink, Value, length, put_bytes, put_varint,
 };
 
 use super::{
-    Memberlist, MemberlistSettings, Packets,
+    Memberlist, MemberlistSettings,
     gossip::message_bytes_max,
     message::{MemberlistMessage, read_write_name, write_name},
-    packet::PacketTransport,
     queue::Queue,
 };
 use crate::{roster::MAX_MEMBERS, writer_version::WriterVersion};
@@ -22,13 +21,6 @@ use crate::{roster::MAX_MEMBERS, writer_version::WriterVersion};
 /// Maximum number of writes in a push/pull, and of their bytes. Nodes leave out the oldest ones.
 const RECENT_MAX: usize = 4_096;
 const RECENT_BYTES_MAX: usize = 16 << 20;
-
-/// The longest message that Alertmanager gossips, which is half of a packet (`OversizedMessage`).
-const GOSSIPED_BYTES_MAX: usize = 700;
-
-/// The bytes that all entries of silences share: the numbers of the fields, and most digits of the four times.
-/// LZW compresses them if a message has several entries.
-const SHARED_BYTES: u8 = 60;
 
 /// The fields of Alertmanager's protobuf message `Part`, both with a length: the key and the data.
 const KEY: u8 = (1 << 3) | 2;
@@ -75,17 +67,6 @@ fn read_field<'a>(reader: &mut Reader<'a>, field: u8) -> Result<&'a [u8], Decode
     }
 }
 
-/// Makes a binary value as compressible as the entry of a silence with this length.
-/// The part that is not shared is random text. A text stays as it is.
-fn to_silence(value: Value) -> Value {
-    if str::from_utf8(&value).is_ok() {
-        return value;
-    }
-    let own = value.iter().copied().skip(SHARED_BYTES.into());
-    let entry: Vec<u8> = (0..SHARED_BYTES).chain(own).take(value.len()).collect();
-    to_letters(&entry).into_bytes().into()
-}
-
 /// Writes the state of a program: its writes.
 pub(super) fn put_state(out: &mut impl Sink, messages: &[Arc<UserMessage>]) {
     for message in messages {
@@ -107,10 +88,9 @@ pub(super) fn read_state(mut reader: Reader<'_>) -> Result<Vec<Arc<UserMessage>>
 
 /// Maximum length of a written value. The rest of a packet is for the type of the message (1 byte),
 /// the numbers of both fields (2), and the key with its length.
-/// The length of the value has 2 bytes, or 4 in a long packet.
+/// The length of the value has 2 bytes.
 pub(super) const fn write_bytes_max(config: &MemberlistSettings) -> usize {
-    let length_bytes = if matches!(config.packets, Packets::Tcp) { 4 } else { 2 };
-    message_bytes_max(config) - (1 + 2 + 1 + KEY_BYTES_MAX + length_bytes)
+    message_bytes_max(config) - (1 + 2 + 1 + KEY_BYTES_MAX + 2)
 }
 
 /// The writes that a node knows.
@@ -147,16 +127,9 @@ impl UserMessages {
 }
 
 impl Memberlist {
-    /// Sends a write as a user message. Returns false if gossip has to carry it, and it does not fit into a packet.
+    /// Sends a write as a user message. Returns false if it does not fit into a packet.
     pub(super) fn send_user_message(&mut self, dot: Dot, key: &str, value: Value) -> bool {
-        let is_alertmanager = self.config.packets == Packets::Alertmanager;
-        let value = if is_alertmanager { to_silence(value) } else { value };
         let content = Arc::new(UserMessage::new(dot, key, value));
-        if is_alertmanager && length(|out| content.put(out)) > GOSSIPED_BYTES_MAX {
-            self.user_messages.insert(&content);
-            self.send_to_each_member(&content);
-            return true;
-        }
         let message = MemberlistMessage::User(Arc::clone(&content));
         let bytes = message.length(self.encoding());
         let fits = bytes <= message_bytes_max(&self.config);
@@ -165,15 +138,6 @@ impl Memberlist {
             self.user_messages.queue.push(None, message, bytes);
         }
         fits
-    }
-
-    fn send_to_each_member(&mut self, content: &Arc<UserMessage>) {
-        let is_peer = |id: &NodeId| *id != self.me && self.member(*id).state().is_up();
-        let peers: Vec<NodeId> = self.table.listed_members().filter(is_peer).collect();
-        for peer in peers {
-            let message = MemberlistMessage::DirectUser(Arc::clone(content));
-            self.send(self.table.address(peer), PacketTransport::Stream, Cause::Delta, vec![message]);
-        }
     }
 
     /// Handles a write from gossip or from TCP. Nodes pass on only those from gossip, as Alertmanager does if its state has more
@@ -200,18 +164,15 @@ mod tests {
     use super::*;
     use crate::{memberlist::identity::Encoding, writes::written_before};
 
-    /// memberlist sends packets of up to 1,400 bytes (`UDPBufferSize`), and dskit of up to 10 MiB.
+    /// memberlist sends packets of up to 1,400 bytes (`UDPBufferSize`).
     /// It reserves 2 bytes for the header of a compound message, 2 for the length of the part, and 1 for the type
     /// (`gossip` in state.go, `getBroadcasts` in broadcast.go).
     #[test]
     fn the_longest_write_fills_a_packet() {
         let writer = NodeId(MAX_MEMBERS as u32 - 1);
         let dot = Dot { writer, counter: written_before(9) + 100_000 };
-        let long = 10 * 1024 * 1024 - 5;
-        for (packets, encrypt, payload) in
-            [(Packets::Udp, false, 1_395), (Packets::Udp, true, 1_395 - 29), (Packets::Tcp, false, long)]
-        {
-            let config = MemberlistSettings { packets, encrypt, ..MemberlistSettings::default() };
+        for (encrypt, payload) in [(false, 1_395), (true, 1_395 - 29)] {
+            let config = MemberlistSettings { encrypt, ..MemberlistSettings::default() };
             let message = UserMessage::new(dot, "~h65535", vec![7; write_bytes_max(&config)].into());
             assert_eq!(length(|out| message.put(out)), payload);
         }

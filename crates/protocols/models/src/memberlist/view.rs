@@ -6,20 +6,19 @@ use super::{Memberlist, identity::GENERATION_MAX};
 
 impl View for Memberlist {
     fn status(&self, node: NodeId) -> Status {
-        let member = self.table.latest(node);
-        if self.missing_services.are_missing(member) { Status::Dead } else { self.member(member).status() }
+        self.member(node).status()
     }
 
     /// The highest generation of the tag stands for all later ones.
     fn life(&self, node: NodeId) -> u32 {
-        match self.member(self.table.latest(node)).generation() {
+        match self.member(node).generation() {
             GENERATION_MAX => u32::MAX,
             generation => generation,
         }
     }
 
     fn alive(&self) -> usize {
-        self.table.up_count() - self.table.old_names_up()
+        self.table.up_count()
     }
 
     /// For other writers, only the writes of the boot count, because later ones have no order.

@@ -2,9 +2,6 @@
 
 mod all_to_all;
 mod central;
-mod chitchat;
 mod foca;
-mod gossipsub;
 mod memberlist;
-mod valkey;
 mod world;

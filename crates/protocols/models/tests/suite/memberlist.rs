@@ -4,9 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use crate::world::{BOOTED, World, contact, only, seconds};
 use proptest::prelude::*;
-use rumormill_models::{
-    Memberlist, MemberlistConfig, MemberlistPacket, MemberlistSettings, Switch, Tags, ZoneRoles, ZoneRouting,
-};
+use rumormill_models::{Memberlist, MemberlistConfig, MemberlistPacket, MemberlistSettings, Switch, Tags};
 use rumormill_protocol::{
     Cause, Command, Dot, Event, NodeId, Output, Protocol, Refusal, Settings, Start, Status, Time, WarmBoot,
     Wire,
@@ -255,36 +253,6 @@ fn a_leave_becomes_known_while_other_nodes_leave() {
     world.run(seconds(5));
     let first = *world.times(Event::Left(NodeId(0))).values().min().expect("others noticed");
     assert!(first - begun < seconds(2), "{:?}", first - begun);
-}
-
-/// With "strict" and without probes, a zone whose bridges have left gets no writes (dskit, pull request 762). "failover" then
-/// ignores zones (pull request 800).
-#[test]
-fn a_zone_without_bridges_is_cut_off_unless_nodes_then_ignore_zones() {
-    for (zone_routing, reached) in
-        [(ZoneRouting::Off, 10), (ZoneRouting::Strict, 7), (ZoneRouting::Failover, 10)]
-    {
-        let settings = MemberlistSettings {
-            zone_routing,
-            probe_interval: seconds(24 * 60 * 60),
-            ..MemberlistSettings::default()
-        };
-        let zones = (0..12).map(|node| node % 3).collect();
-        let zones = Some(Arc::new(ZoneRoles::new(zones, 1)));
-        let config = MemberlistConfig { zones, ..settings.into() };
-        let mut world = World::<Memberlist>::warm(12, &config, 1);
-        let writer = NodeId(3);
-        let write = |world: &mut World<Memberlist>, counter| {
-            world.put(writer.0, "key");
-            world.run(seconds(180));
-            world.times(Event::Received(Dot { writer, counter: BOOTED + counter })).len()
-        };
-        assert_eq!(write(&mut world, 1), 11, "{zone_routing}: the bridges connect the zones");
-        world.command(2, Command::Leave);
-        world.run(seconds(10));
-        world.crash(2);
-        assert_eq!(write(&mut world, 2), reached, "{zone_routing}");
-    }
 }
 
 /// memberlist sends gossip to a dead member for 30 s, and then forgets it.

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_protocol::{Dot, NodeId, Time, TopicSet};
+use rumormill_protocol::{Dot, NodeId, Time};
 
 use super::{Arrival, OpenWrite, WAIT_MAX, Writes};
 use crate::truth::{Receiver, Receivers};
@@ -24,9 +24,6 @@ pub(crate) struct Reach<'a> {
     /// By receiver index, this write if the receiver has reported it, and not only a later one.
     pub(super) reported: &'a [Option<Dot>],
     pub(super) receivers: &'a Receivers,
-    /// By receiver index, the topics to which the receiver subscribes.
-    pub(super) topics: &'a [TopicSet],
-    pub(super) topic: u8,
 }
 
 /// A pair of a write and a node that counts for it.
@@ -62,7 +59,7 @@ impl Reach<'_> {
 
     /// The nodes that count for this write. Excludes nodes that went down without it.
     pub(crate) fn awaited(&self) -> impl Iterator<Item = AwaitedPair> {
-        self.subscribers().filter_map(|(index, receiver)| {
+        self.counted_receivers().filter_map(|(index, receiver)| {
             let received_at = self.received_at[index];
             let is_awaited =
                 receiver.must_receive(self.intended_at) && (received_at.is_some() || receiver.is_up_at_end());
@@ -158,17 +155,15 @@ impl Reach<'_> {
         all.filter(|(receiver, _)| receiver.node != self.dot.writer)
     }
 
-    /// The subscribers except the writer, with the time at which each got the write.
+    /// The receivers except the writer and ignored nodes, with the time at which each got the write.
     pub(crate) fn others(&self) -> impl Iterator<Item = (&Receiver, Option<Time>)> {
-        self.subscribers().map(|(index, receiver)| (receiver, self.received_at[index]))
+        self.counted_receivers().map(|(index, receiver)| (receiver, self.received_at[index]))
     }
 
-    /// The subscribers except the writer and ignored nodes, with their indexes.
-    fn subscribers(&self) -> impl Iterator<Item = (usize, &Receiver)> {
-        self.receivers.all().iter().enumerate().filter(|&(index, receiver)| {
-            self.topics[index].contains(self.topic)
-                && receiver.node != self.dot.writer
-                && !self.writes.ignored_nodes.contains(receiver.node)
+    /// The receivers except the writer and ignored nodes, with their indexes.
+    fn counted_receivers(&self) -> impl Iterator<Item = (usize, &Receiver)> {
+        self.receivers.all().iter().enumerate().filter(|(_, receiver)| {
+            receiver.node != self.dot.writer && !self.writes.ignored_nodes.contains(receiver.node)
         })
     }
 }

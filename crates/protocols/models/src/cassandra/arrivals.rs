@@ -1,5 +1,4 @@
-//! The measurements of a phi accrual detector, as in Cassandra and chitchat.
-//! Each protocol has its own first interval and threshold.
+//! The heartbeat history behind Cassandra's phi accrual detector.
 
 use std::time::Duration;
 
@@ -7,7 +6,7 @@ use rumormill_protocol::Time;
 
 /// The intervals between a member's heartbeats, from which a node computes phi.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Arrivals {
+pub(super) struct Arrivals {
     /// The arrival of the last heartbeat.
     last: Option<Time>,
     /// Number of intervals, at most [`Sampling::window_size`].
@@ -17,33 +16,26 @@ pub(crate) struct Arrivals {
 
 /// The intervals that count for the mean.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Sampling {
+pub(super) struct Sampling {
     /// Maximum number of intervals.
-    pub(crate) window_size: usize,
+    pub(super) window_size: usize,
     /// Longer intervals do not count.
-    pub(crate) max_interval: Duration,
-}
-
-/// Assumed intervals, which always count besides the measured ones.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Prior {
-    pub(crate) count: f64,
-    pub(crate) interval: Duration,
+    pub(super) max_interval: Duration,
 }
 
 impl Arrivals {
     /// Begins with a heartbeat, and with one interval of this length.
-    pub(crate) const fn begin(now: Time, interval: Duration) -> Self {
+    pub(super) const fn begin(now: Time, interval: Duration) -> Self {
         Self { last: Some(now), count: 1, sum_seconds: interval.as_secs_f64() }
     }
 
     /// Begins with a heartbeat, and with a window that is full of intervals of this length.
-    pub(crate) const fn full(now: Time, interval: Duration, sampling: Sampling) -> Self {
+    pub(super) const fn full(now: Time, interval: Duration, sampling: Sampling) -> Self {
         let count = sampling.window_size;
         Self { last: Some(now), count, sum_seconds: interval.as_secs_f64() * count as f64 }
     }
 
-    pub(crate) fn record(&mut self, now: Time, sampling: Sampling) {
+    pub(super) fn record(&mut self, now: Time, sampling: Sampling) {
         let interval = self.last.replace(now).map(|last| now - last);
         let Some(interval) = interval.filter(|interval| *interval <= sampling.max_interval) else { return };
         if self.count < sampling.window_size {
@@ -55,19 +47,12 @@ impl Arrivals {
         self.sum_seconds += interval.as_secs_f64();
     }
 
-    /// Forgets the intervals, but not the last heartbeat.
-    pub(crate) const fn forget(&mut self) {
-        self.count = 0;
-        self.sum_seconds = 0.0;
-    }
-
     /// The time since the last heartbeat, divided by the mean interval. `None` before the first interval.
-    pub(crate) fn missed_intervals(&self, now: Time, prior: Prior) -> Option<f64> {
+    pub(super) fn missed_intervals(&self, now: Time) -> Option<f64> {
         if self.count == 0 {
             return None;
         }
         let silence = now - self.last?;
-        let sum = self.sum_seconds + prior.count * prior.interval.as_secs_f64();
-        Some(silence.as_secs_f64() * (self.count as f64 + prior.count) / sum)
+        Some(silence.as_secs_f64() * self.count as f64 / self.sum_seconds)
     }
 }

@@ -1,4 +1,4 @@
-//! Questions of blockchains in virtual time: writes of one proposer, groups with their own topics, and the size of meshes.
+//! Writes at fixed times (`[[write]]`).
 
 use rumormill_metrics::VariantResult;
 
@@ -11,21 +11,20 @@ fn measure(text: &str) -> VariantResult {
     simulate(builder).variants.remove(0)
 }
 
-/// 12 blobs of 128 KiB for each of 8 peers are 101 Mbit, which take 4.03 s at 25 Mbit/s.
+/// 3 values of 8 KiB for each of 8 peers are 1.57 Mbit, which take 0.79 s at 2 Mbit/s.
 #[test]
-fn a_proposer_sends_all_its_blobs_over_one_uplink() {
+fn a_writer_sends_all_its_values_over_one_uplink() {
     let variant = measure(
         r#"
-        protocol = "gossipsub"
-        write = [{ at = "0s", node = 7, count = 12, bytes = 131072 }]
-        cluster = { nodes = 9, connections = 8 }
-        network = { rate = "25mbit", latency = "50ms" }
-        node = { flood_publish = true, idontwant_threshold = 0 }
+        protocol = "all-to-all"
+        write = [{ at = "0s", node = 7, count = 3, bytes = 8192 }]
+        cluster = { nodes = 9 }
+        network = { rate = "2mbit", latency = "50ms" }
         "#,
     );
     let times = &variant.convergence.t100_us;
-    assert_eq!((variant.convergence.writes, variant.convergence.unconverged_writes), (12, 0));
-    assert!((4_030_000..5_000_000).contains(&times.max), "{times:?}");
+    assert_eq!((variant.convergence.writes, variant.convergence.unconverged_writes), (3, 0));
+    assert!((786_000..975_000).contains(&times.max), "{times:?}");
 }
 
 #[test]
@@ -48,10 +47,10 @@ fn all_protocols_spread_the_writes_of_one_node() {
 fn fixed_writes_do_not_make_the_bytes_random() {
     let variant = measure(
         r#"
-        protocol = "gossipsub"
+        protocol = "all-to-all"
         write = [{ at = "0s" }, { at = "12s" }, { at = "24s" }, { at = "36s" }, { at = "48s" }, { at = "60s" }]
-        cluster = { nodes = 60, connections = 10 }
-        workload = { write_bytes = 100000 }
+        cluster = { nodes = 60 }
+        workload = { write_bytes = 60000 }
         phases = { measure = "72s" }
         "#,
     );
@@ -59,33 +58,15 @@ fn fixed_writes_do_not_make_the_bytes_random() {
     assert!(difference < 0.2, "{difference}");
 }
 
-/// 128 columns go to 3 super nodes with all topics, and to few others.
-#[test]
-fn super_nodes_get_all_columns_and_the_mesh_is_measured() {
-    let variant = measure(
-        r#"
-        protocol = "gossipsub"
-        write = [{ at = "0s", node = 0, count = 128, bytes = 2000 }]
-        group = [{ nodes = 3, subscribers = 1.0, connections = 30 }]
-        cluster = { nodes = 40, connections = 15 }
-        workload = { topics = 128, subscribers = 0.0625 }
-        "#,
-    );
-    assert_eq!((variant.convergence.writes, variant.convergence.unconverged_writes), (128, 0));
-    // Each of the other 36 nodes has 8 of the columns.
-    assert_eq!(variant.convergence.awaited_pairs, 3 * 128 + 36 * 8);
-    assert!(variant.bandwidth.mesh_peers.is_some_and(|peers| (1.0..12.0).contains(&peers)));
-}
-
-/// After a partition, TCP sends the waiting writes in one burst. It must not count as traffic without faults.
+/// After a partition, nodes send the waiting writes in one burst. It must not count as traffic without faults.
 #[test]
 fn the_repair_after_a_partition_is_no_traffic_without_faults() {
     let write: String = (0..120).map(|second| format!("{{ at = \"{second}s\" }},")).collect();
     let common = format!(
         r#"
-        protocol = "gossipsub"
+        protocol = "all-to-all"
         write = [{write}]
-        cluster = {{ nodes = 40, connections = 6 }}
+        cluster = {{ nodes = 40 }}
         network = {{ latency = "50ms" }}
         workload = {{ write_bytes = 2000 }}
         phases = {{ warm_up = "20s", measure = "2m" }}
