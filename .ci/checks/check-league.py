@@ -16,10 +16,12 @@ PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
 ENTRY = "entries/foca/entry.toml"
 RESULTS = "entries/foca/results/crash.jsonl"
 
-# An edit has a file, an old text and a new text.
+# An edit has a file, an old text and a new text. `None` deletes the file.
 OTHER_HASH = (RESULTS, '"event_hash": "', '"event_hash": "0')
 OTHER_FIGURE = (RESULTS, '"bandwidth": ', '"bandwidth": 1')
 INEXACT = (ENTRY, "notes =", "repeats_exactly = false\nnotes =")
+PENDING = (ENTRY, "notes =", "pending = true\nnotes =")
+NO_RESULTS = (RESULTS, "", None)
 # The edits, the exit code, and a part of the message.
 CASES = [
     ([OTHER_HASH], 1, "event_hash"),
@@ -33,6 +35,9 @@ CASES = [
     ([(ENTRY, "default = {}", "default = { gossip_members = 2 }")], 2, "default = {}"),
     ([(ENTRY, 'version = "', 'version = "1')], 2, "does not pin"),
     ([(RESULTS, '"seed"', "seed")], 2, "damaged"),
+    ([NO_RESULTS], 1, "missing"),
+    ([PENDING, NO_RESULTS], 0, "NOT RUN"),
+    ([PENDING, OTHER_HASH], 1, "event_hash"),
 ]
 
 
@@ -44,7 +49,10 @@ def check_copy(edits):
         for name, old, new in edits:
             text = (league / name).read_text()
             assert old in text, f"{name} lacks {old}"
-            (league / name).write_text(text.replace(old, new))
+            if new is None:
+                (league / name).unlink()
+            else:
+                (league / name).write_text(text.replace(old, new))
         command = [league / "run", "check", "foca", "--scenario=crash", "--setting=default"]
         as_in_workflow = os.environ | {"RUMORMILL": str(PROGRAM), "RUMORMILL_CI_REQUIRE": "all"}
         return subprocess.run(command, env=as_in_workflow, capture_output=True, text=True, check=False)
@@ -52,6 +60,6 @@ def check_copy(edits):
 
 for edits, code, message in CASES:
     done = check_copy(edits)
-    if done.returncode != code or message not in done.stderr:
+    if done.returncode != code or message not in (done.stderr if code else done.stdout):
         sys.exit(f"{edits}: expected the exit code {code} and {message!r}, but got {done.returncode}:\n{done.stderr}")
 print(f"check-league: {len(CASES)} cases passed")

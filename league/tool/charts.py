@@ -4,7 +4,7 @@ import json
 import pathlib
 import tempfile
 
-from . import models, programs, results, scenarios
+from . import programs, results, scenarios
 from .entries import DEFAULT
 
 # By the name of the picture: the scenario, the metrics of both axes, and the title.
@@ -57,8 +57,7 @@ def study(scenario, entries):
 def variant(entry, run, scenario):
     paths = {name: scenarios.METRICS[name][0] for name in scenarios.ALL[scenario] if name in run.metrics}
     return {
-        "name": models.label(entry),
-        "is_model": bool(entry.model_evidence),
+        "name": entry.name,
         "verdict": run.verdict,
         "metrics": {path: run.metrics[name] for name, path in paths.items()},
         "bounds": [path for name, path in paths.items() if name in run.bounds],

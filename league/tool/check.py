@@ -13,6 +13,7 @@ COUNT_TOLERANCE = 1
 
 def repeat(cells):
     """Returns a sentence for each difference."""
+    cells = results.skip_pending(cells)
     if problems := results.outdated(cells):
         return problems
     for cell, runs in measure.measure_all(cells):

@@ -33,8 +33,7 @@ class Entry:
     command: str = ""
     toolchain: str = ""
     repeats_exactly: bool = True
-    model_evidence: list = dataclasses.field(default_factory=list)
-    only: list = dataclasses.field(default_factory=lambda: list(scenarios.ALL))
+    pending: bool = False
     cannot: dict = dataclasses.field(default_factory=dict)
     node: dict = dataclasses.field(default_factory=dict)
     grid: dict = dataclasses.field(default_factory=dict)
@@ -48,7 +47,7 @@ class Entry:
         return [
             Cell(self, scenario, setting)
             for scenario in scenario_names
-            if scenario in self.only and scenario not in self.cannot
+            if scenario not in self.cannot
             for setting in (self.grid if scenario in scenarios.CHARTS else [DEFAULT])
         ]
 
@@ -119,20 +118,18 @@ def type_problems(keys):
 def problems(entry):
     if not NAME.fullmatch(entry.name):
         yield f"the name of the folder {NAME_RULE}"
-    for key in ["version", "tuned_by", "transport", *([] if entry.model_evidence else ["package", "pinned_in"])]:
+    for key in ["version", "tuned_by", "transport", "package", "pinned_in"]:
         if not getattr(entry, key):
             yield f"`{key}` is missing"
     if entry.link and not re.fullmatch(r"https://[\w./@%+-]+", entry.link):
         yield "`link` must be an address that begins with https://"
     if bool(entry.command) == bool(entry.protocol):
         yield "give either `command` or `protocol`"
-    if not entry.model_evidence and entry.pinned_in.rpartition("/")[2] not in PIN_FILES:
+    if entry.pinned_in.rpartition("/")[2] not in PIN_FILES:
         yield f"`pinned_in` must be one of {', '.join(PIN_FILES)}"
-    if not entry.model_evidence and not is_pinned(entry):
+    if not is_pinned(entry):
         yield f"{entry.pinned_in} does not pin {entry.package} to exactly the version {entry.version}"
-    if not entry.model_evidence and entry.only != list(scenarios.ALL):
-        yield "`only` is for models: give the reason for each other scenario in `cannot`"
-    for scenario in [*entry.cannot, *entry.only]:
+    for scenario in entry.cannot:
         if scenario not in scenarios.ALL:
             yield f"{scenario} is no scenario: use {', '.join(scenarios.ALL)}"
     if not all(isinstance(reason, str) and reason.strip() for reason in entry.cannot.values()):

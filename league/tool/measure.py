@@ -87,8 +87,8 @@ def read_study(cell, directory):
         [variant] = result["variants"]
         if run["verdict"] != "valid":
             raise LeagueError(f"{cell}: the run is {run['verdict']}. {result['verdict']['reasons'][0]['text']}")
-        if outline.get("is_model") and not cell.entry.model_evidence:
-            raise LeagueError(f"{cell}: the protocol {cell.entry.protocol} is a model, so the entry needs `model_evidence`")
+        if outline.get("is_model"):
+            raise LeagueError(f"{cell}: the protocol {cell.entry.protocol} is a model, but the league only measures real code: use `command`")
         metrics = {name: round(outline["metrics"][path], 4) for name, path in paths.items() if path in outline["metrics"]}
         for name in (paths.keys() & {"detection", "convergence"}) - metrics.keys():
             raise LeagueError(f"{cell}: the run has no {name}")

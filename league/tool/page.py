@@ -3,7 +3,7 @@
 import os
 import string
 
-from . import charts, models, results, scenarios, tables
+from . import charts, results, scenarios, tables
 from .common import LEAGUE, ROOT, LeagueError
 from .entries import assignments
 from .tables import plain
@@ -23,6 +23,7 @@ def write(entries):
     if problems := outdated_results(entries):
         raise LeagueError("\n".join(problems))
     for path, text in files(entries).items():
+        path.parent.mkdir(exist_ok=True)
         path.write_text(text)
     print(f"Made {PAGE.relative_to(ROOT)}, its charts, and results/README.md of each entry")
 
@@ -48,7 +49,7 @@ def outdated_files(entries):
 
 
 def outdated_results(entries):
-    return results.outdated([cell for entry in entries for cell in entry.cells(scenarios.ALL)])
+    return results.outdated(results.skip_pending([cell for entry in entries for cell in entry.cells(scenarios.ALL)]))
 
 
 def files(entries):
@@ -76,7 +77,7 @@ def league_page(entries):
         parts[scenario.replace("-", "_")] = blocks(*pictures, defaults, tables.left_out(scenario, entries))
     rows = [
         [
-            f"[{models.label(entry)}]({os.path.relpath(entry_file(entry), PAGE.parent)})",
+            f"[{entry.name}]({os.path.relpath(entry_file(entry), PAGE.parent)})",
             *map(plain, [entry.version, entry.transport, entry.tuned_by]),
             "hashes" if entry.repeats_exactly else "figures",
             settings(entry.node),
@@ -89,15 +90,15 @@ def league_page(entries):
 
 def entry_page(entry):
     parts = [
-        f"# {models.label(entry)} {plain(entry.version)}",
+        f"# {entry.name} {plain(entry.version)}",
         f"`league/run page` makes this page. [The league]({os.path.relpath(PAGE, entry_file(entry).parent)}) explains scenarios and metrics.",
         entry.link and f"The library is at <{entry.link}>.",
         "\n".join(f"- {plain(note)}" for note in entry.notes),
         entry.node and f"All settings begin with {settings(entry.node)}.",
         tables.table(["setting", "changes"], [[name, settings(keys)] for name, keys in entry.grid.items()], "---"),
     ]
-    for scenario in entry.only:
+    for scenario in scenarios.ALL:
         cells = [(cell.setting, cell) for cell in entry.cells([scenario]) if results.is_current(cell)]
         parts.append(f"## {scenario}")
-        parts.append(tables.of_cells(scenario, "setting", cells) if cells else plain(entry.cannot.get(scenario, "Not measured yet.")))
+        parts.append(tables.of_cells(scenario, "setting", cells) if cells else plain(entry.cannot.get(scenario, "Not yet measured.")))
     return blocks(*parts) + "\n"

@@ -67,6 +67,18 @@ def is_current(cell):
     return is_complete and {(run.version, run.scenario_hash) for run in runs} == {(cell.entry.version, cell.scenario_hash())}
 
 
+def is_pending(cell):
+    """Whether a cell awaits its first measurement. The entry has to opt in, so that lost results still fail the checks."""
+    return cell.entry.pending and not file(cell.entry, cell.scenario).exists()
+
+
+def skip_pending(cells):
+    """Prints a NOT RUN line for each pending cell, and returns the others."""
+    for cell in filter(is_pending, cells):
+        print(f"NOT RUN: {cell}: not yet measured. {advice(cell)}")
+    return [cell for cell in cells if not is_pending(cell)]
+
+
 def outdated(cells):
     """A sentence for each file that does not fit its entry."""
     return list(dict.fromkeys(f"Results are missing or outdated. {advice(cell)}" for cell in cells if not is_current(cell)))

@@ -2,7 +2,7 @@
 
 import statistics
 
-from . import models, results, scenarios
+from . import results, scenarios
 from .entries import DEFAULT
 
 # For each unit: the factors of its multiples, with their symbols.
@@ -69,14 +69,16 @@ def of_cells(scenario, heading, named_cells):
 
 
 def of_defaults(scenario, entries):
-    cells = [cell for entry in entries for cell in entry.cells([scenario]) if cell.setting == DEFAULT]
-    return of_cells(scenario, "default settings", [(models.label(cell.entry), cell) for cell in cells])
+    cells = [cell for entry in entries for cell in entry.cells([scenario]) if cell.setting == DEFAULT and not results.is_pending(cell)]
+    return of_cells(scenario, "default settings", [(cell.entry.name, cell) for cell in cells])
 
 
 def left_out(scenario, entries):
-    """A list of the entries that cannot run a scenario, with their reasons."""
+    """A list of the entries that have no results for a scenario, with their reasons."""
     names = {}
     for entry in entries:
         if scenario in entry.cannot:
             names.setdefault(plain(entry.cannot[scenario]), []).append(entry.name)
+        elif any(map(results.is_pending, entry.cells([scenario]))):
+            names.setdefault("Not yet measured.", []).append(entry.name)
     return "\n".join(f"- Without {' and '.join(group)}: {reason}" for reason, group in names.items())
