@@ -23,6 +23,7 @@ import tempfile
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 KEPT = ROOT / "bench-results/memberlist"
 SIMULATED = ["--on", "sim", "--shards", "1"]
+SERF_MODEL = ["--protocol", "memberlist", "--set", "node.preset=serf", "--on", "sim"]
 BINARY = os.environ.get("RUMORMILL", str(ROOT / "target/release/rumormill"))
 
 # Student's t for a 95 % interval, by degrees of freedom. Above 30 it is close to 2.
@@ -50,7 +51,7 @@ def main():
 def agents(seeds):
     """The same scenarios on real agents and on simulated ones."""
     for seed in seeds:
-        for side, where in [("agents", ["--program", "serf"]), ("simulated", ["--protocol", "serf", "--on", "sim"])]:
+        for side, where in [("agents", ["--program", "serf"]), ("simulated", SERF_MODEL)]:
             idle = measure(KEPT / "idle.toml", seed, *where)
             events = measure(KEPT / "events.toml", seed, *where)
             detection, convergence = events["detection"], events["convergence"]

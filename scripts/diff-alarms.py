@@ -24,7 +24,7 @@ SCENARIOS = {
     "writes, 50 nodes, 5 % loss": "--preset writes --nodes 50 --set network.loss=0.05 --seconds 20",
     "crash": "--preset crash",
     "crash, 500 nodes": "--preset crash --nodes 500",
-    "crash, memberlist": "--preset crash --protocol serf",
+    "crash, memberlist": "--preset crash --protocol memberlist --set node.preset=serf",
     "churn, 50 nodes": "--preset churn --nodes 50",
     "new-address": "--preset new-address",
     "join-storm, 50 nodes": "--preset join-storm --nodes 50",

@@ -23,8 +23,6 @@ detection 1 detection and false alarms against loss, 1,000 nodes
 epidemics 1 rounds of push and push-pull with three kinds of calls
 backends 3 the same scenario in virtual time and on real nodes
 real-10000 10 10,000 real nodes: idle, with writes and with crashes (needs 10,100 open files)
-gossipsub 27 simulated and real gossipsub nodes (needs the program of --program libp2p-gossipsub)
-chitchat 8 simulated and real chitchat nodes (needs the program of --program chitchat)
 cassandra 1 simulated Cassandra nodes
 cassandra-real 9 real Cassandra nodes (needs scripts/install-cassandra.sh, and 7 GB of memory)
 real-load 8 load tests of real nodes (needs the programs of serf, chitchat and libp2p-gossipsub)
@@ -112,40 +110,6 @@ idle
 writes
 crash
 END
-}
-
-gossipsub() {
-    local scenarios=$directory name
-    # Name, program and further options. The name begins with the size of a message.
-    while read -r name program options; do
-        # shellcheck disable=SC2086
-        run compare "$scenarios/blocks.toml" --protocols gossipsub --programs "$program" --on sim $options \
-            --set workload.write_bytes="${name%%[-/]*}" ${quick:+--nodes 10 --duration 10s}
-        directory=$scenarios/$name
-        [[ -n $quick ]] || mkdir -p "$directory"
-        keep result.json
-    done <<END
-1000 libp2p-gossipsub
-32000/1 libp2p-gossipsub --seed 1
-32000/2 libp2p-gossipsub --seed 2
-32000/3 libp2p-gossipsub --seed 3
-32000/4 libp2p-gossipsub --seed 4
-32000/5 libp2p-gossipsub --seed 5
-96000 libp2p-gossipsub
-32000-loss libp2p-gossipsub --set network.loss=0.05
-32000-quic $scenarios/libp2p-quic.toml --fidelity quic
-96000-quic $scenarios/libp2p-quic.toml --fidelity quic
-END
-}
-
-chitchat() {
-    local scenarios=$directory scenario
-    for scenario in idle writes crash; do
-        run compare "$scenarios/$scenario.toml" --protocols chitchat --programs chitchat --on sim ${quick:+--nodes 10 --duration 10s}
-        directory=$scenarios/$scenario
-        [[ -n $quick ]] || mkdir -p "$directory"
-        keep result.json
-    done
 }
 
 # The real nodes have their own results. So a change of the model needs only the simulated ones again, which take a second.

@@ -16,8 +16,6 @@ TIMES = [
     (r"The cluster had healed (.*?) after the fault", "Recovery after the end of a fault"),
     (r"All nodes know that a node is dead after (.*?)\.(?= |$)", "Detection (all nodes know of a death), p50"),
     (r"A write reaches all nodes after (.*?)\.(?= |$)", "Convergence (all nodes have a write), p50"),
-    (r"A shard without a primary is served again after (.*?)\.(?= |$)", "A shard without a primary is served again, p50"),
-    (r"All queries were refused for (.*?)\.(?= |$)", "All queries were refused for"),
     (r"All nodes act on a proposed value after (.*?)\.(?= |$)", "All nodes act on a value, p50"),
 ]
 NOTHING = "nothing went wrong"

@@ -21,7 +21,7 @@ import tempfile
 
 PROGRAM = pathlib.Path(__file__).resolve().parents[2] / os.environ.get("RUMORMILL", "target/release/rumormill")
 NOUNS = {"full state": "full", "digests": "digest", "deltas": "delta", "deltas along a tree": "delta-tree", "pushed deltas": "delta-push"}
-NAME = "(" + "|".join(sorted([*NOUNS, *NOUNS.values(), "rumormill", "foca", "memberlist", "chitchat"], key=len, reverse=True)) + ")"
+NAME = "(" + "|".join(sorted([*NOUNS, *NOUNS.values(), "rumormill", "foca", "memberlist", "cassandra"], key=len, reverse=True)) + ")"
 LISTS = {
     "cluster.nodes": [4, 6, 9, 14, 20, 30],
     "workload.writes_per_second": [1, 3, 10, 30, 100, 300],
@@ -184,7 +184,7 @@ def commands(seed):
     change = dice.choice(["node.compression=none", "node.state=digest", "protocol=foca", "cluster.nodes=23", "workload.writes_per_second=7", "name=b"])
     return dice.choice([
         [f"compare {study} {variants}"],
-        [f"compare {study} --protocols {','.join(dice.sample(['rumormill', 'foca', 'memberlist', 'chitchat'], 2))}"],
+        [f"compare {study} --protocols {','.join(dice.sample(['rumormill', 'foca', 'memberlist', 'cassandra'], 2))}"],
         [f"compare {study} {variants}{values(first)}"],
         [f"compare {study} --variants full,delta,delta-tree{values('workload.writes_per_second')}"],
         [f"run {study}{values(first)}"],

@@ -69,7 +69,7 @@ def check(heading: str, section: str) -> list[str]:
             pathlib.Path(home, name).symlink_to(ROOT / name)
         for info, text in re.findall(r"^```([^\n]*)\n(.*?)^```$", section, re.M | re.S):
             language, *hints = info.split() or [""]
-            if language in ("toml", "hcl", "csv", "yaml") and hints and hints[0] not in ("steps", "skip"):
+            if language in ("toml", "csv", "yaml") and hints and hints[0] not in ("steps", "skip"):
                 name = hints[0].removeprefix(">>")
                 with open(pathlib.Path(home, name), "a" if name != hints[0] else "w", encoding="utf-8") as file:
                     file.write(small(text))

@@ -38,7 +38,9 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAM = os.environ.get("RUMORMILL", str(ROOT / "target/release/rumormill"))
 FALSE_MAX = 0.02
 
-PROTOCOLS = ["consul", "memberlist", "foca", "chitchat", "central", "all-to-all", "gossipsub", "valkey", "rumormill"]
+# Each protocol with its `node.preset`, if it needs one.
+PROTOCOLS = [("memberlist", "consul"), ("memberlist", None), ("foca", None), ("cassandra", None), ("central", None), ("all-to-all", None),
+             ("rumormill", None)]
 FAULTS = ["partition", "partition", "partition", "pause", "block", "crash", "restart", "leave", "loss", "slow"]
 DEATHS = {"false-death", "death-by-fault", "death-by-partition"}
 ENDS_LIFE = {"crash", "restart", "leave"}
@@ -84,8 +86,10 @@ def scenario(seed):
         if kind not in ENDS_LIFE or not any(other["kind"] in ENDS_LIFE for other in faults):
             faults.append(fault)
     writes = [{"at": at * 1_000_000, "node": 0} for at in sorted(chance.sample(range(4, 55), 3))]
+    protocol, preset = chance.choice(PROTOCOLS)
     return {
-        "protocol": chance.choice(PROTOCOLS),
+        "protocol": protocol,
+        "preset": preset,
         "seed": seed,
         "loss": chance.choice([0, 0, 0.02]),
         "nodes": nodes,
@@ -101,8 +105,10 @@ def to_toml(settings):
         shown = {key: f'"{value}us"' if key in ("at", "for", "delay") else json.dumps(value) for key, value in values.items()}
         return "{" + ", ".join(f"{key} = {value}" for key, value in shown.items()) + "}"
 
+    node = {"preset": settings["preset"]} if settings["preset"] else {}
     return f"""on = "sim"
 protocol = "{settings['protocol']}"
+node = {table(node)}
 seed = {settings['seed']}
 cluster = {{nodes = {settings['nodes']}, seeds = [0]}}
 network.loss = {settings['loss']}
@@ -141,9 +147,6 @@ def has_trouble(anomaly, proof, settings, out):
         if "deaths" in proof:
             return any(counts(proof["deaths"], settings, row) for row in deaths)
         return any(other["kind"] in DEATHS and other["node"] == anomaly["node"] for other in anomalies) or bool(deaths)
-    if anomaly["kind"] == "shard-unserved":
-        outages = [other for other in anomalies if (other["kind"], other["node"]) == (anomaly["kind"], anomaly["node"])]
-        return any(2 * other["lasts_us"] >= anomaly["lasts_us"] for other in outages)
     keys = ("kind", "at_us") if "write" in anomaly else ("kind", "node")
     return any(all(other[key] == anomaly[key] for key in keys) for other in anomalies)
 

@@ -25,9 +25,9 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
 WORKLOADS = sorted(path.stem for path in (ROOT / "scenarios/workloads").glob("*.toml"))
 # The protocols, each with its options. The first ones keep a state.
-WITH_STATE = ["", "--set node.state=full", "--set node.state=digest", "--set node.dissemination=periodic", "--protocol chitchat",
+WITH_STATE = ["", "--set node.state=full", "--set node.state=digest", "--set node.dissemination=periodic",
               "--protocol all-to-all", "--protocol central"]
-WITHOUT_STATE = ["--protocol memberlist", "--protocol gossipsub", "--protocol foca"]
+WITHOUT_STATE = ["--protocol memberlist", "--protocol cassandra", "--protocol foca"]
 # Smaller relative differences do not count.
 STATE_TOLERANCE = 0.05
 TOLERANCE = 0.1
