@@ -20,7 +20,7 @@ jobs:
           - steps: instructions benchmarks
           - steps: slow-tests laws guides
           - steps: programs libraries league
-          - steps: report playground prometheus
+          - steps: report watch prometheus
           - steps: hosts slurm
           # Parts of these report that they did not run: without cgroup v1, without the feature iroh, or on a busy machine.
           - steps: results action kubernetes

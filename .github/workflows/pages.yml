@@ -1,4 +1,4 @@
-# Publishes the simulator as a web page, and the league below it.
+# Publishes the league on GitHub Pages.
 # The repository needs "GitHub Actions" as the source of its pages (Settings, Pages).
 name: pages
 
@@ -25,12 +25,9 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: |
-          rustup toolchain install 1.95 --profile minimal --target wasm32-unknown-unknown
-          rustup default 1.95
           sudo apt-get update -qq
-          sudo apt-get install -y -qq --no-install-recommends clang pandoc
-      - run: scripts/playground.sh
-      - run: league/run site site/league
+          sudo apt-get install -y -qq --no-install-recommends pandoc
+      - run: league/run site site
       - uses: actions/upload-pages-artifact@v3
         with:
           path: site

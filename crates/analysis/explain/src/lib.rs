@@ -17,12 +17,14 @@ mod trouble;
 mod uptime;
 mod writes;
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use rumormill_harness::{Error, Experiment, Progress, Registry, Variant};
 use rumormill_metrics::{Anomaly, AnomalyKind, VariantResult};
 use rumormill_protocol::NodeId;
-use web_time::Instant;
 
 pub use chart::chart;
 use proof::Causes;
@@ -32,7 +34,7 @@ pub use story::{Arrow, Proof, Step, Story};
 use trace::{Trace, TracedProgress};
 
 /// The time for the tests of causes that is enough in most cases.
-pub const TESTS_MAX: Duration = Duration::from_secs(30);
+const TESTS_MAX: Duration = Duration::from_secs(30);
 
 /// The subject of a story.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,14 +48,13 @@ pub enum Subject {
 }
 
 /// Simulates a variant again, and returns the story of the subject and the new result. The result can differ if
-/// another version of the program made the first one. `test_budget` limits the time for testing causes.
+/// another version of the program made the first one. Testing causes takes at most 30 seconds.
 ///
 /// # Errors
 /// If the variant cannot run, or if the anomaly does not happen again.
 pub fn explain(
     variant: &Variant,
     subject: &Subject,
-    test_budget: Duration,
     registry: &Registry,
     progress: &mut dyn Progress,
 ) -> Result<(Story, VariantResult), Error> {
@@ -76,17 +77,15 @@ pub fn explain(
         return Err(Error::BadInput(format!("\"{anomaly}\" {problem}")));
     }
     let causes = match subject {
-        Subject::Anomaly(_)
-            if !test_budget.is_zero() && is_nondeterministic(variant, &metrics, registry, progress)? =>
-        {
+        Subject::Anomaly(_) if is_nondeterministic(variant, &metrics, registry, progress)? => {
             Causes { is_nondeterministic: true, ..Causes::default() }
         }
-        Subject::Anomaly(anomaly) if !test_budget.is_zero() => proof::causes(
+        Subject::Anomaly(anomaly) => proof::causes(
             &recording,
             &metrics,
             variant,
             anomaly,
-            Instant::now() + test_budget,
+            Instant::now() + TESTS_MAX,
             progress.interruption(),
         )?,
         _ => Causes::default(),

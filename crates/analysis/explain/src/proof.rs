@@ -1,11 +1,14 @@
 //! Finds causes. The run is repeated with one change, and must then show the opposite of the anomaly, also in similar runs.
 
-use std::{collections::BTreeMap, ops::Range, time::Duration};
+use std::{
+    collections::BTreeMap,
+    ops::Range,
+    time::{Duration, Instant},
+};
 
 use rumormill_harness::{Change, Error, Interrupted, TimedEvent, Transfer, Variant};
 use rumormill_metrics::{Anomaly, AnomalyKind, VariantResult};
 use rumormill_protocol::{NodeId, Time};
-use web_time::Instant;
 
 use crate::{
     members,

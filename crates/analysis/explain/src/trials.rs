@@ -1,10 +1,9 @@
 //! Repeats the run with changes, and asks each time whether the anomaly is still there.
 
-use std::{ops::Range, sync::Arc};
+use std::{ops::Range, sync::Arc, time::Instant};
 
 use rumormill_harness::{Change, Error, Interrupted, Progress, Variant, parallel_map, room_for};
 use rumormill_metrics::{Anomaly, VariantResult, statistics::fisher};
-use web_time::Instant;
 
 use crate::{
     Subject,

@@ -49,7 +49,7 @@ const PAUSE_SECONDS: u64 = 10;
 /// The age of a cluster whose nodes restart. Some protocols ignore a restarted node for as long as it was up before.
 const OLD_CLUSTER_AGE: Duration = Duration::from_secs(20 * 60);
 
-/// The largest size of this cluster. Valkey needs 6 nodes.
+/// The largest size of this cluster, which is small because its runs are long.
 const OLD_NODES: usize = 6;
 
 /// How long these nodes are down. The others may not notice the shorter time.

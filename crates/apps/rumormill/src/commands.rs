@@ -14,7 +14,6 @@ mod presets;
 mod report;
 mod reproduce;
 mod run;
-mod view;
 
 use std::ffi::OsString;
 
@@ -34,7 +33,6 @@ Examples:
   rumormill compare                          full state, deltas and digests side by side
   rumormill load                             how many writes per second a cluster sustains
   rumormill run --preset crash --nodes 200   how fast a dead node is noticed
-  rumormill view                             watch a cluster gossip in your browser
   rumormill hunt --protocol memberlist       the smallest fault that breaks a cluster
   rumormill diff runs/before runs/after      whether a change made anything worse
 
@@ -73,7 +71,7 @@ least 1 s later, ends the process immediately.";
 /// The commands by purpose.
 const GROUPS: [(&str, &[&str]); 3] = [
     ("Measure", &["run", "compare", "load", "reproduce"]),
-    ("Understand", &["diff", "report", "view", "hunt", "explain"]),
+    ("Understand", &["diff", "report", "hunt", "explain"]),
     ("Look up", &["keys", "check", "completions"]),
 ];
 
@@ -139,9 +137,6 @@ pub(crate) enum CliCommand {
     /// Checks whether real nodes fit on this machine, or tries your recipe or library
     #[command(after_help = check::EXAMPLES)]
     Check(check::CheckArgs),
-    /// Shows a cluster in a web page, and simulates it after each click
-    #[command(after_help = view::EXAMPLES)]
-    View(view::ViewArgs),
     /// Tells why something went wrong in a result: which node did what, and which message caused it
     #[command(after_help = explain::EXAMPLES)]
     Explain(explain::ExplainArgs),
@@ -189,7 +184,6 @@ impl CliCommand {
             Self::Run(args) => args.library.clone(),
             Self::Hunt(args) => args.library.clone(),
             Self::Explain(args) => args.library.clone(),
-            Self::View(args) => args.library.clone(),
             Self::Check(args) => args.library.clone(),
             _ => None,
         };
@@ -218,7 +212,6 @@ pub(crate) fn dispatch(line: &[OsString], registry: &Registry) -> Result<u8, Err
         CliCommand::Diff(args) => diff::run(&args, registry),
         CliCommand::Hunt(args) => hunt::run(&args, registry),
         CliCommand::Check(args) => check::run(args, registry),
-        CliCommand::View(args) => view::run(&args, registry),
         CliCommand::Explain(args) => explain::run(&args, registry),
         CliCommand::Report(args) => report::run(&args),
         CliCommand::Reproduce(args) => reproduce::run(&args, registry),
@@ -296,16 +289,16 @@ mod tests {
     fn each_command_has_the_shared_options_that_it_can_use() {
         let parser = Arguments::command();
         for (options, commands) in [
-            ("nodes rate topology set preset protocol", "run compare hunt check view"),
-            ("duration", "run compare check view"),
-            ("seed", "run compare hunt check view"),
+            ("nodes rate topology set preset protocol", "run compare hunt check"),
+            ("duration", "run compare check"),
+            ("seed", "run compare hunt check"),
             ("json", "run compare hunt check explain diff keys"),
             ("print", "run compare hunt"),
             ("jobs", "run compare hunt explain reproduce"),
             ("out", "run compare hunt reproduce"),
             ("quiet", "run compare hunt reproduce explain"),
             ("require", "run compare hunt diff"),
-            ("library", "run compare hunt check view explain"),
+            ("library", "run compare hunt check explain"),
             ("budget", "hunt"),
         ] {
             for name in commands.split(' ') {

@@ -40,8 +40,10 @@ impl SweepProgress for Monitor {
         }
     }
 
-    fn end_run(&mut self, has_result: bool) -> Result<(), Error> {
-        self.live.as_mut().map_or(Ok(()), |live| live.end(has_result))
+    fn end_run(&mut self) {
+        if let Some(live) = &mut self.live {
+            live.finish();
+        }
     }
 
     fn share(&mut self, done: f64, left: Option<Duration>, elapsed: Duration) {
@@ -90,7 +92,7 @@ impl Progress for Monitor {
 
     fn begin(&mut self, variant: &str, index: usize, variants: usize) {
         if let Some(live) = &mut self.live {
-            live.begin(variant, &self.directory);
+            live.begin(variant);
         }
         self.display.begin(if variants > 1 {
             format!("{variant} ({index} of {variants})")

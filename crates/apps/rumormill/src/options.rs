@@ -18,7 +18,7 @@ use rumormill_scenario::{Scenario, ScenarioBuilder};
 use rumormill_sweep::files::Existing;
 
 use crate::{junit::JunitOption, watch::WatchOption};
-pub(crate) use scenario::{ScenarioOptions, Source, apply_file, new_builder, set_if_given};
+pub(crate) use scenario::{ScenarioOptions, Source, new_builder, set_if_given};
 use values::count_up_to;
 
 const SIM_HEADING: &str = "Options of the backend sim";

@@ -10,7 +10,7 @@ use rumormill_sweep::files::{read_text_inside, result::SCENARIO};
 use crate::variants::strategies;
 
 /// The settings, apart from the common scenario, with which a variant was measured.
-pub(crate) fn own_setting(result: &RunResult, variant: &VariantResult) -> Option<String> {
+fn own_setting(result: &RunResult, variant: &VariantResult) -> Option<String> {
     if result.variants.iter().any(|other| other.protocol != variant.protocol) {
         return Some(format!("protocol={}", variant.protocol));
     }

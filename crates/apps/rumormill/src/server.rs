@@ -19,7 +19,6 @@ use axum::{
 };
 use rumormill_harness::Error;
 use rumormill_web::SITE;
-use serde::Serialize;
 use tokio::{
     runtime, select,
     sync::{mpsc, watch},
@@ -32,11 +31,11 @@ use crate::terminal::output;
 /// The time that a page has to read the end of a run.
 const FINAL_READ_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Lines that wait for a page. A simulation waits if the page is slower.
-const QUEUED_LINES_MAX: usize = 16;
+/// Chunks queued for one browser. A slow browser blocks only the thread that feeds it.
+const QUEUED_CHUNKS_MAX: usize = 16;
 
-/// The page runs only the scripts of this server, and reaches no other site. A report that it opens inherits this.
-const POLICY: &str = "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; \
+/// The page runs only the scripts of this server, and reaches no other site.
+const POLICY: &str = "default-src 'self'; img-src 'self' data:; \
     base-uri 'none'; frame-ancestors 'none'";
 
 /// A running server. It ends when it is dropped.
@@ -142,7 +141,6 @@ fn is_from_here(headers: &HeaderMap) -> bool {
 }
 
 /// Sends lines of JSON to a page. Each is a message for `Replay` in `crates/apps/web/site/replay.js`.
-#[derive(Clone)]
 pub(crate) struct Lines(mpsc::Sender<Result<Vec<u8>, Infallible>>);
 
 /// The page has stopped reading.
@@ -151,30 +149,14 @@ pub(crate) struct Gone;
 impl Lines {
     /// Creates the sender, and the answer to the page.
     pub(crate) fn answer() -> (Self, Response) {
-        let (sender, receiver) = mpsc::channel(QUEUED_LINES_MAX);
+        let (sender, receiver) = mpsc::channel(QUEUED_CHUNKS_MAX);
         (Self(sender), Body::from_stream(ReceiverStream::new(receiver)).into_response())
-    }
-
-    /// Whether the page has stopped reading.
-    pub(crate) fn is_closed(&self) -> bool {
-        self.0.is_closed()
-    }
-
-    /// Sends a message, and waits if the page is slow.
-    pub(crate) fn send(&self, message: &impl Serialize) -> Result<(), Gone> {
-        self.send_bytes(json_line(message).as_bytes())
     }
 
     /// Sends a part of a file whose lines are messages.
     pub(crate) fn send_bytes(&self, part: &[u8]) -> Result<(), Gone> {
         self.0.blocking_send(Ok(part.to_vec())).map_err(|_| Gone)
     }
-}
-
-/// A message as a line of JSON.
-pub(crate) fn json_line(message: &impl Serialize) -> String {
-    let json = serde_json::to_string(message);
-    json.expect("messages have only text keys") + "\n"
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rumormill_harness::{Error, Progress, Registry, Variant};
+use rumormill_harness::{Error, Progress, Variant};
 use rumormill_metrics::VerdictStatus;
 use rumormill_report::{Index, PAGE, comparison, junit::Suite, matrix, worst_anomaly_sentence};
 use rumormill_sweep::{
@@ -23,11 +23,7 @@ use crate::{
 pub(crate) const COMMIT: &str = env!("RUMORMILL_COMMIT");
 
 /// Runs everything that is not finished yet, prints the results, and returns the exit code.
-pub(crate) fn measure_and_print(
-    mut plan: Plan<'_>,
-    options: &RunOptions,
-    registry: &Registry,
-) -> Result<u8, Error> {
+pub(crate) fn measure_and_print(mut plan: Plan<'_>, options: &RunOptions) -> Result<u8, Error> {
     plan.commit = COMMIT;
     plan.limits = limits(&options.require, false)?;
     options.junit.check()?;
@@ -42,7 +38,7 @@ pub(crate) fn measure_and_print(
     let mut monitor = Monitor::open(options.output.quiet)?;
     let destination = Destination::claim(&plan, options.output.out.as_deref(), options.existing_policy())?;
     if let Some(port) = options.watch.watch {
-        monitor.live = Some(open_page(&plan, port, registry)?);
+        monitor.live = Some(open_page(&plan, port)?);
     }
     match rumormill_sweep::measure_and_save(&plan, &destination, &mut monitor)? {
         Outcome::One(run) => show_one(*run, destination.path(), options, &mut monitor),
@@ -51,8 +47,8 @@ pub(crate) fn measure_and_print(
 }
 
 /// Starts the page of --watch.
-fn open_page(plan: &Plan<'_>, port: u16, registry: &Registry) -> Result<Live, Error> {
-    let live = Live::open(port, &plan.first().scenario.name, registry)?;
+fn open_page(plan: &Plan<'_>, port: u16) -> Result<Live, Error> {
+    let live = Live::open(port, &plan.first().scenario.name)?;
     output::print_error(&format!("the page of this run is {}", live.server().url));
     // A new browser would end with the sandbox of the programs. A simulation can end before the browser shows it.
     let is_real = |variant: &Variant| !variant.backend.name().has_virtual_time();

@@ -1,32 +1,29 @@
 //! `--watch`: a page that shows a run as it happens, and live metrics for Prometheus.
-//! The result keeps the changes that the page shows.
 
 use std::{
-    fs::{self, File},
-    io::{Read, Write},
-    path::{Path, PathBuf},
+    fs::File,
+    io::Write,
+    os::unix::fs::FileExt,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     thread,
     time::Duration,
 };
 
 use anyhow::Context;
-use axum::{Json, Router, http::header, response::Response, routing::get};
+use axum::{Router, http::header, response::Response, routing::get};
 use clap::Args;
-use rumormill_harness::{Error, Experiment, LiveStatus, NEW_LOGS, Phase, Registry};
+use rumormill_harness::{Error, Experiment, LiveStatus, Phase};
 use rumormill_report::Exposition;
-use rumormill_sweep::files::{inventory, logs::CHANGES};
 use rumormill_web::{Part, Watch};
-use serde_json::{Value, json};
 
 use crate::{
     options::values,
-    server::{Gone, Lines, Server, json_line},
+    server::{Gone, Lines, Server},
     terminal::output,
 };
 
-/// The kept changes of a variant end before they are longer than this.
-const KEPT_BYTES_MAX: usize = 50_000_000;
+/// Size limit for a variant's spool file.
+const SPOOL_BYTES_MAX: usize = 50_000_000;
 
 /// The media type of Prometheus's text format.
 const METRICS_CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -38,7 +35,7 @@ const READ_BUFFER_BYTES: usize = 1 << 16;
 /// Options for live metrics.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(crate) struct WatchOption {
-    /// Shows the run in a web page as it happens, and keeps this for rumormill view. Only this machine reaches the page.
+    /// Shows the run in a web page as it happens. Only this machine reaches the page.
     /// PORT/metrics has live metrics for Prometheus [default: any free port]
     #[arg(
         long,
@@ -55,7 +52,7 @@ pub(crate) struct WatchOption {
 pub(crate) struct Live {
     watch: Watch,
     shown: Shown,
-    kept: Option<KeptChanges>,
+    spool: Option<Spool>,
     scenario: String,
     /// The last field, because the server waits for pages that still read the end of the run.
     server: Server,
@@ -69,28 +66,29 @@ struct Shown(Arc<Mutex<WatchedVariant>>);
 #[derive(Default)]
 struct WatchedVariant {
     name: String,
-    /// Counts the variants of all runs.
+    /// Counts the variants of all runs. The page reloads when this changes.
     sequence_number: u32,
     is_over: bool,
-    /// The file with its changes.
-    changes: PathBuf,
+    /// The file that its [`Spool`] writes to.
+    changes: Option<Arc<File>>,
     /// Live metrics in the format of Prometheus.
     metrics: String,
 }
 
-/// The file with the changes of a variant.
-struct KeptChanges {
-    file: File,
+/// Buffers a variant's changes in an unnamed temporary file, so that each browser can read them from the start and at
+/// its own pace without adding to the memory usage we measure.
+struct Spool {
+    file: Arc<File>,
     /// The bytes that still fit.
     bytes_left: usize,
 }
 
 impl Live {
     /// Starts the server.
-    pub(crate) fn open(port: u16, scenario: &str, registry: &Registry) -> Result<Self, Error> {
+    pub(crate) fn open(port: u16, scenario: &str) -> Result<Self, Error> {
         let shown = Shown::default();
         let server = Server::open(port, shown.routes())?;
-        Ok(Self { watch: Watch::new(registry), shown, kept: None, scenario: scenario.to_owned(), server })
+        Ok(Self { watch: Watch::default(), shown, spool: None, scenario: scenario.to_owned(), server })
     }
 
     /// The address of the page.
@@ -105,45 +103,30 @@ impl Live {
         }
     }
 
-    /// A variant begins, which keeps its files below `directory`.
-    pub(crate) fn begin(&mut self, variant: &str, directory: &Path) {
+    /// Switches the page to the next variant.
+    pub(crate) fn begin(&mut self, variant: &str) {
         self.finish();
-        let changes = directory.join(NEW_LOGS).join(variant);
-        let made = fs::create_dir_all(&changes).and_then(|()| File::create(changes.join(CHANGES)));
+        match tempfile::tempfile() {
+            Ok(file) => self.spool = Some(Spool { file: Arc::new(file), bytes_left: SPOOL_BYTES_MAX }),
+            Err(error) => output::print_error(&format!(
+                "--watch cannot show {variant}: failed to create a temporary file: {error}; check TMPDIR"
+            )),
+        }
+
         let mut shown = self.shown.lock();
         *shown = WatchedVariant {
             name: variant.to_owned(),
             sequence_number: shown.sequence_number + 1,
-            changes: changes.join(CHANGES),
+            changes: self.spool.as_ref().map(|spool| Arc::clone(&spool.file)),
             ..WatchedVariant::default()
         };
-        match made {
-            Ok(file) => self.kept = Some(KeptChanges { file, bytes_left: KEPT_BYTES_MAX }),
-            Err(error) => {
-                output::print_error(&format!(
-                    "the page does not show {variant}: {}: {error}",
-                    changes.display()
-                ));
-            }
-        }
     }
 
-    /// A run has ended. Without a result, its last changes are removed.
-    pub(crate) fn end(&mut self, has_result: bool) -> Result<(), Error> {
-        self.finish();
-        let changes = self.shown.lock().changes.clone();
-        if has_result || !changes.exists() {
-            return Ok(());
-        }
-        // The path of the file is `home/NEW_LOGS/variant/CHANGES`.
-        let home = changes.ancestors().nth(3);
-        home.map_or(Ok(()), |home| inventory::remove(&[changes.clone()].into(), home))
-    }
-
-    fn finish(&mut self) {
+    /// Sends the current variant's remaining changes and ends its stream.
+    pub(crate) fn finish(&mut self) {
         let rest = self.watch.rest();
-        self.keep(&rest);
-        self.kept = None;
+        self.publish(&rest);
+        self.spool = None;
         self.shown.lock().is_over = true;
     }
 
@@ -154,23 +137,24 @@ impl Live {
     /// Shows what happened since the last call.
     pub(crate) fn tick(&mut self, snapshot: &LiveStatus) {
         let part = self.watch.tick(snapshot);
-        self.keep(&part);
+        self.publish(&part);
         let mut shown = self.shown.lock();
         shown.metrics = exposition(&self.scenario, &shown.name, snapshot);
     }
 
-    fn keep(&mut self, part: &Part) {
-        if let Some(kept) = &mut self.kept
-            && let Err(why) = kept.add(&json_line(part))
+    fn publish(&mut self, part: &Part) {
+        if let Some(spool) = &mut self.spool
+            && let Err(why) = spool.add(part)
         {
             output::print_error(&format!("the page does not show the rest of this variant: {why}"));
-            self.kept = None;
+            self.spool = None;
         }
     }
 }
 
-impl KeptChanges {
-    fn add(&mut self, line: &str) -> anyhow::Result<()> {
+impl Spool {
+    fn add(&mut self, part: &Part) -> anyhow::Result<()> {
+        let line = serde_json::to_string(part)? + "\n";
         self.bytes_left = self.bytes_left.checked_sub(line.len()).context("it keeps at most 50 MB")?;
         Ok(self.file.write_all(line.as_bytes())?)
     }
@@ -182,12 +166,12 @@ impl Shown {
     }
 
     fn routes(&self) -> Router {
-        let start = self.clone();
+        let variant = self.clone();
         let run = self.clone();
         let metrics = self.clone();
         Router::new()
-            .route("/start.json", get(async move || Json(start.lock().start())))
-            .route("/runs/{name}", get(async move || run.follow()))
+            .route("/variant", get(async move || variant.lock().sequence_number.to_string()))
+            .route("/changes", get(async move || run.follow()))
             .route(
                 "/metrics",
                 get(async move || {
@@ -210,27 +194,24 @@ impl Shown {
             let variant = self.lock();
             (variant.sequence_number, variant.changes.clone())
         };
-        let Ok(mut file) = File::open(changes) else { return Ok(()) };
+        let Some(file) = changes else { return Ok(()) };
         let mut part = vec![0; READ_BUFFER_BYTES];
+        let mut offset = 0;
         loop {
             let is_over = {
                 let variant = self.lock();
                 variant.is_over || variant.sequence_number != number
             };
-            match file.read(&mut part) {
+            match file.read_at(&mut part, offset) {
                 Ok(0) if is_over => return Ok(()),
                 Ok(0) => thread::sleep(POLL_INTERVAL),
-                Ok(read) => lines.send_bytes(&part[..read])?,
+                Ok(read) => {
+                    lines.send_bytes(&part[..read])?;
+                    offset += read as u64;
+                }
                 Err(_) => return Ok(()),
             }
         }
-    }
-}
-
-impl WatchedVariant {
-    /// The first view of the page.
-    fn start(&self) -> Value {
-        json!({"runs": [self.name], "number": self.sequence_number, "live": true})
     }
 }
 

@@ -1,15 +1,14 @@
-// The metrics beside a chart. `now` are those of the current time, and `whole` those of the whole run.
-import { count, digits, duration, rate } from "./units.js";
+// The metrics beside the chart.
+import { count, duration, rate } from "./units.js";
 
 /** With more members that are believed dead, only their number is shown. */
 const LISTED = 3;
 
-export function now({ title, nodes, write, running, traffic, cut }) {
+export function now({ nodes, write, running, traffic, cut }) {
   const until = cut?.until_ms ? ` until ${duration(cut.until_ms)}` : "";
   const after = write?.after ?? {};
   const news = write ? `Node ${write.writer} has news. ${count(write.holders)} of ${count(running)} nodes know it.` : "No news yet.";
   return {
-    title,
     news: cut ? `${news} ${some(cut.nodes.length, "node")} and all others cannot reach each other${until}.` : news,
     half: duration(after[50]),
     most: duration(after[99]),
@@ -50,22 +49,3 @@ function dead(nodes, running) {
 }
 
 const some = (number, what) => `${count(number)} ${what}${number === 1 ? "" : "s"}`;
-
-export function whole(result) {
-  const [{ bandwidth, convergence, detection }] = result.variants;
-  const median = ({ count, p50 }) => (count > 0 ? duration(p50 / 1000) : "–");
-  return {
-    spread: median(convergence.t100_us),
-    detected: median(detection.all_dead_us),
-    cost: rate(bandwidth.wire_bytes_per_node_per_second.mean),
-    wrong: count(detection.false_deaths),
-  };
-}
-
-/** One sentence about two finished runs. */
-export function comparison(replays) {
-  const [one, other] = replays
-    .map(({ title, result }) => [title, result.variants[0].bandwidth.wire_bytes_per_node_per_second.mean])
-    .sort(([, one], [, other]) => other - one);
-  return `In the whole run, each node sent ${digits(one[1] / other[1])} times as many bytes with ${one[0]} as with ${other[0]}.`;
-}

@@ -1,4 +1,4 @@
-// The state of all nodes at any time of a run. A worker delivers the changes, and `seek` applies them.
+// The state of all nodes at any time of a run. The server streams the changes, and `seek` applies them.
 // Times count in milliseconds from the start of the measured phase, or from the boot if real nodes run now.
 
 // The kinds of changes, as in crates/apps/web/src/changes.rs.
@@ -10,25 +10,19 @@ const [NEAR_MS, LONG_MS] = [300, 2000];
 
 export class Replay {
   outline;
-  result;
-  report;
-  /** The simulator has reached this time. */
+  /** The run has reached this time. */
   reached = -Infinity;
   #began;
   #parts = [];
   #until = 0;
   isOver = false;
-  #isLive;
   #stopped = new Set();
   /** The running nodes that others believe dead, at the end of the known changes. */
   #falseDeaths = new Set();
   /** The times since the run began at which there were any. */
   #mistakes = [];
 
-  /** `name` replaces that of the protocol. */
-  constructor(name, isLive = false) {
-    this.name = name;
-    this.#isLive = isLive;
+  constructor() {
     this.#reset();
   }
 
@@ -42,32 +36,28 @@ export class Replay {
     this.next = { part: 0, place: 0 };
   }
 
-  /** Takes a message of the worker. */
-  take({ outline, until, changes, result, report, ended }) {
+  /** Takes a message from the server. */
+  take({ outline, until, changes }) {
     if (outline) this.outline = outline;
-    if (changes) {
-      this.#until = until;
-      if (changes.length > 0) this.#parts.push(changes);
-      this.#findMistakes(changes);
-      this.#began ??= startOfMeasurement(changes);
-      if (this.#zero !== undefined) this.reached = until - this.#zero;
-    }
-    if (result) Object.assign(this, { result, report });
-    if (result || ended) {
-      this.isOver = true;
-      // A run that ended early may have no measured phase.
-      this.#began ??= 0;
-      this.reached = this.#until - this.#zero;
-    }
+    const numbers = Uint32Array.from(changes.flat());
+    this.#until = until;
+    if (numbers.length > 0) this.#parts.push(numbers);
+    this.#findMistakes(numbers);
+    this.#began ??= startOfMeasurement(numbers);
+    if (this.#zero !== undefined) this.reached = until - this.#zero;
   }
 
-  get title() {
-    return this.name ?? this.outline?.settings.protocol;
+  /** Marks the end of the stream. */
+  finish() {
+    this.isOver = true;
+    // A run that ended early may have no measured phase.
+    this.#began ??= 0;
+    this.reached = this.#until - this.#zero;
   }
 
   /** The first time that the page shows, since the run began. */
   get #zero() {
-    return this.#isLive && this.outline?.real_time ? 0 : this.#began;
+    return this.outline?.real_time ? 0 : this.#began;
   }
 
   #findMistakes(changes) {

@@ -1,6 +1,6 @@
 // Numbers with units for people.
 
-export const digits = (number) => number.toLocaleString("en", { maximumSignificantDigits: 3 });
+const digits = (number) => number.toLocaleString("en", { maximumSignificantDigits: 3 });
 
 export const count = (number) => number.toLocaleString("en");
 

@@ -12,20 +12,20 @@ const SUM_INTERVAL: Duration = Duration::from_millis(10);
 /// A change that the page shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(into = "[u32; 4]")]
-pub struct PageUpdate {
+pub(crate) struct PageUpdate {
     /// The time since the run began, in milliseconds.
-    pub at: u32,
+    pub(crate) at: u32,
     /// The kind of this change.
-    pub kind: UpdateKind,
+    pub(crate) kind: UpdateKind,
     /// The node that changed.
-    pub node: u32,
+    pub(crate) node: u32,
     /// The new value. [`UpdateKind`] has its meaning.
-    pub value: u32,
+    pub(crate) value: u32,
 }
 
 /// The kinds of changes. The page has the same numbers (`site/replay.js`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum UpdateKind {
+pub(crate) enum UpdateKind {
     /// The node started. The value is 0.
     Started = 0,
     /// The node crashed or left. The value is 0.
@@ -44,16 +44,9 @@ pub enum UpdateKind {
     Traffic = 7,
 }
 
-impl PageUpdate {
-    /// The numbers for the page.
-    pub(crate) const fn numbers(&self) -> [u32; 4] {
-        [self.at, self.kind as u32, self.node, self.value]
-    }
-}
-
 impl From<PageUpdate> for [u32; 4] {
     fn from(change: PageUpdate) -> Self {
-        change.numbers()
+        [change.at, change.kind as u32, change.node, change.value]
     }
 }
 

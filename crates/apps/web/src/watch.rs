@@ -3,24 +3,22 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Action, Cluster, LiveStatus, Observer, Phase, Registry, TimedEvent, Variant};
+use rumormill_harness::{Action, Cluster, LiveStatus, Observer, Phase, TimedEvent, Variant};
 use rumormill_protocol::{NodeId, Time};
 use rumormill_scenario::Scenario;
 use serde::Serialize;
 
 use crate::{
-    PageControls, PageUpdate, UpdateKind,
-    changes::{PageUpdates, milliseconds},
+    changes::{PageUpdate, PageUpdates, UpdateKind, milliseconds},
+    outline::Outline,
 };
 
 /// Events of real nodes can arrive this much later than they happened.
 const EVENT_DELAY_MAX: Duration = Duration::from_millis(500);
 
 /// Collects the changes of a cluster for a page. The run does not notice it.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Watch {
-    /// The protocols that the page offers.
-    registry: Registry,
     watched: Arc<Mutex<Watched>>,
 }
 
@@ -32,7 +30,7 @@ struct Watched {
     /// How much later events can arrive.
     lateness: Duration,
     /// Set until the page has it.
-    outline: Option<PageControls>,
+    outline: Option<Outline>,
 }
 
 /// The next part of a run.
@@ -40,19 +38,14 @@ struct Watched {
 pub struct Part {
     /// The scenario of a run that has just begun.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub outline: Option<PageControls>,
+    pub(crate) outline: Option<Outline>,
     /// The time since the run began, in milliseconds. There will be no more changes before it.
-    pub until: u32,
+    until: u32,
     /// The changes since the last part, in the order of time.
-    pub changes: Vec<PageUpdate>,
+    pub(crate) changes: Vec<PageUpdate>,
 }
 
 impl Watch {
-    /// Watches nothing yet.
-    pub fn new(registry: &Registry) -> Self {
-        Self { registry: registry.clone(), watched: Arc::default() }
-    }
-
     /// Watches the clusters of this variant.
     pub fn follow(&self, variant: &mut Variant) {
         variant.observers.push(Arc::new(self.clone()));
@@ -106,7 +99,7 @@ fn earlier(time: Time, by: Duration) -> Time {
 impl Observer for Watch {
     fn launched(&self, scenario: &Scenario, cluster: &mut dyn Cluster) {
         let lateness = if cluster.capabilities().is_real_time() { EVENT_DELAY_MAX } else { Duration::ZERO };
-        let outline = Some(PageControls::from_scenario(scenario, &self.registry));
+        let outline = Some(Outline::new(scenario));
         *self.lock() = Watched { outline, lateness, ..Watched::default() };
     }
 

@@ -1,6 +1,11 @@
 //! The backend `sim`: nodes in virtual time.
 
-use std::{fmt, net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    fmt,
+    net::SocketAddr,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use rumormill_harness::{
     Backend, Cluster, Error, MEMORY_SHARE, MeasuredVariant, Progress, Resources, Variant, cores,
@@ -9,7 +14,6 @@ use rumormill_harness::{
 use rumormill_net::{NetworkConfig, QuicTemplate, tls::null, transport};
 use rumormill_protocol::{IpVersion, LinkConfig, MakeNode, NodeId, Transport};
 use rumormill_scenario::{BackendKind, Fidelity, RunSettings, Scenario};
-use web_time::Instant;
 
 use crate::{Template, Threads, address, cluster, message::congestion, quic_cluster};
 

@@ -2,7 +2,7 @@ use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     sync::Arc,
     thread,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use rumormill_harness::{
@@ -13,7 +13,6 @@ use rumormill_net::{
     ContentQuery, ContentReader, ContentReport, NetworkConfig, QuicNode, QuicTemplate, TrafficCounters,
 };
 use rumormill_protocol::{ExternalDriver, IpVersion, NodeId, NodeSet, Time, Transport};
-use web_time::Instant;
 
 use crate::{
     fingerprint::Fingerprint,

@@ -11,11 +11,10 @@ use std::{
         atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
     },
     thread,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use rumormill_protocol::Time;
-use web_time::Instant;
 
 use crate::{shard::Shard, simulated::Simulated, wheel::QueuedEvent};
 

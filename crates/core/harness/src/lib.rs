@@ -41,11 +41,9 @@ pub use experiment::Experiment;
 pub use factory::{NodeFactory, how_many};
 pub use failure::Error;
 pub use machine::{
-    Contention, Gauge, MEMORY_SHARE, Pulse, Resources, SPARE_DESCRIPTORS, UsageMeter, busy_share, cores,
-    environment, interface_counters, room_for, set_jobs, usable_cores,
+    Contention, Gauge, Lock, MEMORY_SHARE, Pulse, Resources, SPARE_DESCRIPTORS, UsageMeter, busy_share,
+    cores, environment, interface_counters, raise_descriptor_limit, room_for, set_jobs, usable_cores,
 };
-#[cfg(unix)]
-pub use machine::{Lock, raise_descriptor_limit};
 pub use network::{idle_timeout, network};
 pub use observer::Observer;
 pub use pool::{parallel_map, pool, repeat};

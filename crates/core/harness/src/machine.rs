@@ -2,10 +2,7 @@
 
 mod contention;
 mod environment;
-// A browser has no kernel to ask, so a second file has the same functions without values.
-#[cfg_attr(not(unix), path = "machine/no_kernel.rs")]
 mod kernel;
-#[cfg(unix)]
 mod lock;
 mod proc;
 mod pulse;
@@ -17,9 +14,7 @@ mod usage;
 pub use contention::Contention;
 pub use environment::environment;
 pub(crate) use kernel::descriptor_limit;
-#[cfg(unix)]
 pub use kernel::raise_descriptor_limit;
-#[cfg(unix)]
 pub use lock::Lock;
 pub use proc::interface_counters;
 pub use pulse::Pulse;

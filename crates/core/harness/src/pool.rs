@@ -7,10 +7,8 @@ use std::{
         mpsc::{self, RecvTimeoutError},
     },
     thread,
-    time::Duration,
+    time::{Duration, Instant},
 };
-
-use web_time::Instant;
 
 use crate::{Progress, cores};
 
@@ -26,7 +24,6 @@ pub fn pool<E: Send>(
     mut on_event: impl FnMut(Option<E>),
 ) {
     let threads = threads.min(count);
-    // A web page has no threads.
     if threads <= 1 {
         let on_event = RefCell::new(on_event);
         let send = |event| (*on_event.borrow_mut())(Some(event));

@@ -1,11 +1,14 @@
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{
+    path::Path,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use rumormill_metrics::{
     BUSY_WARNING_SHARE, DROPS_SATURATED_SHARE, Histogram, LAG_SATURATED_US, LAG_WARNING_US, MachineUsage,
     Phase, Recent, STALLED_SATURATED_SHARE, STALLED_WARNING_SHARE, Sample, TimeSeries,
 };
 use rumormill_protocol::{IpVersion, NodeId, NodeSet, Time};
-use web_time::Instant;
 
 use crate::{Cluster, ClusterError, Interrupted, Look, NodeLook, machine::Gauge, stop::Abort};
 use rumormill_scenario::{Phases, Scenario};

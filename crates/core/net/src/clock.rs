@@ -1,7 +1,6 @@
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rumormill_protocol::Time;
-use web_time::Instant;
 
 /// Converts between the time of the run and the instants that QUIC uses.
 #[derive(Clone, Copy, Debug)]

@@ -1,9 +1,8 @@
-use std::{collections::VecDeque, slice};
+use std::{collections::VecDeque, slice, time::Instant};
 
 use bytes::Bytes;
 use quinn_proto::{Dir, StreamEvent, StreamId, VarInt, WriteError};
 use rumormill_protocol::{BACKLOG_BYTES, Cause, Channel, NodeId, Time};
-use web_time::Instant;
 
 use crate::{
     frame::{FrameReader, frame},

@@ -1,4 +1,9 @@
-use std::{collections::VecDeque, net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    collections::VecDeque,
+    net::SocketAddr,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use bytes::BytesMut;
 use quinn_proto::{
@@ -8,7 +13,6 @@ use quinn_proto::{
 use rumormill_protocol::{
     AnyNode, Command, Event, IpVersion, LinkConfig, MakeNode, NodeId, Purpose, Time, View,
 };
-use web_time::Instant;
 
 use crate::{
     Generation, NodeGeneration, TrafficCounters,

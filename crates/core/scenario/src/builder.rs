@@ -69,7 +69,7 @@ impl ScenarioBuilder {
         }
     }
 
-    /// Allows the next layers to name files in a directory. Otherwise a scenario from a web page could read any file.
+    /// Allows the next layers to name files in a directory. Without this call, a scenario cannot read files.
     pub fn read_files(&mut self, directory: &Path, read: ReadText) {
         self.files = Some((directory.to_owned(), read));
     }
@@ -86,7 +86,7 @@ impl ScenarioBuilder {
             return Err(ScenarioError::invalid_value(
                 key,
                 value,
-                "a text with the table itself, because pages and published results name no files",
+                "a text with the table itself, because published results name no files",
             ));
         };
         match read(directory, text) {

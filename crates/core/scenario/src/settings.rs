@@ -123,8 +123,8 @@ settings! {
         /// number stands for the lowest-numbered nodes that no fault shuts down. Listed nodes stay the seed nodes,
         /// whatever faults do.
         seeds: usize = 3, Range::whole(1, SEEDS_MAX as u64);
-        /// Number of random members that each node dials. Only protocols and programs that do not find their peers
-        /// themselves use it, such as gossipsub.
+        /// Number of random members that each node dials. Only programs that do not find their peers
+        /// themselves use it, such as `--program libp2p-gossipsub`.
         connections: usize = 10, Range::whole(1, 64);
         /// The nodes that start with keys.
         owners: Owners = Owners::All, Owners::RANGE;

@@ -3,7 +3,7 @@
 use rumormill_protocol::Unit;
 use toml::{Table, Value};
 
-use crate::{Between, Scenario, ScenarioError, Zone, regions, table::TextFile};
+use crate::{Between, ScenarioError, regions, table::TextFile};
 
 /// The topology without zones.
 const NONE: &str = "none";
@@ -46,21 +46,6 @@ pub fn topologies() -> impl Iterator<Item = &'static str> {
     [NONE].into_iter().chain(TOPOLOGIES.map(|file| file.name))
 }
 
-impl Scenario {
-    /// The name of the topology. `None` if the scenario has zones of its own.
-    pub fn topology(&self) -> Option<&'static str> {
-        if self.zones.is_empty() {
-            return Some(NONE);
-        }
-        let is_this = |file: &TextFile<'_>| {
-            let keys = built_in(*file);
-            Zone::read_all(keys.get("zones")) == self.zones
-                && Between::read_all(keys["network"].get("between")) == self.between
-        };
-        TOPOLOGIES.into_iter().find(is_this).map(|file| file.name)
-    }
-}
-
 /// The keys that a topology sets. `None` for `none`.
 pub(crate) fn keys(value: &Value) -> Result<Option<Table>, ScenarioError> {
     if value.as_str() == Some(NONE) {
@@ -83,7 +68,7 @@ fn built_in(file: TextFile<'_>) -> Table {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing;
+    use crate::{Scenario, testing};
 
     fn scenario(settings: &[&str]) -> Result<Scenario, ScenarioError> {
         let mut builder = testing::builder();
@@ -92,13 +77,13 @@ mod tests {
     }
 
     #[test]
-    fn every_topology_reads_back_with_its_name() {
+    fn every_topology_round_trips() {
         for name in topologies() {
             let scenario = scenario(&[&format!("topology={name}")]).expect("a valid topology");
             let mut again = testing::builder();
             again.overlay(&scenario.to_toml()).expect("printed by to_toml");
             let again = again.finish().expect("a valid scenario");
-            assert_eq!((again.topology(), &again), (Some(name), &scenario));
+            assert_eq!(again, scenario);
         }
     }
 
@@ -120,7 +105,7 @@ mod tests {
         let zones = "zones = [{name = \"us-east-1\", nodes = 90}, {name = \"eu-west-2\", nodes = 10}]";
         builder.overlay(&format!("topology = \"aws-6\"\n{zones}")).expect("known regions");
         let scenario = builder.finish().expect("a valid scenario");
-        assert_eq!((scenario.zones.len(), scenario.between.len(), scenario.topology()), (2, 3, None));
+        assert_eq!((scenario.zones.len(), scenario.between.len()), (2, 3));
         assert_eq!(scenario.latency_max().as_micros(), 37_650);
         let unknown = zones.replace("eu-west-2", "eu-west-9");
         let error = testing::builder()

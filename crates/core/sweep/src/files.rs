@@ -5,7 +5,7 @@ mod failure;
 pub mod index;
 pub mod inside;
 pub mod inventory;
-pub mod logs;
+pub(crate) mod logs;
 mod new_directory;
 pub mod result;
 pub mod save;

@@ -13,12 +13,7 @@ pub trait SweepProgress: Progress {
     fn begin_run(&mut self, experiment: &mut Experiment, directory: &Path);
 
     /// The run of [`begin_run`](Self::begin_run) has ended.
-    ///
-    /// # Errors
-    /// If the receiver cannot finish its own files. That ends the sweep.
-    fn end_run(&mut self, _has_result: bool) -> Result<(), Error> {
-        Ok(())
-    }
+    fn end_run(&mut self) {}
 
     /// The share of all work that is done, from 0 to 1, while several variants run at the same time.
     fn share(&mut self, _done: f64, _left: Option<Duration>, _elapsed: Duration) {}

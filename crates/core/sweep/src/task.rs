@@ -96,7 +96,7 @@ pub(crate) fn schedule(
         progress.begin_run(&mut experiment, &home.path().join(task.directory));
         debug!(run = task.run_index + 1, seed = experiment.scenario.run.seed, "the run begins");
         let outcome = experiment.measure_variants(plan.registry, progress);
-        progress.end_run(outcome.is_ok())?;
+        progress.end_run();
         let (result, records) = outcome?;
         finish(task, result, records, progress)?;
     }

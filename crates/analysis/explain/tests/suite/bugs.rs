@@ -1,6 +1,6 @@
 //! The stories of planted bugs name the faulty step.
 
-use rumormill_explain::{Story, Subject, TESTS_MAX, explain};
+use rumormill_explain::{Story, Subject, explain};
 use rumormill_harness::{Registry, Silent};
 use rumormill_metrics::{Anomaly, AnomalyKind};
 
@@ -26,7 +26,7 @@ fn story(settings: &[&str]) -> Option<(Anomaly, Story)> {
     let anomaly = variant.anomalies.first().filter(is_told)?.clone();
     let subject = Subject::Anomaly(anomaly.clone());
     let (story, again) =
-        explain(&experiment.variants[0], &subject, TESTS_MAX, &registry, &mut Silent).expect("it runs again");
+        explain(&experiment.variants[0], &subject, &registry, &mut Silent).expect("it runs again");
     // The test shows this if it fails.
     println!("{story}");
     assert_eq!(again.event_hash, variant.event_hash, "the trace changes nothing");

@@ -81,7 +81,7 @@ pub(crate) fn run(mut args: CompareArgs, registry: &Registry) -> Result<u8, Erro
         return output::print(&commands).map(|()| DONE);
     }
     let plan = Plan::new(&matrix, registry, |scenario| args.experiment(scenario, registry))?;
-    sweep::measure_and_print(plan, &args.options, registry)
+    sweep::measure_and_print(plan, &args.options)
 }
 
 impl CompareArgs {

@@ -8,7 +8,7 @@ use std::{
 };
 
 use clap::Args;
-use rumormill_explain::{Subject, TESTS_MAX, chart, explain};
+use rumormill_explain::{Subject, chart, explain};
 use rumormill_harness::{Error, Registry};
 use rumormill_hunt::KeptFind;
 use rumormill_metrics::{Anomaly, RunResult, VariantResult};
@@ -94,7 +94,7 @@ pub(crate) fn run(args: &ExplainArgs, registry: &Registry) -> Result<u8, Error> 
     let scenario = replay::scenario(&directory, &result, variant, registry)?;
     let experiment = rumormill_sim::simulated(scenario, registry)?;
     let mut monitor = Monitor::open(args.quiet || args.json || !io::stderr().is_terminal())?;
-    let (story, repeated) = explain(&experiment.variants[0], &subject, TESTS_MAX, registry, &mut monitor)?;
+    let (story, repeated) = explain(&experiment.variants[0], &subject, registry, &mut monitor)?;
     monitor.clear();
     interruption::check()?;
     if repeated.event_hash != variant.event_hash {
@@ -108,14 +108,7 @@ pub(crate) fn run(args: &ExplainArgs, registry: &Registry) -> Result<u8, Error> 
     if args.json {
         return output::print_json(&json!(story)).map(|()| DONE);
     }
-    let at = story.steps.first().map_or(0, |step| step.at_us.max(0) / 1_000_000);
-    let node = match &subject {
-        Subject::Anomaly(anomaly) => anomaly.node,
-        Subject::Node(node) => node.0,
-        Subject::Write(_) => story.steps.first().map_or(0, |step| step.node),
-    };
-    let view = format!("rumormill view {} --at {at}s --node {node}", directory.display());
-    output::print(&format!("{story}See it: {view}\n")).map(|()| DONE)
+    output::print(&story.to_string()).map(|()| DONE)
 }
 
 /// The directory of the run to explain. Among several runs, it is the first one in which something went wrong.

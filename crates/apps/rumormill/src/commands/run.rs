@@ -107,7 +107,7 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
     if chosen_clock == Some(Clock::Stepped) && !args.options.output.quiet {
         output::print_notes(clock::TOO_SMALL);
     }
-    let code = sweep::measure_and_print(plan, &args.options, registry)?;
+    let code = sweep::measure_and_print(plan, &args.options)?;
     if is_default && !args.options.output.json && first.faults.is_empty() && first.epidemic.is_none() {
         output::print(NO_FAULTS)?;
     }

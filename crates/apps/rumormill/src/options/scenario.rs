@@ -10,7 +10,7 @@ use humantime::format_duration;
 use rumormill_harness::{Error, Registry};
 use rumormill_metrics::Strategy;
 use rumormill_protocol::parse_bytes_per_second;
-use rumormill_scenario::{ScenarioBuilder, ValueFile, presets};
+use rumormill_scenario::{ScenarioBuilder, presets};
 use rumormill_sweep::files::{read_scenario, read_text, read_text_inside, result::SCENARIO};
 
 use super::{lists, value_file, values::time};
@@ -145,13 +145,8 @@ impl ScenarioOptions {
     }
 
     /// The path of `--values`, unless the option names a kind of values.
-    pub(crate) fn values_path(&self) -> Option<&Path> {
+    fn values_path(&self) -> Option<&Path> {
         self.values.as_deref().filter(|path| !["json", "random"].map(Some).contains(&path.to_str()))
-    }
-
-    /// Reads the file of `--values`, if the option names one.
-    pub(crate) fn read_values(&self) -> Result<Option<ValueFile>, Error> {
-        self.values_path().map(value_file::read).transpose()
     }
 
     fn apply_values(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
@@ -226,7 +221,7 @@ pub(crate) fn new_builder(registry: &Registry) -> ScenarioBuilder {
 }
 
 /// Applies a scenario file.
-pub(crate) fn apply_file(builder: &mut ScenarioBuilder, path: &Path) -> Result<(), Error> {
+fn apply_file(builder: &mut ScenarioBuilder, path: &Path) -> Result<(), Error> {
     let name = path.display();
     if let Some(advice) = advice_for_other_file(path) {
         return Err(Error::BadInput(format!("{name} is not a scenario file, which is TOML: {advice}")));

@@ -33,11 +33,6 @@ pub(crate) fn watch(quiet: bool) -> Result<(), Error> {
     on_signal(move || handle(&mut first_at, quiet))
 }
 
-/// Starts to handle signals for a command that only a signal ends. Its libraries end too.
-pub(crate) fn end_on_signal() -> Result<(), Error> {
-    on_signal(end)
-}
-
 /// Ends the process and its libraries immediately.
 fn end() {
     rumormill_external::end_all();

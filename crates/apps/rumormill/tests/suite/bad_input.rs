@@ -49,15 +49,6 @@ fn refused(arguments: &[&str], parts: &[&str]) {
 }
 
 #[test]
-fn a_page_cannot_open_outside_of_its_run() {
-    let with = |option, value| ["view", "--preset", "idle", option, value];
-    refused(&with("--at", "1h"), &["--at 1h", "the run ends after"]);
-    refused(&with("--at", "soon"), &["--at <TIME>"]);
-    refused(&with("--node", "100000"), &["--node 100000", "numbers 0 to "]);
-    refused(&["view", "--node", "0"], &["--at and --node need", "a preset"]);
-}
-
-#[test]
 fn hunt_replaces_nothing() {
     let home = tempfile::tempdir().expect("a temporary directory");
     fs::write(home.path().join("notes"), "mine").expect("writable");
@@ -165,7 +156,7 @@ fn typical_mistakes_name_the_way_out() {
         ("compare --variants foca", "--protocols"),
         ("compare --on sim,local", "--backends sim,local"),
         ("check central", "--protocol central"),
-        ("view --port web", "a port from 1"),
+        ("run --watch=web", "a port from 1"),
         ("run --vus 5", "use --nodes"),
         ("run -z 10s", "use --duration"),
         ("load --stage 10s:100", "[[stage]]"),
@@ -195,7 +186,7 @@ fn a_wrong_file_of_a_result_gets_the_right_one() {
     for name in ["result.json", "report.html", "scenario.toml"] {
         fs::write(home.path().join("kept").join(name), "<html>").expect("writable");
     }
-    for command in ["view", "explain", "report"] {
+    for command in ["explain", "report"] {
         let sentence = refusal(home.path(), &[command, "kept/report.html"]);
         assert!(
             sentence.contains(&format!("{command} expects the directory of a run: give kept,")),

@@ -30,10 +30,10 @@ fn the_program_alone_and_the_command_help_print_the_help() {
 }
 
 #[test]
-fn the_help_lists_each_protocol_product_and_preset() {
+fn the_help_lists_each_protocol_and_preset() {
     let registry = rumormill::standard_registry();
     let names: Vec<_> = registry.names().chain(rumormill_scenario::presets()).collect();
-    for command in ["run", "compare", "hunt", "check", "view"] {
+    for command in ["run", "compare", "hunt", "check"] {
         let help = printed(&format!("{command} --help"), 0);
         for name in &names {
             assert!(help.contains(name), "the help of {command} lacks {name}");

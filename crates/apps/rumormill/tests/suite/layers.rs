@@ -11,9 +11,6 @@ use serde::Deserialize;
 /// The crates of `core`. Each one can depend only on those before it.
 const CORE: [&str; 7] = ["protocol", "scenario", "net", "metrics", "harness", "report", "sweep"];
 
-/// The crate that runs in a browser. It needs no runtime and no command line.
-const IN_BROWSER: &str = "apps/web";
-
 #[derive(Deserialize)]
 struct Metadata {
     packages: Vec<Package>,
@@ -31,15 +28,14 @@ struct Dependency {
     name: String,
     /// `dev` or `build`. Missing for a normal dependency.
     kind: Option<String>,
-    optional: bool,
     /// Missing for a crate from the registry.
     path: Option<PathBuf>,
 }
 
 impl Dependency {
-    /// Tests can use anything. The feature `iroh` needs a type of tokio, and the browser does not have this feature.
+    /// Tests can use anything.
     fn counts(&self) -> bool {
-        self.kind.as_deref() != Some("dev") && !(self.optional && self.name == "tokio")
+        self.kind.as_deref() != Some("dev")
     }
 }
 
@@ -82,26 +78,11 @@ fn may_use(user: &str, used: &str) -> bool {
     }
 }
 
-/// Whether a crate depends on another one, directly or through our own crates.
-fn needs(graph: &Graph, user: &str, wanted: &str) -> bool {
-    let mut reached = BTreeSet::new();
-    let mut open = vec![user];
-    while let Some(next) = open.pop() {
-        open.extend(
-            graph.get(next).into_iter().flatten().map(String::as_str).filter(|used| reached.insert(*used)),
-        );
-    }
-    reached.contains(wanted)
-}
-
 fn violations(graph: &Graph) -> Vec<String> {
     let mut found = Vec::new();
     for (user, all) in graph {
         found
             .extend(all.iter().filter(|used| !may_use(user, used)).map(|used| format!("{user} uses {used}")));
-    }
-    for library in ["tokio", "clap"].into_iter().filter(|library| needs(graph, IN_BROWSER, library)) {
-        found.push(format!("{IN_BROWSER} needs {library}"));
     }
     found
 }
@@ -128,7 +109,6 @@ fn each_kind_of_wrong_dependency_is_found() {
         ("backends/local", "protocols/node"),
         ("analysis/load", "apps/rumormill"),
         ("analysis/hunt", "clap"),
-        ("core/harness", "tokio"),
     ] {
         let mut wrong = graph.clone();
         wrong.get_mut(user).expect("the crate exists").insert(used.to_owned());

@@ -1,7 +1,9 @@
-use std::{fs, thread, time::Duration};
+use std::{
+    fs, thread,
+    time::{Duration, Instant},
+};
 
 use rumormill_metrics::MachineUsage;
-use web_time::Instant;
 
 use super::{
     kernel::{CpuClock, cpu_seconds, ticks_per_second},

@@ -1,15 +1,11 @@
-//! Files that a run writes before its result: the logs of programs, and the changes that `--watch` keeps. Each
-//! variant has its own directory below `logs`.
+//! Program logs, which a run writes before its result. Each variant has its own directory under `logs`.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{fs, path::Path};
 
 use rumormill_harness::{Error, NEW_LOGS, Variant};
 use rumormill_metrics::{VariantResult as Measured, host_name, is_log, log_name};
 
-use super::{RunDirectory, inside, inventory};
+use super::{RunDirectory, inventory};
 
 /// The directory for logs beside a result.
 const LOGS: &str = "logs";
@@ -25,16 +21,6 @@ pub(crate) fn keep(variants: &[Measured], run: &Path, directory: &RunDirectory) 
     // Fails if a failed variant left logs, which is intended.
     let _ = fs::remove_dir(run.join(NEW_LOGS));
     Ok(())
-}
-
-/// The file of `--watch` beside the logs of a variant. Each line is a part of the run.
-pub const CHANGES: &str = "changes.jsonl";
-
-/// The changes of a variant, if its result has them.
-pub fn changes(directory: &Path, variant: &str) -> Option<PathBuf> {
-    // The name comes from a file, so it only selects an existing entry.
-    let path = names(&directory.join(LOGS)).into_iter().find(|name| *name == variant)?;
-    inside::path(directory, Path::new(LOGS).join(path).join(CHANGES)).ok().filter(|path| path.is_file())
 }
 
 /// The logs of a result, as paths relative to its directory.
@@ -56,7 +42,7 @@ fn logs_below(directory: &Path, folder: &str) -> Vec<(String, String)> {
     let mut logs = Vec::new();
     for variant in names(&directory.join(folder)) {
         for file in names(&directory.join(folder).join(&variant)) {
-            if is_log(&file) || file == CHANGES {
+            if is_log(&file) {
                 logs.push((variant.clone(), format!("{folder}/{variant}/{file}")));
             }
         }
@@ -76,9 +62,7 @@ fn names(directory: &Path) -> Vec<String> {
 /// The paths of all logs that a variant may write, relative to the directory of its result.
 pub(crate) fn possible_paths(variant: &Variant) -> Vec<String> {
     let nodes = if variant.has_programs() { variant.scenario.nodes_ever() } else { 0 };
-    let mut names = vec![CHANGES.to_owned()];
-    names.extend((0..nodes).map(|node| log_name(&host_name(node))));
-    names.into_iter().map(|name| format!("{LOGS}/{}/{name}", variant.name)).collect()
+    (0..nodes).map(|node| format!("{LOGS}/{}/{}", variant.name, log_name(&host_name(node)))).collect()
 }
 
 #[cfg(test)]

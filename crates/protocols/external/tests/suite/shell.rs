@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rumormill_explain::{Subject, TESTS_MAX, explain};
+use rumormill_explain::{Subject, explain};
 use rumormill_harness::{Error, Experiment, Interrupted, Registry, Silent};
 use rumormill_metrics::{AnomalyKind, Family, Gap, Metric, VariantResult};
 use rumormill_protocol::Unreported;
@@ -178,7 +178,7 @@ fn a_write_that_disappears_is_counted_and_explained() {
     assert_eq!(anomaly.to_string(), "write 1 of n0 disappeared from n2");
     let subject = Subject::Anomaly(anomaly);
     let (story, _) =
-        explain(&experiment.variants[0], &subject, TESTS_MAX, &registry, &mut Silent).expect("it runs again");
+        explain(&experiment.variants[0], &subject, &registry, &mut Silent).expect("it runs again");
     let steps: Vec<_> = story.steps.iter().map(|step| step.text.as_str()).collect();
     assert_eq!(steps, ["n0 makes write 1", "n2 has write 1", "n2 loses write 1", "n2 still lacks write 1"]);
     let usual = simulate(ONE_PER_SECOND).expect("it runs");
@@ -192,7 +192,7 @@ fn what_did_not_happen_again_has_no_story() {
     let experiment = experiment(&registry).expect("a valid scenario");
     let (result, _) = experiment.measure_variants(&registry, &mut Silent).expect("it runs");
     let subject = Subject::Anomaly(result.variants[0].anomalies[0].clone());
-    let story = explain(&experiment.variants[0], &subject, TESTS_MAX, &registry, &mut Silent);
+    let story = explain(&experiment.variants[0], &subject, &registry, &mut Silent);
     let problem = story.expect_err("the second run has no loss").to_string();
     assert!(problem.contains("did not happen when this run was repeated"), "{problem}");
 }
