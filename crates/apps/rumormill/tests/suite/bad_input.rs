@@ -160,7 +160,7 @@ fn typical_mistakes_name_the_way_out() {
         ("run --vus 5", "use --nodes"),
         ("run -z 10s", "use --duration"),
         ("load --stage 10s:100", "[[stage]]"),
-        ("run --protocol memberlsit", "did you mean \"memberlist\"?"),
+        ("run --protocol memberlsit", "you may mean \"memberlist\""),
         ("run --protocol foca,central", "compare --protocols"),
         ("run --set cluster.duration=5s", "phases.measure"),
         ("run script.js", "which is TOML"),
