@@ -4,18 +4,11 @@ use std::sync::Arc;
 
 use rumormill_harness::{Backend, Silent, Variant};
 use rumormill_local::Local;
+use rumormill_node::SyncStrategy;
 use rumormill_scenario::Scenario;
 use rumormill_sim::Sim;
 
 use crate::{Benchmark, registry, scenario};
-
-/// The variants of `rumormill compare`, each with the setting that chooses it.
-const VARIANTS: [(&str, &str); 4] = [
-    ("full", "node.state=full"),
-    ("digest", "node.state=digest"),
-    ("delta", "node.dissemination=periodic"),
-    ("delta-tree", "node.dissemination=auto"),
-];
 
 const SETTINGS: [&str; 5] = [
     "cluster.nodes=30",
@@ -28,16 +21,16 @@ const SETTINGS: [&str; 5] = [
 /// The benchmarks of this suite.
 pub fn all() -> Vec<Benchmark> {
     let mut benchmarks = Vec::new();
-    for (name, setting) in VARIANTS {
-        benchmarks.push(Benchmark::new(format!("run/{name}"), move || simulated(setting)).counted_once());
+    for sync in SyncStrategy::COMPARED {
+        benchmarks.push(Benchmark::new(format!("run/{sync}"), move || simulated(sync)).counted_once());
     }
     // The instructions of real nodes depend on the kernel and on the order in which their threads run.
     benchmarks.push(Benchmark::new("run/real nodes", real).timed_only());
     benchmarks
 }
 
-fn simulated(setting: &'static str) -> impl FnMut() {
-    let scenario = scenario_with(setting);
+fn simulated(sync: SyncStrategy) -> impl FnMut() {
+    let scenario = scenario_with(&format!("node.sync={sync}"));
     let backend = Arc::new(Sim::from_settings(&scenario.run));
     run(scenario, backend)
 }

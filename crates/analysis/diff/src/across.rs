@@ -16,7 +16,7 @@ const VARIANT: &str = "variant";
 pub fn split(cells: &[ComparedCell], settings: &str) -> anyhow::Result<Sides<Vec<ComparedCell>>> {
     let (key, values) = settings.split_once('=').unwrap_or_default();
     let Some((old_value, new_value)) = values.split_once(',').filter(|(_, rest)| !rest.contains(',')) else {
-        bail!("give a key and two values, such as node.dissemination=push,tree");
+        bail!("give a key and two values, such as node.sync=rumor,delta-tree");
     };
     let mut old = side(cells, key, old_value, values)?;
     let mut new = side(cells, key, new_value, values)?;

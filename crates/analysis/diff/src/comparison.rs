@@ -126,11 +126,14 @@ impl Comparison {
     }
 }
 
-/// The ways to share state or the protocols of all variants.
+/// The sync strategies or the protocols of all variants.
 fn kinds_of_nodes(cells: &[ComparedCell]) -> String {
     let variants = cells.iter().flat_map(|cell| &cell.runs).flat_map(|run| &run.variants);
     let kinds = variants.map(|variant| {
-        variant.replication.map_or(variant.protocol.as_str(), |replication| replication.strategy.name())
+        variant
+            .replication
+            .as_ref()
+            .map_or(variant.protocol.as_str(), |replication| replication.strategy.as_str())
     });
     Vec::from_iter(kinds.collect::<BTreeSet<_>>()).join(", ")
 }

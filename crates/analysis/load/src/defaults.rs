@@ -32,7 +32,7 @@ pub(crate) const REAL_LONG_STEP: Duration = Duration::from_secs(15);
 const SIMULATED_UPLINK: &str = "10mbit";
 
 /// Sets the keys that a load test needs and that no layer has set. Returns a sentence for each default that decides the answer.
-/// `has_full_state` tells that a variant exchanges its whole state, although the scenario does not say so.
+/// `has_full_state` tells that a variant exchanges its whole state.
 ///
 /// # Errors
 /// If the scenario is not valid.
@@ -49,8 +49,6 @@ pub fn add_defaults(
         builder.set(&format!("workload.writes_per_second={FIRST_RATE}"))?;
     }
     if !builder.has_state_size() {
-        let has_full_state =
-            has_full_state || builder.get("node.state").and_then(toml::Value::as_str) == Some("full");
         let cluster_keys = if has_full_state {
             FULL_STATE_KEYS
         } else if !is_simulated

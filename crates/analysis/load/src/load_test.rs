@@ -152,7 +152,7 @@ impl LoadTest {
     /// The scenario file that repeats the test. With several variants, it has only their common settings.
     pub fn scenario_toml(&self) -> String {
         let settings = match &self.experiment.variants[..] {
-            // A way to share state has settings that the common scenario lacks.
+            // The variant has the warm-up and the interval that were actually used.
             [only] => only.scenario.to_toml(),
             _ => self.experiment.scenario.to_common_toml(),
         };

@@ -13,8 +13,9 @@ use std::path::PathBuf;
 use clap::Args;
 use rumormill_harness::{Error, Registry};
 use rumormill_metrics::{Limit, Metric};
+use rumormill_node::SyncStrategy;
 use rumormill_report::Detail;
-use rumormill_scenario::{Scenario, ScenarioBuilder};
+use rumormill_scenario::{RUMORMILL, Scenario, ScenarioBuilder};
 use rumormill_sweep::files::Existing;
 
 use crate::{junit::JunitOption, watch::WatchOption};
@@ -113,6 +114,9 @@ pub(crate) struct PrintOption {
 /// The options of the commands that measure a scenario and keep its results.
 #[derive(Debug, Default, Args)]
 pub(crate) struct RunOptions {
+    /// Sync strategy of our node, or several to compare (node.sync)
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',', value_parser = values::sync_strategy)]
+    pub(crate) sync: Vec<SyncStrategy>,
     #[command(flatten)]
     pub(crate) source: Source,
     #[command(flatten)]
@@ -154,13 +158,6 @@ impl RunOptions {
         protocols: &[String],
         registry: &Registry,
     ) -> Result<ScenarioBuilder, Error> {
-        let mut builder = self.base(protocols, registry)?;
-        self.scenario.apply_with_lists(&mut builder)?;
-        Ok(builder)
-    }
-
-    /// The source with all options but the [`ScenarioOptions`].
-    pub(crate) fn base(&self, protocols: &[String], registry: &Registry) -> Result<ScenarioBuilder, Error> {
         self.refuse_misplaced_values()?;
         let mut builder = new_builder(registry);
         self.source.apply(&mut builder)?;
@@ -174,7 +171,28 @@ impl RunOptions {
         ] {
             set_if_given(&mut builder, option, key, value.as_deref())?;
         }
+        self.scenario.apply_with_lists(&mut builder)?;
+        self.apply_sync(&mut builder)?;
         Ok(builder)
+    }
+
+    /// Gives the scenario the first strategy of `--sync`. Each further one becomes a variant of that scenario.
+    fn apply_sync(&self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
+        let Some(first) = self.sync.first() else { return Ok(()) };
+        if self.scenario.sets("node.sync") {
+            return Err(Error::BadInput(
+                "--sync and --set node.sync set the same key: use only one".to_owned(),
+            ));
+        }
+
+        let protocols = builder.protocol_names();
+        if !protocols.is_empty() && protocols.iter().all(|name| name != RUMORMILL) {
+            return Err(Error::BadInput(format!(
+                "--sync applies only to the protocol {RUMORMILL}, not to {}: leave it out",
+                protocols[0]
+            )));
+        }
+        set_if_given(builder, "--sync", "node.sync", Some(first.name()))
     }
 
     /// Returns an error for values that belong to another option. The errors of the scenario would not name it.

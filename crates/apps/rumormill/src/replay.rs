@@ -7,17 +7,6 @@ use rumormill_metrics::{RunResult, VariantResult};
 use rumormill_scenario::Scenario;
 use rumormill_sweep::files::{read_text_inside, result::SCENARIO};
 
-use crate::variants::strategies;
-
-/// The settings, apart from the common scenario, with which a variant was measured.
-fn own_setting(result: &RunResult, variant: &VariantResult) -> Option<String> {
-    if result.variants.iter().any(|other| other.protocol != variant.protocol) {
-        return Some(format!("protocol={}", variant.protocol));
-    }
-    let (key, name) = strategies::setting(variant.replication?.strategy);
-    Some(format!("node.{key}={name}"))
-}
-
 /// The scenario of a variant, in virtual time.
 ///
 /// # Errors
@@ -40,10 +29,11 @@ pub(crate) fn scenario(
     builder.overlay(
         &read_text_inside(directory, SCENARIO).map_err(|error| Error::BadInput(error.to_string()))?,
     )?;
-    if let Some(own) = own_setting(result, variant) {
-        builder.set(&own)?;
+    if result.variants.iter().any(|other| other.protocol != variant.protocol) {
+        builder.set(&format!("protocol={}", variant.protocol))?;
     }
-    if let Some(replication) = variant.replication {
+    if let Some(replication) = &variant.replication {
+        builder.set(&format!("node.sync={}", replication.strategy))?;
         builder.set(&format!("phases.warm_up={}us", replication.warm_up_us))?;
     }
     builder.set("on=sim")?;

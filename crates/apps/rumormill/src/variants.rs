@@ -1,13 +1,12 @@
-//! The options that choose the variants of an experiment: ways to share state, protocols, programs, libraries or backends.
+//! The options that choose the variants of an experiment: sync strategies, protocols, programs, libraries or backends.
 
-pub(crate) mod strategies;
+mod strategies;
 
 use std::{fmt::Display, path::Path};
 
-use anyhow::anyhow;
 use clap::Args;
 use rumormill_harness::{Error, Registry, Variant};
-use rumormill_metrics::Strategy;
+use rumormill_node::SyncStrategy;
 use rumormill_scenario::{Scenario, ScenarioBuilder};
 
 use crate::{
@@ -19,16 +18,6 @@ use crate::{
 /// The variants that run side by side. The singular names of `run`, such as --protocol, work too.
 #[derive(Debug, Default, Args)]
 pub(crate) struct VariantOptions {
-    /// Compares ways to share state. Without another choice, compare runs all but delta-push
-    #[arg(
-        long,
-        alias = "variant",
-        value_name = "NAME,...",
-        value_delimiter = ',',
-        value_parser = strategy,
-        conflicts_with_all = ["protocols", "programs", "libraries", "backends"]
-    )]
-    pub(crate) variants: Vec<Strategy>,
     /// Compares protocols
     #[arg(long, alias = "protocol", value_name = "NAME,...", value_delimiter = ',')]
     pub(crate) protocols: Vec<String>,
@@ -62,10 +51,9 @@ pub(crate) struct VariantOptions {
 }
 
 impl VariantOptions {
-    /// Whether the user chose no variant.
+    /// Whether the user chose no protocols, programs, libraries or backends.
     pub(crate) fn is_empty(&self) -> bool {
-        self.variants.is_empty()
-            && self.protocols.is_empty()
+        self.protocols.is_empty()
             && self.programs.is_empty()
             && self.libraries.is_empty()
             && self.backends.is_empty()
@@ -81,11 +69,14 @@ impl VariantOptions {
         if let Some(name) = self
             .protocols
             .iter()
-            .find(|name| registry.protocols().find(name).is_err() && strategy(name).is_ok())
+            .find(|name| registry.protocols().find(name).is_err() && SyncStrategy::named(name).is_some())
         {
-            return Err(Error::BadInput(format!(
-                "{name} is a way to share state, and no protocol: use --variants"
-            )));
+            return Err(Error::BadInput(format!("{name} is a sync strategy, not a protocol: use --sync")));
+        }
+        if options.sync.len() > 1 && !self.is_empty() {
+            let problem = "several --sync strategies can't be compared together with protocols, programs, \
+                libraries or backends: name one strategy, or leave the others out";
+            return Err(Error::BadInput(problem.to_owned()));
         }
         // With --backends, the scenario gets the default latency of virtual time, which then applies in all of them.
         if !self.backends.is_empty() || !self.libraries.is_empty() {
@@ -112,19 +103,20 @@ impl VariantOptions {
     /// Without a choice, this is one variant with the protocol of the scenario.
     pub(crate) fn create(
         &self,
+        sync: &[SyncStrategy],
         scenario: &Scenario,
         backends: Backends<'_>,
         registry: &Registry,
     ) -> Result<Vec<Variant>, Error> {
-        let variants = if self.is_empty() {
-            vec![backends.variant(scenario, registry)?]
-        } else if !self.backends.is_empty() {
+        let variants = if !self.backends.is_empty() {
             self.for_backends(scenario, backends, registry)?
-        } else if !self.variants.is_empty() {
-            refuse_duplicates("--variants", self.variants.iter())?;
-            strategies::variants(&self.variants, scenario, &backends.backend(scenario)?, registry)?
-        } else {
+        } else if !self.is_empty() {
             self.for_protocols(scenario, backends, registry)?
+        } else if sync.is_empty() {
+            vec![backends.variant(scenario, registry)?]
+        } else {
+            refuse_duplicates("--sync", sync.iter())?;
+            strategies::variants(sync, scenario, &backends.backend(scenario)?, registry)?
         };
         backends.refuse_stray_options(&variants)?;
         Ok(variants)
@@ -209,10 +201,6 @@ impl VariantOptions {
         refuse_duplicates("--backends", variants.iter().map(|variant| variant.backend.to_string()))?;
         Ok(variants)
     }
-}
-
-fn strategy(name: &str) -> anyhow::Result<Strategy> {
-    name.parse().map_err(|error| anyhow!("{error}; --protocols compares protocols"))
 }
 
 /// A short name of a library: `gossip` for `python3 ./gossip.py --fast`.

@@ -4,13 +4,10 @@ use std::time::Duration;
 
 use rumormill_harness::Error;
 use rumormill_metrics::Problem;
-use rumormill_node::{DisseminationMode, NodeSettings, StateMode};
+use rumormill_node::{Config, NodeSettings};
 use rumormill_scenario::{Matrix, Scenario, ScenarioBuilder};
 
 const KEY: &str = "phases.warm_up";
-
-/// The time in which the first writes build the tree.
-const TREE_WARM_UP: Duration = Duration::from_secs(2);
 
 /// The longest warm-up, unless the scenario asks for more.
 const WARM_UP_MAX: Duration = Duration::from_secs(300);
@@ -53,10 +50,6 @@ pub(crate) fn too_short(scenario: &Scenario) -> Option<Problem> {
 }
 
 /// The time from the start of the writes until traffic and stale reads are steady.
-///
-/// Exchanges in both directions triple the informed nodes in each round, and exchanges in one direction double them
-/// (Karp and others, "Randomized rumor spreading", 2000). A pushed value then still has to cross the remaining links.
-/// After three rounds for each partner, 95 % of the links have had an exchange.
 fn time_until_steady(scenario: &Scenario) -> Duration {
     let writes_per_second = scenario.workload.writes_per_second;
     // A phase without a write has nothing to wait for.
@@ -65,18 +58,5 @@ fn time_until_steady(scenario: &Scenario) -> Duration {
     {
         return Duration::ZERO;
     }
-    let node: NodeSettings = scenario.node.read();
-    let nodes = scenario.cluster.nodes;
-    let push_pull_rounds = nodes.ilog(3) + 3;
-    let rounds = match node.state {
-        StateMode::Full | StateMode::Digest => push_pull_rounds,
-        StateMode::Delta if node.dissemination == DisseminationMode::Periodic => push_pull_rounds,
-        StateMode::Delta if node.dissemination == DisseminationMode::PeriodicPush => {
-            nodes.ilog2() + 1 + 3 * node.partners.min(nodes - 1) as u32
-        }
-        StateMode::Delta => {
-            return TREE_WARM_UP.max(Duration::from_secs((writes_per_second.recip().ceil() as u32).into()));
-        }
-    };
-    node.full_interval * rounds
+    Config::from(&scenario.node.read::<NodeSettings>()).warm_up(scenario.cluster.nodes, writes_per_second)
 }

@@ -92,7 +92,7 @@ fn microseconds(duration: Duration) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_node::{NodeSettings, StateMode};
+    use rumormill_node::{NodeSettings, SyncStrategy};
 
     use super::*;
     use crate::testing::{SLOW_MACHINE, builder, footprint};
@@ -114,7 +114,7 @@ mod tests {
 
     fn full(nodes: usize, interval: &str) -> Scenario {
         let mut builder = builder("compare");
-        for setting in ["node.state=full", "fault.nodes=1", &format!("node.full_interval={interval}")] {
+        for setting in ["node.sync=full", "fault.nodes=1", &format!("node.sync_interval={interval}")] {
             builder.set(setting).expect("a valid setting");
         }
         builder.set(&format!("cluster.nodes={nodes}")).expect("a valid size");
@@ -135,7 +135,9 @@ mod tests {
 
     #[test]
     fn ten_thousand_nodes_need_a_longer_digest_interval() {
-        let digests = |nodes| with(full(nodes, "1s"), |node| node.state = StateMode::Digest);
+        let digests = |nodes| {
+            with(full(nodes, "1s"), |node| node.sync = SyncStrategy::named("digest").expect("a strategy"))
+        };
         assert_eq!(reduced(&digests(1_000), 2), None);
         let reduction = reduced(&digests(10_000), 2).expect("too much");
         // 10,000 × 45 kB. 0.45 cores are available for it.
@@ -153,14 +155,14 @@ mod tests {
         for (nodes, seconds) in [(300, 5), (1_000, 53), (10_000, 22_166)] {
             let reduction = reduced(&full(nodes, "250ms"), 2).expect("too much");
             assert_eq!(used_interval(&reduction), Duration::from_secs(seconds));
-            let scenario = with(full(nodes, "1s"), |node| node.full_interval = used_interval(&reduction));
+            let scenario = with(full(nodes, "1s"), |node| node.sync_interval = used_interval(&reduction));
             assert_eq!(reduced(&scenario, 2), None);
         }
     }
 
     #[test]
     fn deltas_are_not_estimated() {
-        let scenario = with(full(10_000, "1s"), |node| node.state = StateMode::Delta);
+        let scenario = with(full(10_000, "1s"), |node| node.sync = SyncStrategy::DEFAULT);
         assert_eq!(reduced(&scenario, 1), None);
     }
 
@@ -169,7 +171,7 @@ mod tests {
         let scenario = full(1_000, "1s");
         let sentence = refusal(&exchange(&scenario), &reduced(&scenario, 2).expect("too much"));
         for part in
-            ["1000 × 1216 bytes", "every 1s", "2.43 GB/s", "46.1 MB/s", "node.full_interval=53s", "--force"]
+            ["1000 × 1216 bytes", "every 1s", "2.43 GB/s", "46.1 MB/s", "node.sync_interval=53s", "--force"]
         {
             assert!(sentence.contains(part), "{sentence} lacks {part}");
         }

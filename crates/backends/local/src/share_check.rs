@@ -111,9 +111,9 @@ mod tests {
             (&["cluster.nodes=2000"], &limited, "1,064 file descriptors"),
             (&["cluster.nodes=20000"], &slow, "cores, but it has 0.5:"),
             (
-                &["cluster.nodes=500", "node.state=full", "cluster.keys_per_node=8"],
+                &["cluster.nodes=500", "node.sync=full", "cluster.keys_per_node=8"],
                 &machine,
-                "set node.full_interval=",
+                "set node.sync_interval=",
             ),
         ] {
             let sentence = refusal(settings, 2, machine);

@@ -77,6 +77,13 @@ impl Experiment {
         })
     }
 
+    /// Whether the variants are several sync strategies of one protocol.
+    fn compares_strategies(&self) -> bool {
+        let first = self.variants[0].scenario.node.traits.sync;
+        self.has_one_protocol()
+            && self.variants.iter().any(|variant| variant.scenario.node.traits.sync != first)
+    }
+
     /// Whether the variants run in different backends.
     pub fn crosses_backends(&self) -> bool {
         self.variants.iter().any(|variant| !variant.shares_backend(&self.variants[0]))
@@ -138,13 +145,11 @@ impl Experiment {
                 self.option("--protocols", false),
                 self.option("--programs", true)
             );
-        } else if first.replication.is_some() {
+        } else if self.compares_strategies() {
             let names: Vec<_> = self.variants.iter().map(|variant| variant.name).collect();
             head += &format!(
-                "# What the variants have in common. Each sets node.state and node.dissemination, and can \
-                 lengthen phases.warm_up.\n\
-                 # This command measures them all again:\n\
-                 # rumormill compare scenario.toml --variants {}\n",
+                "# What the variants have in common. This command measures them all again:\n\
+                 # rumormill compare scenario.toml --sync {}\n",
                 names.join(",")
             );
         }
@@ -152,7 +157,7 @@ impl Experiment {
             let Some(reduction) = reduction else { continue };
             let used = format_duration(Duration::from_micros(reduction.used_interval_us));
             head += &format!(
-                "# \"{name}\" was measured at a node.full_interval of {used}, which this machine can keep up with.\n"
+                "# \"{name}\" was measured at a node.sync_interval of {used}, which this machine can keep up with.\n"
             );
         }
         head

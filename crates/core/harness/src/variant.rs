@@ -26,8 +26,6 @@ pub struct Variant {
     pub scenario: Scenario,
     /// The backend that runs the nodes.
     pub backend: Arc<dyn Backend>,
-    /// How the nodes share their state, if the variants differ in that.
-    pub replication: Option<ReplicationResult>,
     /// If set, nodes exchange state at a longer interval than requested.
     pub reduction: Option<Reduction>,
     /// Problems that are known before the run. They become a part of the verdict.
@@ -39,9 +37,14 @@ pub struct Variant {
 }
 
 impl Variant {
-    /// Creates a variant whose nodes come from a factory. It is named after the scenario's protocol.
+    /// Creates a variant whose nodes come from a factory. It is named after its sync strategy, or else its protocol.
     pub fn new(scenario: Scenario, factory: &NodeFactory, backend: Arc<dyn Backend>) -> Self {
-        Self { factory: Some(factory.clone()), ..Self::without_factory(scenario, factory.name(), backend) }
+        let name = scenario.node.traits.sync.map_or(factory.name(), |sync| sync.strategy);
+        Self {
+            name,
+            factory: Some(factory.clone()),
+            ..Self::without_factory(scenario, factory.name(), backend)
+        }
     }
 
     /// Creates a variant whose backend has nodes of its own, such as programs.
@@ -52,7 +55,6 @@ impl Variant {
             factory: None,
             scenario,
             backend,
-            replication: None,
             reduction: None,
             warnings: Vec::new(),
             observers: Vec::new(),
@@ -176,7 +178,7 @@ impl Variant {
         variant.follows = self.command().map(str::to_owned).or(variant.follows.take());
         variant.fidelity = self.backend.fidelity().map(|fidelity| fidelity.name().to_owned());
         variant.bandwidth.reduction = self.reduction;
-        variant.replication = self.replication.map(|replication| replication.with_workload(&variant));
+        variant.replication = ReplicationResult::new(scenario, &variant);
         for problem in self.warnings.iter().cloned() {
             variant.verdict.add(problem);
         }

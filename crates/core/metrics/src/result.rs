@@ -94,7 +94,7 @@ pub struct VariantResult {
     /// A sentence that says what the model of a protocol or of QUIC leaves out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leaves_out: Option<String>,
-    /// How the nodes share their state. Only the variants of a comparison of full state with deltas have it.
+    /// The sync strategy. Missing for protocols that offer no choice.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replication: Option<ReplicationResult>,
     /// Version of the program that ran as each node. Missing if its recipe has no command for that.

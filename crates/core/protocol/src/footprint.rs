@@ -45,7 +45,7 @@ pub struct StateExchange {
     pub name: &'static str,
     /// The time between two exchanges of a node.
     pub interval: Duration,
-    /// The key that sets the interval, such as `node.full_interval`.
+    /// The key that sets the interval, such as `node.sync_interval`.
     pub interval_key: &'static str,
     /// Bytes that all nodes together send per interval.
     pub bytes_per_interval: f64,

@@ -26,6 +26,7 @@ mod serde_message;
 mod settings;
 mod spec;
 mod stored;
+mod sync;
 pub mod text;
 mod time;
 mod unit;
@@ -66,6 +67,7 @@ pub use settings::{
 };
 pub use spec::{ClusterShape, LIBRARY, ProtocolSpec, Unsupported};
 pub use stored::{KeyExpiry, StoredContent};
+pub use sync::{HeadlineRole, SyncTraits};
 pub use time::Time;
 pub use unit::Unit;
 pub use unreported::Unreported;

@@ -5,7 +5,7 @@
 
 use std::{mem::discriminant, time::Duration};
 
-use crate::KeyExpiry;
+use crate::{KeyExpiry, SyncTraits};
 
 /// One setting of a protocol.
 #[derive(Clone, Copy, Debug)]
@@ -281,6 +281,8 @@ pub struct ProtocolTraits {
     pub probe_timeout: Option<Duration>,
     /// Interval between two rounds of gossip.
     pub gossip_interval: Duration,
+    /// The sync strategy, if the protocol offers a choice.
+    pub sync: Option<SyncTraits>,
     /// How long a vote for a leader is valid. `None` without elections.
     pub election_lease: Option<Duration>,
     /// Whether all writes take the same path through the cluster. Their times are then not independent.

@@ -3,7 +3,7 @@
 use std::{cmp::Ordering, collections::BTreeMap};
 
 use rumormill_metrics::{
-    LimitResult, Metric, MetricSpec, VerdictStatus, convergence, detection,
+    LimitResult, Metric, MetricSpec, ReplicationResult, VerdictStatus, convergence, detection,
     statistics::{Interval, median},
 };
 use rumormill_protocol::Unit;
@@ -150,6 +150,11 @@ impl VariantRuns<'_> {
     /// The settings that identify the cell, as keys and values.
     pub fn cell_settings(&self) -> impl Iterator<Item = (&str, &str)> {
         self.runs[0].0.cell_settings()
+    }
+
+    /// The sync strategy, if the protocol offers a choice.
+    pub(crate) fn replication(&self) -> Option<&ReplicationResult> {
+        self.runs[0].1.replication.as_ref()
     }
 
     /// The name of the cell.

@@ -144,7 +144,7 @@ pub fn checklist(list: &Checklist) -> Markup {
 fn strategies(result: &RunResult) -> Markup {
     let explanations = explanations(result);
     html! {
-        @if !explanations.is_empty() {
+        @if explanations.len() > 1 && explanations.len() == result.variants.len() {
             ul class="legend variants" {
                 @for ((name, explanation), index) in explanations.iter().zip(chart::variant_colours(&result.variants)) {
                     li {

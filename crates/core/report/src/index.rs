@@ -1,7 +1,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rumormill_metrics::{
-    Family, Level, Limit, LimitResult, Metric, RunResult, VariantResult, VerdictStatus, metrics,
+    Family, Level, Limit, LimitResult, Metric, ReplicationResult, RunResult, VariantResult, VerdictStatus,
+    metrics,
 };
 use rumormill_protocol::Unit;
 use rumormill_scenario::Clock;
@@ -59,6 +60,9 @@ pub struct IndexEntry {
 pub struct VariantOutline {
     /// Name of the variant.
     pub name: String,
+    /// The sync strategy, if the protocol offers a choice.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replication: Option<ReplicationResult>,
     /// Verdict of the variant.
     pub verdict: VerdictStatus,
     /// Whether the verdict is `saturated`, but the bytes are valid.
@@ -249,6 +253,7 @@ fn outline(variant: &VariantResult, metrics: &[&Metric]) -> VariantOutline {
     }
     VariantOutline {
         name: variant.name.clone(),
+        replication: variant.replication.clone(),
         verdict: variant.verdict.status,
         only_times: variant.verdict.only_times,
         machine_delay_us: variant.verdict.machine_delay_us,

@@ -42,7 +42,7 @@ pub(crate) fn write(result: &RunResult) -> String {
     text += &table("", &key_metrics(variants), variants);
     text.extend(stages::table(result).map(|table| format!("\n{}", table.markdown(""))));
     for (name, explanation) in explanations(result) {
-        text += &format!("\n- {} {explanation}.\n", escape(name));
+        text += &format!("\n- {}: {}\n", escape(name), escape(&explanation));
     }
     text += "\n<details><summary>All metrics</summary>\n";
     for section in sections(variants) {

@@ -41,9 +41,9 @@ pub const P99_SAMPLES_MIN: u64 = 1_000;
 pub(crate) const INTERVAL: &str =
     "± is the 95 % confidence interval, estimated from this run. --repetitions 5 measures it.";
 
-/// Whether the variants come from `compare`.
-pub(crate) fn is_comparison(variants: &[VariantResult]) -> bool {
-    variants.len() > 1 || variants.iter().any(|variant| variant.replication.is_some())
+/// Whether there are several variants.
+pub(crate) const fn is_comparison(variants: &[VariantResult]) -> bool {
+    variants.len() > 1
 }
 
 /// Half of the width of an interval, such as `±1.2 %`.
@@ -180,7 +180,8 @@ pub(crate) fn key_metrics(variants: &[VariantResult]) -> Vec<Metric> {
             variants.iter().any(|only| busiest_node_rate(only).is_some())
         } else {
             is_among(metric, &STRATEGY_METRICS)
-                && variants.iter().any(|variant| variant.replication.is_some())
+                && is_comparison(variants)
+                && variants.iter().all(|variant| variant.replication.is_some())
         };
         if is_quoted {
             metric.level = Level::Main;

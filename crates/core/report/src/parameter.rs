@@ -25,7 +25,7 @@ const NOUNS: [(&str, &str); 13] = [
     ("fault.for", "length of the fault"),
     ("node.suspicion_mult", "suspicion factor"),
     ("node.retransmit_mult", "retransmission factor"),
-    ("node.full_interval", "interval of exchanges"),
+    ("node.sync_interval", "interval of exchanges"),
 ];
 
 /// Keys whose values are shares from 0 to 1.

@@ -15,6 +15,7 @@ pub(crate) mod trade_off;
 use rumormill_metrics::{
     Metric, MetricSpec, Statistic, bandwidth::WIRE, convergence, detection, epidemic, throughput::SKIPPED,
 };
+use rumormill_protocol::HeadlineRole;
 
 use crate::{
     Index,
@@ -100,6 +101,22 @@ impl<'a> Study<'a> {
     /// The names of the variants, in the order of the result.
     pub(crate) fn variants(&self) -> Vec<&'a str> {
         group_by(self.rows(), |row| row.variant).into_iter().map(|(name, _)| name).collect()
+    }
+
+    /// Whether several variants run side by side, and all of them have a sync strategy.
+    pub(crate) fn compares_strategies(&self) -> bool {
+        self.has_variants() && self.rows().all(|row| row.replication().is_some())
+    }
+
+    /// The names of the subject and the baseline of the headline, if the study has both.
+    pub(crate) fn headline_pair(&self) -> Option<[&'a str; 2]> {
+        let named = |role| {
+            let row = self
+                .rows()
+                .find(|row| row.replication().is_some_and(|sync| sync.headline_role == Some(role)))?;
+            Some(row.variant)
+        };
+        Some([named(HeadlineRole::Subject)?, named(HeadlineRole::Baseline)?])
     }
 
     /// The words that tell a row from the others, without the parameters in `known`.

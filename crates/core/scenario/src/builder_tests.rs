@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_node::{NodeSettings, PeersMode};
+use rumormill_node::NodeSettings;
 use rumormill_protocol::Settings;
 
 use super::*;
@@ -298,7 +298,7 @@ fn a_wrong_value_is_reported_with_the_allowed_values() {
             "node.preset=moon",
             "node.preset is \"moon\", but must be \"lan\" or \"wan\" or \"memberlist-lan\" or \"memberlist-wan\"",
         ),
-        ("node.state=merkle", "node.state is \"merkle\", but must be \"delta\" or \"full\" or \"digest\""),
+        ("node.compression=lz4", "node.compression is \"lz4\", but must be \"zstd\" or \"none\""),
         ("node=7", "node is 7, but must be a table"),
         ("seed=-1", "seed is -1, but must be a whole number from 0 to 9,223,372,036,854,775,807"),
     ] {
@@ -314,7 +314,7 @@ fn a_wrong_value_is_reported_with_the_allowed_values() {
         ("network.burst=0.5", "network.burst", "a number from 1 to 1000"),
         ("network.latency=2m", "network.latency", "a duration from \"0s\" to \"1m\""),
         ("node.peers=all", "node.peers", "\"auto\" or \"sticky\" or \"uniform\""),
-        ("node.dissemination=flood", "node.dissemination", "\"push\" or \"pull\" or \"push-pull\""),
+        ("node.sync=flood", "node.sync", "\"full\" or \"digest\" or \"delta\""),
         ("fault=[{at=\"1s\",kind=\"crash\",nodes=\"101%\"}]", "fault.nodes", "a percentage"),
     ] {
         let sentence = refusal([setting]);
@@ -488,12 +488,12 @@ fn settings_override_the_node_preset_in_any_order() {
         builder.finish().expect("a valid scenario")
     };
     let wan = node(&scenario(&["node.preset=memberlist-wan"]));
-    assert_eq!((wan.fanout, wan.peers), (4, PeersMode::Uniform));
+    assert_eq!((wan.gossip_fanout, wan.sync.name()), (4, "rumor"));
     // The default without a preset is 3 as well.
     let preset = "node.preset=memberlist-wan";
-    let fanout = "node.fanout=3";
+    let fanout = "node.gossip_fanout=3";
     for order in [[preset, fanout], [fanout, preset]] {
-        assert_eq!(node(&scenario(&order)), NodeSettings { fanout: 3, ..wan.clone() });
+        assert_eq!(node(&scenario(&order)), NodeSettings { gossip_fanout: 3, ..wan.clone() });
         let mut again = testing::builder();
         again.overlay(&scenario(&order).to_toml()).expect("a scenario file");
         assert_eq!(again.finish().expect("a scenario"), scenario(&order), "the file gives the same scenario");

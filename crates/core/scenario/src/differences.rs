@@ -10,7 +10,8 @@ use crate::{
 };
 
 /// Keys that every report shows in its title.
-const TITLE_KEYS: [&str; 7] = ["name", "seed", "on", "clock", "fidelity", "protocol", "cluster.nodes"];
+const TITLE_KEYS: [&str; 8] =
+    ["name", "seed", "on", "clock", "fidelity", "protocol", "node.sync", "cluster.nodes"];
 
 /// The list of changed keys names single pairs of zones up to this number. A matrix has many.
 const PAIRS_NAMED: usize = 6;
@@ -259,7 +260,7 @@ mod tests {
     #[test]
     fn two_files_differ_in_keys_but_not_in_names() {
         let old = "name = \"a\"\nseed = 1\n[node]\nfanout = 3\n[[fault]]\nat = \"1s\"\nkind = \"crash\"";
-        let new = "name = \"b\"\nseed = 2\n[node]\nfanout = 4\npeers = \"uniform\"\n[[fault]]\nat = \"1s\"\nkind = \"leave\"";
+        let new = "name = \"b\"\nseed = 2\n[node]\nfanout = 4\nsync = \"rumor\"\n[[fault]]\nat = \"1s\"\nkind = \"leave\"";
         let places = ["there", "here"];
         let differences = |old: &str, new: &str, with_seed| -> Vec<String> {
             differences(old, new, with_seed, places, &testing::protocols())
@@ -272,7 +273,7 @@ mod tests {
             [
                 "fault 1.kind is \"crash\" there and \"leave\" here",
                 "node.fanout is 3 there and 4 here",
-                "node.peers is \"auto\" there and \"uniform\" here",
+                "node.sync is \"delta-tree\" there and \"rumor\" here",
             ]
         );
         let with_ip = |ip: u8| format!("{old}\n[network]\nip = {ip}");

@@ -168,7 +168,8 @@ mod tests {
     fn keys_without_effect_are_found() {
         let settings = ["node.protocol_period=2s", "node.fanout=5", "network.burst=4", "workload.shared=0.5"];
         assert_eq!(idle_of("writes", &settings), ["node.fanout", "network.burst", "workload.shared"]);
-        let settings = ["network.loss=0.1", "network.burst=4", "node.preset=memberlist-lan", "node.fanout=3"];
+        let settings =
+            ["network.loss=0.1", "network.burst=4", "node.preset=memberlist-lan", "node.gossip_fanout=3"];
         assert_eq!(idle_of("idle", &settings), [""; 0]);
         assert_eq!(
             idle_of("idle", &["cluster.seeds=2", "price_per_gb=1"]),

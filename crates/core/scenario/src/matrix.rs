@@ -386,21 +386,20 @@ mod tests {
 
     #[test]
     fn every_combination_is_a_cell_and_the_last_key_changes_fastest() {
-        let text =
-            "repetitions = 2\n[matrix]\nnodes = [10, 20]\n\"node.dissemination\" = [\"push\", \"pull\"]";
+        let text = "repetitions = 2\n[matrix]\nnodes = [10, 20]\n\"node.sync\" = [\"full\", \"delta\"]";
         let series = series(text).expect("a matrix");
         let names: Vec<_> = series.cells.iter().map(MatrixCell::name).collect();
         assert_eq!(
             names,
             [
-                "cluster.nodes=10, node.dissemination=push",
-                "cluster.nodes=10, node.dissemination=pull",
-                "cluster.nodes=20, node.dissemination=push",
-                "cluster.nodes=20, node.dissemination=pull",
+                "cluster.nodes=10, node.sync=full",
+                "cluster.nodes=10, node.sync=delta",
+                "cluster.nodes=20, node.sync=full",
+                "cluster.nodes=20, node.sync=delta",
             ]
         );
         assert_eq!(series.cells[2].scenario.cluster.nodes, 20);
-        assert_eq!(series.cells[2].directory(2), "003-nodes=20-dissemination=push");
+        assert_eq!(series.cells[2].directory(2), "003-nodes=20-sync=full");
         assert_eq!(series.repetitions, 2);
     }
 

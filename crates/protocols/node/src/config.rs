@@ -31,7 +31,7 @@ pub struct Config {
     /// The time between two gossip rounds, while there is anything to send.
     pub gossip_interval: Duration,
     /// The number of peers in one gossip round.
-    pub fanout: usize,
+    pub gossip_fanout: usize,
     /// The number of partners: two for each ring, so it is even.
     pub partners: usize,
     /// A node dials one new partner in this time, on average.
@@ -42,12 +42,12 @@ pub struct Config {
     pub batch_interval: Duration,
     /// The time from the goodbye of a member until all nodes drop its name and its keys.
     pub expire_after: Duration,
-    /// The choice of peers.
+    /// The choice of peers. It must be one that `sync` supports.
     pub peers: Peers,
-    /// The way in which writes spread.
-    pub dissemination: Dissemination,
-    /// The form in which the state is sent.
-    pub state: StateTransfer,
+    /// How writes spread.
+    pub sync: SyncStrategy,
+    /// The time between two rounds of a periodic strategy.
+    pub sync_interval: Duration,
     /// Whether messages are compressed.
     pub compression: Compression,
     /// Whether the nodes elect a leader.
@@ -89,56 +89,17 @@ impl Config {
         self.retransmit_mult * (members.max(1).ilog10() as usize + 1)
     }
 
-    /// The number of gossip rounds for which a node passes on a write.
-    /// Uniform peers then receive it as often as any other update.
-    pub(crate) fn rounds(&self, members: usize) -> usize {
-        match self.peers {
-            Peers::Sticky => self.retransmissions(members),
-            Peers::Uniform => self.retransmissions(members).div_ceil(self.fanout.max(1)),
-        }
-    }
-
     pub(crate) fn is_sticky(&self) -> bool {
         self.peers == Peers::Sticky
-    }
-
-    pub(crate) fn has_tree(&self) -> bool {
-        self.dissemination == Dissemination::Tree
-    }
-
-    /// Whether writes travel along the tree. Full state and digests do not use it.
-    pub(crate) fn uses_tree(&self) -> bool {
-        self.has_tree() && self.carries_deltas()
-    }
-
-    pub(crate) fn carries_deltas(&self) -> bool {
-        self.state == StateTransfer::Delta
-    }
-
-    /// The time between two exchanges with one random peer. `None` if writes leave in gossip rounds or along a tree.
-    pub(crate) const fn exchange_interval(&self) -> Option<Duration> {
-        match (self.state, self.dissemination) {
-            (StateTransfer::Full { every } | StateTransfer::Digest { every }, _)
-            | (
-                StateTransfer::Delta,
-                Dissemination::Periodic { every } | Dissemination::PeriodicPush { every },
-            ) => Some(every),
-            (StateTransfer::Delta, _) => None,
-        }
-    }
-
-    /// Whether writes leave only in exchanges. Probes, acks and gossip rounds then carry none.
-    pub(crate) const fn has_exchanges(&self) -> bool {
-        self.exchange_interval().is_some()
     }
 }
 
 /// The members with which a node exchanges probes and updates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Peers {
-    /// A few partners that stay the same for a long time, over open connections. [`Dissemination`] is push, periodic or tree.
+    /// A few partners that stay the same for a long time, over open connections.
     Sticky,
-    /// Random members. Connections open when needed, and stay open while there is room. [`Dissemination`] is push, pull or both.
+    /// Random members. Connections open when needed, and stay open while there is room.
     Uniform,
 }
 
@@ -152,41 +113,9 @@ choices! {
     }
 }
 
-/// The way in which writes spread.
+/// Identifies a sync strategy. [`SyncStrategy::all`] lists them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Dissemination {
-    /// A node with new writes sends them to `fanout` peers in each gossip round. With partners, this is flooding.
-    Push,
-    /// Each node asks `fanout` peers for new writes in each gossip round. They announce what they have.
-    Pull,
-    /// One exchange does both.
-    PushPull,
-    /// A node sends new writes immediately along a tree, and announces them to its other partners.
-    Tree,
-    /// A node regularly contacts one random partner.
-    /// Both send the versions that have changed since their last exchange, and request the writes that they lack.
-    Periodic {
-        /// The interval.
-        every: Duration,
-    },
-    /// A node regularly sends one random partner the writes that have not crossed their link.
-    PeriodicPush {
-        /// The interval.
-        every: Duration,
-    },
-}
-
-impl Dissemination {
-    /// Whether nodes announce writes in gossip rounds, and send them on request.
-    pub const fn announces(self) -> bool {
-        matches!(self, Self::Pull | Self::PushPull | Self::Tree)
-    }
-
-    /// Whether nodes ask for new writes.
-    pub const fn pulls(self) -> bool {
-        matches!(self, Self::Pull | Self::PushPull)
-    }
-}
+pub struct SyncStrategy(pub(crate) &'static str);
 
 /// The parts of Lifeguard that are in use. Without any of them, the detector is plain SWIM.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -205,23 +134,6 @@ impl Lifeguard {
     pub const ALL: Self = Self { probe: true, suspicion: true, buddy: true };
     /// No part.
     pub const OFF: Self = Self { probe: false, suspicion: false, buddy: false };
-}
-
-/// The form in which the state is sent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StateTransfer {
-    /// Each partner receives the writes that it lacks.
-    Delta,
-    /// A node regularly contacts one random peer. Both send all their versions, and request the writes that they lack.
-    Digest {
-        /// The interval.
-        every: Duration,
-    },
-    /// A node regularly contacts one random peer, and both send their whole state.
-    Full {
-        /// The interval.
-        every: Duration,
-    },
 }
 
 /// Whether the nodes elect a leader.

@@ -3,7 +3,7 @@
 //! Read [`Node`] first, then [`Config`]. A node consists of three parts, which do not know each other:
 //!
 //! - `membership` decides who belongs to the cluster: the table of members, the choice of partners, and the failure detector.
-//! - `replication` holds the writes of all nodes and sends them to others.
+//! - `replication` holds the writes of all nodes, and one of the strategies in `sync` decides how they spread.
 //! - `quorum` elects a leader and agrees on values.
 //!
 //! `node` passes each input to the part that handles it. All parts share one `Context` with the time, the member
@@ -22,20 +22,18 @@ mod pool;
 mod quorum;
 mod replication;
 mod settings;
+mod sync;
 mod util;
 mod wire;
 
-pub use config::{Compression, Config, Dissemination, ElectionMode, Lifeguard, Peers, StateTransfer};
+pub use config::{Compression, Config, ElectionMode, Lifeguard, Peers, SyncStrategy};
 pub use membership::MemberState;
 pub use node::Node;
 pub use pool::Pool;
 pub use quorum::{Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Proposal, ProposalBody, Votes};
-pub use replication::{
-    Wave,
-    store::{StatePage, VersionList},
-};
-pub use settings::{DisseminationMode, Election, LifeguardMode, NodeSettings, PeersMode, StateMode};
-pub use wire::{Body, Digest, Hello, Message, Names, StateChecksum, Update};
+pub use replication::store::{StatePage, VersionList};
+pub use settings::{Election, LifeguardMode, NodeSettings, PeersMode};
+pub use wire::{Body, Digest, Hello, Message, Names, StateChecksum, Update, Wave};
 
 /// Lists the protocols of this crate: only [`Node`].
 pub fn all() -> Vec<Arc<dyn AnySpec>> {

@@ -23,14 +23,15 @@ use rumormill_protocol::{
 pub(crate) use self::{
     context::{Context, NodePart, Stage},
     divergence::Divergence,
-    links::{LinkRole, LinkSet, Liveness, PeerLinks},
+    links::{LinkSet, Liveness, PeerLinks},
     stall::StallDetector,
 };
 use crate::{
     config::Config,
     membership::Membership,
     quorum::Quorum,
-    replication::{LocalWrite, Replication, send_receipt, store::BootState},
+    replication::{LinkChange, LocalWrite, Replication, send_receipt, store::BootState},
+    sync,
     wire::{Body, Message},
 };
 
@@ -47,10 +48,6 @@ pub struct Node {
     /// The members through which this node joins, and the time to dial all of them or to release them.
     seeds: Vec<NodeId>,
     seeds_due: Option<Time>,
-    /// With full state, digests or periodic deltas: the time of the next exchange.
-    next_exchange: Option<Time>,
-    /// The time to ask peers for updates again.
-    next_pull: Option<Time>,
     /// The time at which this node wants to be woken, as of the last input.
     wake_at: Option<Time>,
 }
@@ -63,12 +60,10 @@ impl Protocol for Node {
         Self {
             cx: Context::new(config, start, now),
             membership: Membership::default(),
-            replication: Replication::new(config.pool.clone()),
+            replication: sync::start(config),
             quorum: Quorum::new(config.election),
             seeds: Vec::new(),
             seeds_due: None,
-            next_exchange: None,
-            next_pull: None,
             wake_at: None,
         }
     }
@@ -101,10 +96,6 @@ impl Protocol for Node {
             }
             Body::Nack { seq } => self.membership.handle_nack(seq),
             Body::Updates(updates) => self.handle_updates(from, &updates),
-            Body::Pull { salt, checksum } => {
-                self.answer_pull(from, salt, checksum);
-                self.compare(from, salt, checksum);
-            }
             Body::Hello(hello) => self.handle_hello(from, &hello),
             Body::Members { first, more, dense, updates } => {
                 self.handle_members(from, first, &dense, &updates);
@@ -113,8 +104,8 @@ impl Protocol for Node {
                 }
             }
             Body::Names { known, ranked, answer } => self.handle_names(from, known, ranked, answer),
-            Body::AskDigest => self.replication.handle_digest_request(cx, from),
-            Body::Digest(digest) => self.replication.handle_digest(cx, from, &digest),
+            Body::AskDigest => self.replication.replica.handle_digest_request(cx, from),
+            Body::Digest(digest) => self.replication.replica.handle_digest(cx, from, &digest),
             Body::Versions(digest) => self.replication.handle_versions(cx, from, &digest),
             Body::Want { eager, after } => self.replication.handle_want(cx, from, eager, &after),
             // This is the rest of a transfer whose start was lost with the previous connection. It would leave a gap.
@@ -123,14 +114,17 @@ impl Protocol for Node {
             Body::Rumors(entries) => self.replication.handle_rumors(cx, from, &entries),
             Body::Run { after, entries } => self.replication.handle_run(cx, from, after, &entries),
             Body::AskReceipt => send_receipt(cx, from),
-            Body::Receipt { arrived_at_us } => self.replication.handle_receipt(cx, from, arrived_at_us),
-            Body::Exchange => self.replication.send_exchange(cx, from),
+            Body::Receipt { arrived_at_us } => {
+                self.replication.replica.handle_receipt(cx, from, arrived_at_us);
+            }
             Body::Have(dots) | Body::Changes(dots) => self.replication.handle_have(cx, from, &dots),
-            Body::Closed { hash } => self.replication.handle_closed_hash(cx, from, hash),
-            Body::Inventory { answer, dots } => self.replication.handle_inventory(cx, from, answer, dots),
-            Body::Graft => self.replication.handle_graft(cx, from),
-            Body::Prune => self.replication.leave_tree(cx, from),
-            Body::Wave(wave) => self.replication.handle_wave(cx, from, wave),
+            Body::Closed { hash } => self.replication.replica.handle_closed_hash(cx, from, hash),
+            Body::Inventory { answer, dots } => {
+                self.replication.replica.handle_inventory(cx, from, answer, dots);
+            }
+            ref body @ (Body::Exchange | Body::Graft | Body::Prune | Body::Wave(_)) => {
+                self.replication.strategy.handle_message(&mut self.replication.replica, cx, from, body);
+            }
             Body::FullState(page) => self.replication.handle_full_state(cx, from, &page),
             Body::Election(election) => self.quorum.handle_election(cx, from, election),
             Body::Proposal(proposal) => self.quorum.handle_proposal(cx, from, proposal),
@@ -149,21 +143,21 @@ impl Protocol for Node {
             LinkEvent::Up => {
                 self.membership.record_contact(cx);
                 let replaced = cx.links.open(now, peer);
-                self.replication.open_link(peer, replaced);
+                self.replication.replica.open_link(peer, replaced);
                 self.membership.open_link(cx, peer, replaced);
                 cx.send_hello(peer, false);
-                self.replication.measure_path(cx, peer);
-                self.replication.join_tree(cx, peer);
+                self.replication.link_changed(cx, peer, LinkChange::Up);
             }
             LinkEvent::Down => {
                 let bit = cx.links.close(peer);
-                self.replication.close_link(cx, peer, bit);
+                self.replication.replica.close_link(peer, bit);
+                self.replication.link_changed(cx, peer, LinkChange::Down);
                 self.membership.close_link(cx, peer, bit);
-                self.replication.request_next(cx);
+                self.replication.replica.request_next(cx);
             }
             // A failed dial does not show that the peer is dead. The failure detector finds that out.
             LinkEvent::DialFailed => {
-                self.replication.owe_nothing(peer);
+                self.replication.replica.owe_nothing(peer);
                 self.membership.handle_failed_dial(cx, peer);
             }
         }
@@ -206,7 +200,7 @@ impl Protocol for Node {
                     .as_ref()
                     .map_or_else(|| Arc::new(BootState::new(&warm)), |pool| pool.boot(&warm));
                 self.cx.members.load(Arc::clone(&boot));
-                self.replication.load(&mut self.cx, boot);
+                self.replication.replica.load(&mut self.cx, boot);
                 self.begin(Stage::Running);
                 self.cx.partners.hold(now);
                 self.choose_partners();
@@ -254,25 +248,24 @@ impl View for Node {
     }
 
     fn version(&self, writer: NodeId) -> u64 {
-        self.replication.store().version(writer)
+        self.replication.replica.store().version(writer)
     }
 
     fn stored_bytes(&self, writer: NodeId) -> Option<usize> {
-        Some(self.replication.store().value_bytes(writer))
+        Some(self.replication.replica.store().value_bytes(writer))
     }
 
     fn content(&self) -> Option<StoredContent<'_>> {
-        Some(self.replication.store().state().content())
+        Some(self.replication.replica.store().state().content())
     }
 
     fn siblings(&self, key: &str) -> Vec<Dot> {
-        self.replication.store().current_siblings(key).to_vec()
+        self.replication.replica.store().current_siblings(key).to_vec()
     }
 
     fn counter(&self, counter: Counter) -> u64 {
         match counter {
-            // Without deltas, nodes exchange only whole states, and skip their equal parts.
-            Counter::WritesReceived if self.cx.config.carries_deltas() => self.replication.received(),
+            Counter::WritesReceived => self.replication.replica.received(),
             _ => 0,
         }
     }
@@ -281,12 +274,12 @@ impl View for Node {
 impl Node {
     /// Whether a key has a value. A key without `@` belongs to one writer, and `writer` names it.
     pub fn holds(&self, writer: NodeId, key: &str) -> bool {
-        self.replication.store().has(writer, key)
+        self.replication.replica.store().has(writer, key)
     }
 
     /// The number of a writer's writes that this node keeps. No later write has replaced them. Deletes count.
     pub fn writes_held(&self, writer: NodeId) -> usize {
-        self.replication.store().state().view(writer).iter().count()
+        self.replication.replica.store().state().view(writer).iter().count()
     }
 
     /// Starts the timers, each at a random phase. Nodes that start together must not act together.
@@ -298,19 +291,8 @@ impl Node {
         self.replication.begin(cx);
         self.membership.begin(cx);
         cx.gossip_phase = cx.random_part_of(NodePart::Replication, cx.config.gossip_interval);
-        if let Some(every) = cx.config.exchange_interval() {
-            self.next_exchange = Some(cx.now + cx.random_part_of(NodePart::Replication, every));
-        }
-        if cx.config.dissemination.pulls() {
-            self.next_pull =
-                Some(cx.now + cx.random_part_of(NodePart::Replication, cx.config.gossip_interval));
-        }
+        self.replication.strategy.begin(cx);
         self.quorum.begin(cx);
-    }
-
-    /// The time of the next round of a loop. A node that slept skips the rounds that it missed.
-    fn next_after(&self, due: Option<Time>, every: Duration) -> Option<Time> {
-        due.map(|due| if due + every > self.cx.now { due + every } else { self.cx.now + every })
     }
 
     /// The last step of an input: elections learn which members left or restarted, and urgent updates are sent.
@@ -345,10 +327,9 @@ impl Node {
         for peer in &changes.disconnect {
             self.membership.accuse_openly(cx, *peer);
         }
-        // A living parent stays until the next wave, although it is no partner. Any other one would get too many children.
         for peer in &changes.disconnect {
             if cx.members.status(*peer) != Status::Alive {
-                self.replication.replace_parent(cx, *peer);
+                self.replication.link_changed(cx, *peer, LinkChange::PeerGone);
             }
         }
         for peer in changes.connect {

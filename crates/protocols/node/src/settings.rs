@@ -3,18 +3,21 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    Contradiction, KeyExpiry, Preset, ProtocolTraits, Range, SettingValue, Settings, choices, settings,
+    Contradiction, KeyExpiry, Preset, ProtocolTraits, Range, SettingValue, Settings, SyncTraits, choices,
+    settings,
 };
 
-use crate::{Compression, Config, Dissemination, ElectionMode, Lifeguard, Peers, StateTransfer};
+use crate::{Compression, Config, ElectionMode, Lifeguard, Peers, SyncStrategy};
 
 const MULTIPLIER: Range = Range::number(1.0, 100.0);
 
 settings! {
     /// `[node]` of our own node. The defaults are memberlist's published LAN values, on partners that stay the same for long.
     pub struct NodeSettings {
-        /// How state travels.
-        state: StateMode = StateMode::Delta, StateMode::RANGE, Cluster;
+        /// The sync strategy: how writes spread. `--sync` sets it too.
+        sync: SyncStrategy = SyncStrategy::DEFAULT, SyncStrategy::RANGE, Cluster;
+        /// Time between two rounds of a periodic strategy. An exchange that is still under way delays the next one.
+        sync_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
         /// Time between two probes by one node. While all partners answer, a node with partners probes in every second period.
         protocol_period: Duration = Duration::from_secs(1), Range::INTERVAL;
         /// How long a probe waits for its answer before other nodes are asked to probe too.
@@ -30,12 +33,12 @@ settings! {
         lifeguard: LifeguardMode = LifeguardMode::All, LifeguardMode::RANGE;
         /// Time between two rounds of gossip, while there is news.
         gossip_interval: Duration = Duration::from_millis(200), Range::INTERVAL;
-        /// Number of peers that one round of gossip goes to.
-        fanout: usize = 3, Range::whole(1, 64);
-        /// Which members a node probes and gossips with.
+        /// Number of peers per gossip round. These rounds carry rumors, membership updates among uniform peers,
+        /// and the announcements of a busy tree.
+        gossip_fanout: usize = 3, Range::whole(1, 64);
+        /// Which members a node probes and syncs with. Only strategies that keep no state per link, such as full and
+        /// digest, work with both kinds.
         peers: PeersMode = PeersMode::Auto, PeersMode::RANGE;
-        /// How writes travel.
-        dissemination: DisseminationMode = DisseminationMode::Auto, DisseminationMode::RANGE;
         /// Number of partners of a node; an even number.
         partners: usize = 8, Range::whole(2, 64);
         /// Number of children of a node in the tree of writes. More children make the tree faster, and the busiest uplink fuller.
@@ -55,9 +58,6 @@ settings! {
             least: Duration::from_secs(1),
             most: Duration::from_secs(86_400),
         }, Cluster;
-        /// With state = "full" or "digest", or a periodic dissemination: time between two exchanges that a node begins.
-        /// A slow exchange delays the next one.
-        full_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
         /// Compression of large messages.
         compression: Compression = Compression::Zstd, Compression::RANGE;
         /// Number of times that one node sends a membership update: retransmit_mult × ⌈log10(nodes + 1)⌉.
@@ -69,18 +69,6 @@ settings! {
             least: Duration::from_millis(100),
             most: Duration::from_secs(3_600),
         }, Cluster;
-    }
-}
-
-choices! {
-    /// How state travels.
-    pub enum StateMode {
-        /// A node tells each peer only what has changed.
-        Delta = "delta",
-        /// Two nodes send each other their whole state.
-        Full = "full",
-        /// Two nodes compare the versions of all writers, and then exchange what differs.
-        Digest = "digest",
     }
 }
 
@@ -103,33 +91,12 @@ choices! {
 choices! {
     /// Which members a node probes and gossips with.
     pub enum PeersMode {
-        /// Random members for push, pull and push-pull, as in the literature. Partners in all other cases.
+        /// The sync strategy's default.
         Auto = "auto",
         /// A few partners that stay the same for a long time, over open connections.
         Sticky = "sticky",
         /// Random members. Connections open when needed, and stay open while there is room.
         Uniform = "uniform",
-    }
-}
-
-choices! {
-    /// How writes travel.
-    pub enum DisseminationMode {
-        /// The cheapest way: a tree with sticky peers, and otherwise push.
-        Auto = "auto",
-        /// A node that has a write sends it.
-        Push = "push",
-        /// A node asks for writes that it lacks.
-        Pull = "pull",
-        /// Both.
-        PushPull = "push-pull",
-        /// A node sends a write at once along a tree, and announces it to its other partners.
-        Tree = "tree",
-        /// Once in each full_interval, a node meets one random partner.
-        /// Both tell the versions that have changed since they last met, and request what they lack.
-        Periodic = "periodic",
-        /// Once in each full_interval, a node sends one random partner the writes that have not crossed their link.
-        PeriodicPush = "periodic-push",
     }
 }
 
@@ -144,34 +111,12 @@ choices! {
 }
 
 impl NodeSettings {
-    /// Whether writes travel along a tree over the connections between partners.
-    pub fn writes_share_a_tree(&self) -> bool {
-        self.dissemination() == Dissemination::Tree && self.state == StateMode::Delta
-    }
-
     /// The members that a node probes and gossips with.
-    pub const fn kind_of_peers(&self) -> Peers {
-        match (self.peers, self.dissemination) {
-            (PeersMode::Sticky, _) => Peers::Sticky,
-            (
-                PeersMode::Auto,
-                DisseminationMode::Auto
-                | DisseminationMode::Tree
-                | DisseminationMode::Periodic
-                | DisseminationMode::PeriodicPush,
-            ) => Peers::Sticky,
-            (PeersMode::Auto | PeersMode::Uniform, _) => Peers::Uniform,
-        }
-    }
-
-    const fn dissemination(&self) -> Dissemination {
-        match (self.dissemination, self.kind_of_peers()) {
-            (DisseminationMode::Auto, Peers::Sticky) | (DisseminationMode::Tree, _) => Dissemination::Tree,
-            (DisseminationMode::Auto, Peers::Uniform) | (DisseminationMode::Push, _) => Dissemination::Push,
-            (DisseminationMode::Pull, _) => Dissemination::Pull,
-            (DisseminationMode::PushPull, _) => Dissemination::PushPull,
-            (DisseminationMode::Periodic, _) => Dissemination::Periodic { every: self.full_interval },
-            (DisseminationMode::PeriodicPush, _) => Dissemination::PeriodicPush { every: self.full_interval },
+    pub fn kind_of_peers(&self) -> Peers {
+        match self.peers {
+            PeersMode::Auto => self.sync.definition().peers[0],
+            PeersMode::Sticky => Peers::Sticky,
+            PeersMode::Uniform => Peers::Uniform,
         }
     }
 }
@@ -192,19 +137,15 @@ impl From<&NodeSettings> for Config {
                 LifeguardMode::Buddy => Lifeguard { buddy: true, ..Lifeguard::OFF },
             },
             gossip_interval: node.gossip_interval,
-            fanout: node.fanout,
+            gossip_fanout: node.gossip_fanout,
             partners: node.partners,
             rotate_every: node.rotate_every,
             expire_after: node.expire_after,
             children: node.children,
             batch_interval: node.batch_interval,
             peers: node.kind_of_peers(),
-            dissemination: node.dissemination(),
-            state: match node.state {
-                StateMode::Delta => StateTransfer::Delta,
-                StateMode::Full => StateTransfer::Full { every: node.full_interval },
-                StateMode::Digest => StateTransfer::Digest { every: node.full_interval },
-            },
+            sync: node.sync,
+            sync_interval: node.sync_interval,
             compression: node.compression,
             retransmit_mult: node.retransmit_mult,
             election: match node.election {
@@ -218,10 +159,16 @@ impl From<&NodeSettings> for Config {
     }
 }
 
+impl From<SyncStrategy> for Config {
+    /// The default settings with this strategy.
+    fn from(sync: SyncStrategy) -> Self {
+        Self::from(&NodeSettings { sync, ..NodeSettings::default() })
+    }
+}
+
 impl Default for Config {
-    /// The default settings, with push as in memberlist.
     fn default() -> Self {
-        Self { dissemination: Dissemination::Push, ..Self::from(&NodeSettings::default()) }
+        Self::from(&NodeSettings::default())
     }
 }
 
@@ -261,23 +208,14 @@ impl Settings for NodeSettings {
             let problem = format!("is {:?}, below node.protocol_period of {period:?}", self.rotate_every);
             return wrong("rotate_every", problem, "raise it: partners would leave before they are probed");
         }
-        if matches!(
-            self.dissemination,
-            DisseminationMode::Tree | DisseminationMode::Periodic | DisseminationMode::PeriodicPush
-        ) && !is_sticky
-        {
-            let problem = format!(
-                "is \"{}\", which needs partners that stay, but node.peers is \"uniform\"",
-                self.dissemination
+        if !self.sync.definition().peers.contains(&self.kind_of_peers()) {
+            let problem =
+                format!("is \"{}\", which the sync strategy {} does not support", self.peers, self.sync);
+            return wrong(
+                "peers",
+                problem,
+                "leave it out, or choose --sync full or digest, which support both kinds",
             );
-            return wrong("dissemination", problem, "set it to \"auto\", or node.peers to \"sticky\"");
-        }
-        if self.dissemination().pulls() && is_sticky {
-            let problem = format!(
-                "is \"{}\", which needs random members, but node.peers is \"sticky\"",
-                self.dissemination
-            );
-            return wrong("dissemination", problem, "set it to \"tree\", or node.peers to \"auto\"");
         }
         if !self.partners.is_multiple_of(2) {
             let problem = format!("is {}, an odd number", self.partners);
@@ -287,12 +225,19 @@ impl Settings for NodeSettings {
     }
 
     fn traits(&self) -> ProtocolTraits {
+        let definition = self.sync.definition();
         ProtocolTraits {
+            sync: Some(SyncTraits {
+                strategy: self.sync.name(),
+                description: definition.description,
+                interval: definition.is_periodic.then_some(self.sync_interval),
+                headline_role: self.sync.headline_role(),
+            }),
             period: self.protocol_period,
             probe_timeout: Some(self.probe_timeout),
             gossip_interval: self.gossip_interval,
             election_lease: (self.election == Election::Majority).then_some(self.election_lease),
-            shares_paths: self.writes_share_a_tree(),
+            shares_paths: definition.shares_paths,
             has_consensus: true,
             boots_with_history: true,
             shares_stores: true,
@@ -321,31 +266,31 @@ const WAN: &[(&str, SettingValue)] = &[
     ("probe_timeout", seconds(3)),
     ("suspicion_mult", SettingValue::Number(6.0)),
     ("gossip_interval", millis(500)),
-    ("fanout", SettingValue::Whole(4)),
+    ("gossip_fanout", SettingValue::Whole(4)),
 ];
 
 /// `DefaultLANConfig` in config.go of hashicorp/memberlist, on random members instead of partners.
 const MEMBERLIST_LAN: &[(&str, SettingValue)] = &[
-    ("peers", SettingValue::Name("uniform")),
+    ("sync", SettingValue::Name("rumor")),
     ("protocol_period", seconds(1)),
     ("probe_timeout", millis(500)),
     ("indirect_probes", SettingValue::Whole(3)),
     ("suspicion_mult", SettingValue::Number(4.0)),
     ("suspicion_max_mult", SettingValue::Number(6.0)),
     ("gossip_interval", millis(200)),
-    ("fanout", SettingValue::Whole(3)),
+    ("gossip_fanout", SettingValue::Whole(3)),
     ("retransmit_mult", SettingValue::Whole(4)),
 ];
 
 /// `DefaultWANConfig` in config.go of hashicorp/memberlist, on random members instead of partners.
 const MEMBERLIST_WAN: &[(&str, SettingValue)] = &[
-    ("peers", SettingValue::Name("uniform")),
+    ("sync", SettingValue::Name("rumor")),
     ("protocol_period", seconds(5)),
     ("probe_timeout", seconds(3)),
     ("indirect_probes", SettingValue::Whole(3)),
     ("suspicion_mult", SettingValue::Number(6.0)),
     ("suspicion_max_mult", SettingValue::Number(6.0)),
     ("gossip_interval", millis(500)),
-    ("fanout", SettingValue::Whole(4)),
+    ("gossip_fanout", SettingValue::Whole(4)),
     ("retransmit_mult", SettingValue::Whole(4)),
 ];

@@ -1,10 +1,10 @@
-//! The command `compare`: runs ways to share state, protocols, programs or backends side by side.
+//! The command `compare`: runs sync strategies, protocols, programs or backends side by side.
 
 mod built_in;
 
 use clap::Args;
 use rumormill_harness::{Error, Experiment, Registry};
-use rumormill_metrics::Strategy;
+use rumormill_node::{NodeSettings, SyncStrategy};
 use rumormill_scenario::{Matrix, Scenario};
 use rumormill_sweep::Plan;
 
@@ -21,7 +21,7 @@ use crate::{
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill compare
-  rumormill compare --variants full,delta
+  rumormill compare --sync full,delta
   rumormill compare --on sim --nodes 100,1k,10k             a list gives a curve
   rumormill compare --on sim --nodes 10,100 --rate 1,100,1k two lists give a map
   rumormill compare --nodes 50 --values mine.jsonl --state-size 10kB --rate 2/min/node
@@ -33,7 +33,7 @@ Examples:
 pub(crate) const MORE_EXAMPLES: &str = "\
 Examples:
   rumormill compare
-  rumormill compare --variants full,delta
+  rumormill compare --sync full,delta
   rumormill compare --nodes 300 --duration 1m --out compare-300
   rumormill compare --on sim --nodes 100,1k,10k             a list gives a curve
   rumormill compare --on sim --nodes 10,100 --rate 1,100,1k two lists give a map
@@ -48,12 +48,8 @@ Without a scenario, the workload is services: each node has 8 JSON records of 12
 second. rumormill keys workload.name describes all workloads. The first phase has writes and no faults, and --duration
 sets its length. In the second phase, up to 30 nodes crash.
 
-All variants have the same partners, writes and crashes. Each differs from the one before in one thing:
-  full        a node meets one partner per second, and both send their whole state
-  digest      both send all their versions instead, and then the missing values
-  delta       both send only the versions that have changed since they last met
-  delta-tree  a node sends each write immediately, along a tree
-With --variants delta-push, a node sends its partner all values that have not crossed their link.
+Without --sync, the rows are full, digest, delta and delta-tree, plus the scenario's own strategy if it has another.
+The four share their neighbors, workload and crashes, and each differs from the one before it in a single respect.
 
 Bandwidth is the bytes that a node sends per second. Convergence is the time until all nodes have a write. Detection is
 the time until all nodes know that a node is dead.
@@ -94,22 +90,39 @@ impl CompareArgs {
             self.options.scenario.workload.get_or_insert_with(|| "services".to_owned());
         }
         self.fleet.imply_backend(&mut self.options.backend);
-        if self.variants.is_empty() {
-            self.variants.variants = Strategy::STEPS.to_vec();
-        }
         let mut builder = self.variants.builder(&mut self.options, ClockRule::Stepped, registry)?;
         if is_built_in {
             built_in::fit_phases(&mut builder, &limits(&self.options.require, false)?)?;
         }
-        Ok(builder.into_matrix()?)
+
+        let matrix = builder.into_matrix()?;
+        let sweeps_sync = matrix.cells[0].values.iter().any(|(key, _)| key == "node.sync");
+        let has_chosen =
+            !self.options.sync.is_empty() || self.options.scenario.sets("node.sync") || sweeps_sync;
+        if self.variants.is_empty() && !has_chosen {
+            self.options.sync = default_strategies(&matrix);
+        }
+        Ok(matrix)
     }
 
     fn experiment(&self, scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
         refuse_epidemic(&scenario, "compare")?;
         let backends = Backends { options: &self.options.backend, fleet: &self.fleet };
-        let variants = self.variants.create(&scenario, backends, registry)?;
+        let variants = self.variants.create(&self.options.sync, &scenario, backends, registry)?;
         Experiment::new(scenario, variants)
     }
+}
+
+/// The usual strategies, followed by the scenario's own if it isn't among them.
+fn default_strategies(matrix: &Matrix) -> Vec<SyncStrategy> {
+    let mut strategies = SyncStrategy::COMPARED.to_vec();
+    for cell in &matrix.cells {
+        let own = cell.scenario.node.read::<NodeSettings>().sync;
+        if !strategies.contains(&own) {
+            strategies.push(own);
+        }
+    }
+    strategies
 }
 
 #[cfg(test)]
@@ -117,7 +130,6 @@ mod tests {
     use std::time::Duration;
 
     use rumormill_harness::Variant;
-    use rumormill_node::NodeSettings;
 
     use super::*;
     use crate::commands::{CliCommand, parse};
@@ -129,13 +141,13 @@ mod tests {
         args.experiment(matrix.cells[0].scenario.clone(), &registry).expect("a valid experiment")
     }
 
-    fn full_interval(variant: &Variant) -> Duration {
-        variant.scenario.node.read::<NodeSettings>().full_interval
+    fn sync_interval(variant: &Variant) -> Duration {
+        variant.scenario.node.read::<NodeSettings>().sync_interval
     }
 
     /// More traffic than any machine can handle.
     const TOO_MUCH: &str = "--nodes 10 --set cluster.keys_per_node=1024 --set cluster.value_bytes=65536 \
-                            --set node.full_interval=1ms";
+                            --set node.sync_interval=1ms";
 
     #[test]
     fn all_periodic_variants_get_the_interval_that_full_state_needs() {
@@ -143,9 +155,9 @@ mod tests {
         let [full, digest, delta, tree] = experiment.variants.as_slice() else { panic!("four variants") };
         let used = Duration::from_micros(full.reduction.expect("it does not fit").used_interval_us);
         assert!(used >= Duration::from_secs(1) && used.subsec_nanos() == 0, "{used:?}");
-        assert_eq!([full, digest, delta].map(full_interval), [used; 3]);
+        assert_eq!([full, digest, delta].map(sync_interval), [used; 3]);
         assert_eq!(tree.reduction, None);
-        assert!(experiment.scenario_toml().contains("\"full\" was measured at a node.full_interval of "));
+        assert!(experiment.scenario_toml().contains("\"full\" was measured at a node.sync_interval of "));
     }
 
     #[test]
@@ -165,9 +177,9 @@ mod tests {
             format!("compare {TOO_MUCH}"),
         ] {
             let experiment = experiment(&options);
-            let interval = experiment.scenario.node.read::<NodeSettings>().full_interval;
+            let interval = experiment.scenario.node.read::<NodeSettings>().sync_interval;
             for variant in &experiment.variants {
-                assert_eq!((variant.reduction, full_interval(variant)), (None, interval), "{options}");
+                assert_eq!((variant.reduction, sync_interval(variant)), (None, interval), "{options}");
             }
         }
     }

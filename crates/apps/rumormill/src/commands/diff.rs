@@ -28,7 +28,7 @@ Examples:
   rumormill diff before/result.json after/result.json --json > diff.json
   rumormill diff before after --min-effect 0.1
   rumormill diff before after --markdown > comment.md
-  rumormill diff runs/matrix --across node.dissemination=push,tree
+  rumormill diff runs/matrix --across node.sync=rumor,delta-tree
   rumormill diff runs/compare --across variant=full,delta
 
 diff shows any two results: the settings that differ, both values, and their ratio. Its page has both histograms in one

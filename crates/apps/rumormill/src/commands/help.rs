@@ -4,7 +4,7 @@
 use clap::{Arg, Command};
 use rumormill_harness::Registry;
 use rumormill_hunt::Invariant;
-use rumormill_metrics::Strategy;
+use rumormill_node::SyncStrategy;
 use rumormill_report::Distribution;
 use rumormill_scenario::{presets, topologies};
 
@@ -22,7 +22,7 @@ fn list_choices(option: Arg, registry: &Registry) -> Arg {
         "program" | "programs" if option.get_long().is_some() => programs::built_in().collect(),
         "preset" => presets().collect(),
         "topology" => topologies().collect(),
-        "variants" => Strategy::ALL.map(Strategy::name).to_vec(),
+        "sync" => SyncStrategy::all().map(SyncStrategy::name).collect(),
         "faults" => rumormill_hunt::kinds().iter().map(|kind| kind.name()).collect(),
         "invariants" => Invariant::USUAL.map(|(name, _)| name).to_vec(),
         "chart" => Distribution::ALL.map(Distribution::name).to_vec(),
@@ -34,6 +34,10 @@ fn list_choices(option: Arg, registry: &Registry) -> Arg {
         _ if choices.is_empty() => option,
         // Only --help has these lists, because -h has one line for each option.
         "preset" | "topology" => option.long_help(format!("{help}\n\n{list}")),
+        "sync" => {
+            let lines = SyncStrategy::all().map(|sync| format!("\n- {sync}: {}", sync.description()));
+            option.help(format!("{help} {list}")).long_help(format!("{help}\n{}", lines.collect::<String>()))
+        }
         _ => option.help(format!("{help} {list}")),
     }
 }

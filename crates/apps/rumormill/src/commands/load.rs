@@ -8,7 +8,8 @@ use rumormill_load::{
     LoadLimits, LoadOutcome, LoadResult, LoadTest, SustainedLimit, VariantLoad, add_defaults,
     files::LoadDirectory,
 };
-use rumormill_metrics::{LimitResult, Strategy};
+use rumormill_metrics::LimitResult;
+use rumormill_node::NodeSettings;
 use rumormill_protocol::{ParseNumberError, parse_number};
 use rumormill_report::{Choice, PAGE, junit::Suite};
 use rumormill_scenario::{MatrixCell, ScenarioBuilder};
@@ -43,7 +44,7 @@ Examples:
   rumormill load --on sim --values mine.jsonl --writers 1
   rumormill load --require 'convergence-p99 <= 200ms' --require 'sustained >= 200'
   rumormill load --on sim --protocols rumormill,memberlist --require 'convergence-p99 <= 5s'
-  rumormill load --on sim --variants digest,delta-tree --require 'convergence-p99 <= 10s'
+  rumormill load --on sim --sync digest,delta-tree --require 'convergence-p99 <= 10s'
   rumormill load --hosts a,b,c                    real nodes on three hosts
   rumormill load --preset crash --on sim          the faults of a scenario happen in the long step
   rumormill diff runs/before runs/after           compares two load tests
@@ -118,7 +119,7 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
             return output::print(&commands).map(|()| DONE);
         }
         let backends = Backends { options: &args.options.backend, fleet: &args.fleet };
-        let variants = args.variants.create(&scenario, backends, registry)?;
+        let variants = args.variants.create(&args.options.sync, &scenario, backends, registry)?;
         let test = LoadTest {
             experiment: Experiment::new(scenario, variants)?,
             limits: limits.step.clone(),
@@ -269,7 +270,9 @@ impl LoadArgs {
         for (key, value) in &cell.values {
             builder.set(&format!("{key}={value}"))?;
         }
-        let notes = add_defaults(&mut builder, self.variants.variants.contains(&Strategy::Full))?;
+        let own = cell.scenario.node.read::<NodeSettings>().sync;
+        let has_full_state = self.options.sync.iter().chain([&own]).any(|sync| sync.sends_full_state());
+        let notes = add_defaults(&mut builder, has_full_state)?;
         Ok((builder, notes))
     }
 

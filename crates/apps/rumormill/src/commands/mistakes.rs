@@ -7,7 +7,7 @@ use clap::{
     error::{ContextKind, ErrorKind},
 };
 use rumormill_harness::Registry;
-use rumormill_metrics::Strategy;
+use rumormill_node::SyncStrategy;
 use rumormill_protocol::text::list;
 use rumormill_scenario::{keys, presets};
 
@@ -26,7 +26,9 @@ const COMMAND_SYNONYMS: [(&str, &str); 10] = [
 ];
 
 /// Options of other tools, and ours with the same meaning.
-const OPTION_SYNONYMS: [(&str, &str); 18] = [
+const OPTION_SYNONYMS: [(&str, &str); 20] = [
+    ("variants", "sync"),
+    ("strategy", "sync"),
     ("z", "duration"),
     ("c", "nodes"),
     ("vus", "nodes"),
@@ -116,9 +118,9 @@ fn meant_command(word: &str) -> Option<String> {
 
 /// Advice for names of variants or protocols with spaces between them, as in `compare full delta`.
 fn meant_variants(word: &str, line: &[OsString], registry: &Registry) -> Option<String> {
-    let option = |name: &str| match name.parse::<Strategy>() {
-        Ok(_) => Some("--variants"),
-        Err(_) => (!name.contains('.') && registry.protocols().find(name).is_ok()).then_some("--protocols"),
+    let option = |name: &str| match SyncStrategy::named(name) {
+        Some(_) => Some("--sync"),
+        None => (!name.contains('.') && registry.protocols().find(name).is_ok()).then_some("--protocols"),
     };
     let meant = option(word)?;
     let names: Vec<_> = line

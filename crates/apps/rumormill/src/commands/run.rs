@@ -14,6 +14,7 @@ use crate::{
     options::RunOptions,
     sweep,
     terminal::output,
+    variants::VariantOptions,
     warm_up,
 };
 
@@ -135,10 +136,9 @@ impl RunArgs {
         }
         self.fleet.imply_backend(&mut self.options.backend);
         self.options.source.built_in = Some(DEFAULT_SCENARIO);
-        let mut builder = self.options.base(self.protocol.as_slice(), registry)?;
-        self.options.scenario.apply_with_lists(&mut builder)?;
-        let chosen_clock =
-            clock::choose(ClockRule::ByMachine, false, &mut builder, &self.options.backend, registry)?;
+        let mut builder = self.options.builder(self.protocol.as_slice(), registry)?;
+        let clock_rule = if self.options.sync.len() > 1 { ClockRule::Stepped } else { ClockRule::ByMachine };
+        let chosen_clock = clock::choose(clock_rule, false, &mut builder, &self.options.backend, registry)?;
         Ok(Prepared { matrix: warm_up::with_steady_default(builder)?, chosen_clock })
     }
 
@@ -148,6 +148,11 @@ impl RunArgs {
             return backends::simulated_experiment(scenario, registry);
         }
         let backends = Backends { options: &self.options.backend, fleet: &self.fleet };
+        if self.options.sync.len() > 1 {
+            let variants =
+                VariantOptions::default().create(&self.options.sync, &scenario, backends, registry)?;
+            return Experiment::new(scenario, variants);
+        }
         let mut variants = vec![backends.variant(&scenario, registry)?];
         variants[0].warnings.extend(warm_up::too_short(&scenario));
         backends.refuse_stray_options(&variants)?;
@@ -198,8 +203,8 @@ mod tests {
     #[test]
     fn too_much_state_gets_the_stepped_clock_or_needs_force() {
         let much = "run --preset idle --nodes 10 --set cluster.keys_per_node=1024 --set cluster.value_bytes=65536 \
-                    --set node.full_interval=1ms";
-        let full = format!("{much} --set node.state=full");
+                    --set node.sync_interval=1ms";
+        let full = format!("{much} --set node.sync=full");
         assert_eq!(experiment(&full).expect("it fits").scenario.clock(), Some(Clock::Stepped));
         let refused = experiment(&format!("{full} --clock real")).err();
         assert!(matches!(&refused, Some(Error::BadInput(why)) if why.contains("--force")), "{refused:?}");

@@ -8,7 +8,7 @@ use std::{
 use clap::Args;
 use humantime::format_duration;
 use rumormill_harness::{Error, Registry};
-use rumormill_metrics::Strategy;
+use rumormill_node::SyncStrategy;
 use rumormill_protocol::parse_bytes_per_second;
 use rumormill_scenario::{ScenarioBuilder, presets};
 use rumormill_sweep::files::{read_scenario, read_text, read_text_inside, result::SCENARIO};
@@ -144,6 +144,11 @@ impl ScenarioOptions {
         Ok(())
     }
 
+    /// Whether `--set` gives this key a value.
+    pub(crate) fn sets(&self, key: &str) -> bool {
+        self.set.iter().any(|setting| has_key(setting, key))
+    }
+
     /// The path of `--values`, unless the option names a kind of values.
     fn values_path(&self) -> Option<&Path> {
         self.values.as_deref().filter(|path| !["json", "random"].map(Some).contains(&path.to_str()))
@@ -258,8 +263,8 @@ fn advice_for_unreadable_file(path: &Path, builder: &ScenarioBuilder) -> String 
         "--preset"
     } else if word.contains('=') {
         "--set"
-    } else if word.split(',').all(|name| name.parse::<Strategy>().is_ok()) {
-        "compare --variants"
+    } else if word.split(',').all(|name| SyncStrategy::named(name).is_some()) {
+        "--sync"
     } else if word.parse::<u32>().is_ok() {
         "--nodes"
     } else if path.extension().is_none() && builder.protocols().find(&word).is_ok() {

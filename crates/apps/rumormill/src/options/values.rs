@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use rumormill_node::SyncStrategy;
 use rumormill_protocol::{parse_count, units};
 
 /// The value of an option has the wrong form. The message tells the right one.
@@ -50,6 +51,14 @@ pub(crate) fn node(text: &str) -> Result<u32, ValueError> {
 /// Parses the port of a page.
 pub(crate) fn port(text: &str) -> Result<u16, ValueError> {
     text.parse().map_err(|_| ValueError::Port)
+}
+
+/// Parses the name of a sync strategy.
+pub(crate) fn sync_strategy(name: &str) -> anyhow::Result<SyncStrategy> {
+    SyncStrategy::named(name).ok_or_else(|| {
+        let names: Vec<_> = SyncStrategy::all().map(SyncStrategy::name).collect();
+        anyhow::anyhow!("the sync strategies are {}; --protocols compares protocols", names.join(", "))
+    })
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! The colours of an answer. The library leaves them out with `NO_COLOR`, and if standard output is no terminal.
 
 use console::Style;
+use rumormill_node::SyncStrategy;
 use rumormill_report::chart::{VARIANTS_MAX, own_colour};
 
 /// The colours of charts, as numbers of a terminal's 256 colours.
@@ -29,7 +30,10 @@ pub(super) fn paint(answer: &str) -> String {
 }
 
 fn word_style(word: &str, is_row: bool) -> Style {
-    match (word, own_colour(word.trim_end_matches(','))) {
+    let name = word.trim_end_matches(',');
+    let colour =
+        own_colour(name).or_else(|| SyncStrategy::COMPARED.iter().position(|sync| sync.name() == name));
+    match (word, colour) {
         ("✓", _) => Style::new().green(),
         ("better", _) if is_row => Style::new().green(),
         ("✗" | "!" | "WORSE" | "REGRESSION:" | "OUTSIDE", _) => Style::new().red().bold(),

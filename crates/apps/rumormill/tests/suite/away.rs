@@ -18,7 +18,7 @@ fn halves_with_uniform_peers_reconnect_after_a_partition() {
     const SPLIT: &str = r#"
 fault = [{ at = "5s", kind = "partition", nodes = "50%", for = "40s" }]
 cluster = { nodes = 6, keys_per_node = 1 }
-node = { peers = "uniform", retransmit_mult = 1 }
+node = { sync = "rumor", retransmit_mult = 1 }
 phases = { measure = "50s", cool_down = "2m" }
 "#;
     for result in results(SPLIT, &[], 1..5) {

@@ -152,8 +152,8 @@ fn typical_mistakes_name_the_way_out() {
         ("run --watch 8080", "--watch=8080"),
         ("run --preset crash network.loss=5%", "--set KEY=VALUE"),
         ("compare foca,central", "--protocols foca,central"),
-        ("compare --protocols full,delta", "use --variants"),
-        ("compare --variants foca", "--protocols"),
+        ("compare --protocols full,delta", "use --sync"),
+        ("compare --sync foca", "--protocols"),
         ("compare --on sim,local", "--backends sim,local"),
         ("check central", "--protocol central"),
         ("run --watch=web", "a port from 1"),
@@ -263,7 +263,9 @@ fn invalid_scenarios() {
     );
     refused(&["run", "--preset", "idle", "--resume"], &["--out"]);
     refused(&["run", "--preset", "crash", "--seconds", "3"], &["fault.at is 5s", "phases.measure"]);
-    refused(&["compare", "--set", "node.state=full"], &["node.state", "compare"]);
+    refused(&["compare", "--set", "node.peers=uniform"], &["node.peers", "delta"]);
+    refused(&["run", "--sync", "rumor", "--set", "node.peers=sticky"], &["node.peers", "rumor"]);
+    refused(&["run", "--sync", "merkle"], &["merkle", "delta-tree"]);
     refused(&["run", "--preset", "idle", "--print", "--set", "node.partners=3"], &["node.partners", "even"]);
     refused(&["compare", "--set", "name=two\nlines"], &["name is"]);
     refused(&["run", "--preset", "idle", "--on", "sim", "--clock", "real"], &["--on local"]);
@@ -336,11 +338,11 @@ fn a_million_simulated_nodes_are_refused_with_a_calculation() {
 /// 6.7 GB per millisecond are too much for any machine.
 #[test]
 fn too_much_full_state_is_refused_with_a_calculation() {
-    let asked = ["cluster.keys_per_node=1024", "cluster.value_bytes=65536", "node.full_interval=1ms"];
+    let asked = ["cluster.keys_per_node=1024", "cluster.value_bytes=65536", "node.sync_interval=1ms"];
     let mut arguments =
-        vec!["run", "--preset", "idle", "--nodes", "10", "--clock", "real", "--set", "node.state=full"];
+        vec!["run", "--preset", "idle", "--nodes", "10", "--clock", "real", "--set", "node.sync=full"];
     arguments.extend(asked.iter().flat_map(|setting| ["--set", setting]));
-    refused(&arguments, &["10 × 67133440 bytes", "every 1ms", "node.full_interval=", "--force"]);
+    refused(&arguments, &["10 × 67133440 bytes", "every 1ms", "node.sync_interval=", "--force"]);
 }
 
 #[test]

@@ -118,7 +118,7 @@ fn handshakes_count_as_first_contacts_if_nodes_keep_all_connections() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let output = Command::new(BINARY)
         .current_dir(home.path())
-        .args("run --preset idle --on sim --quiet --json --set node.dissemination=push".split(' '))
+        .args("run --preset idle --on sim --quiet --json --sync rumor".split(' '))
         .output()
         .expect("the binary runs");
     let result: Value = serde_json::from_slice(&output.stdout).expect("JSON");

@@ -22,7 +22,7 @@ const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/bytes.txt");
 const RUNS: [&str; 8] = [
     "compare --nodes 50 --seconds 20",
     "run --preset join --nodes 50 --seconds 5",
-    "run --preset writes --nodes 50 --seconds 10 --set node.peers=uniform --set node.dissemination=push-pull",
+    "run --preset writes --nodes 50 --seconds 10 --sync rumor",
     "run --preset writes --nodes 50 --seconds 10 --set node.election=majority --set workload.proposals_per_second=0.5",
     concat!(
         "run --preset writes --nodes 20 --seconds 10 ",

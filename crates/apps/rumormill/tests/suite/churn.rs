@@ -87,11 +87,11 @@ kind = "join_storm"
 nodes = 20
 "#;
     let home = tempfile::tempdir().expect("a temporary directory");
-    for peers in ["uniform", "sticky"] {
-        let variant = run(home.path(), SCENARIO, &["--set", &format!("node.peers={peers}")]);
+    for strategy in ["rumor", "delta-tree"] {
+        let variant = run(home.path(), SCENARIO, &["--sync", strategy]);
         let suspected = &variant["detection"]["false_suspicions"];
         let dropped = &variant["transport"]["messages_dropped"];
-        assert_eq!((count(suspected), count(dropped)), (0, 0), "{peers}");
+        assert_eq!((count(suspected), count(dropped)), (0, 0), "{strategy}");
     }
 }
 
@@ -105,9 +105,8 @@ name = "large-state"
 nodes = 50
 keys_per_node = 100
 [node]
-state = "full"
+sync = "full"
 peers = "uniform"
-dissemination = "push"
 [network]
 latency = "10ms"
 [phases]
@@ -128,7 +127,7 @@ nodes = 5
 seeds = 1
 keys_per_node = 1
 [node]
-peers = "uniform"
+sync = "rumor"
 [network]
 latency = "1ms"
 loss = 0.2

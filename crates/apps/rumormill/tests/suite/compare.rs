@@ -17,7 +17,7 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
     let output = Command::new(BINARY)
         .current_dir(home.path())
         .args(["compare", "--nodes", "6", "--seconds", "3", "--json", "--quiet", "--out", "result"])
-        .args(["--set", "node.full_interval=200ms"])
+        .args(["--set", "node.sync_interval=200ms"])
         .output()
         .expect("the binary runs");
     let complaint = String::from_utf8_lossy(&output.stderr);
@@ -128,7 +128,7 @@ fn the_periodic_variants_converge_like_a_model_of_push_and_pull() {
     for nodes in [100, 1_000] {
         let expected = push_pull_seconds(nodes);
         let small = "--values random --value-size 8B --state-size 8B --rate 5 --duration 10s --set phases.crash_rounds=0";
-        for variant in simulated(&format!("--variants full,digest,delta --nodes {nodes} {small}")) {
+        for variant in simulated(&format!("--sync full,digest,delta --nodes {nodes} {small}")) {
             let seconds = number(&variant["convergence"]["t100_us"]["p50"]) / 1e6;
             assert!(
                 is_near(seconds, expected, 0.075),
@@ -141,8 +141,7 @@ fn the_periodic_variants_converge_like_a_model_of_push_and_pull() {
 
 #[test]
 fn full_state_crosses_a_link_in_both_directions_and_only_pushed_values_arrive_twice() {
-    let options =
-        "--variants full,delta,delta-push --values random --duration 10s --set phases.crash_rounds=0";
+    let options = "--sync full,delta,delta-push --values random --duration 10s --set phases.crash_rounds=0";
     let [full, delta, push] = &simulated(options)[..] else { panic!("three variants") };
     // 100 nodes have 8 values of 128 B each.
     assert!(is_near(bandwidth(full), 2.0 * 102_400.0, 0.15), "{}", bandwidth(full));
@@ -170,7 +169,7 @@ fn the_ratio_depends_neither_on_the_seed_nor_on_a_longer_warm_up() {
 
 #[test]
 fn crash_rounds_change_only_detection_and_cost_as_much_as_planned_crashes() {
-    let run = |options: &str| simulated(&format!("--variants delta-tree {options}")).remove(0);
+    let run = |options: &str| simulated(&format!("--sync delta-tree {options}")).remove(0);
     let with_rounds = run("");
     let without = run("--set phases.crash_rounds=0");
     for block in ["bandwidth", "convergence", "churn", "content"] {
@@ -190,7 +189,7 @@ fn each_variant_survives_twice_the_writes_that_its_links_carry() {
     let overload =
         "--nodes 12 --values random --value-size 1kB --state-size 64kB --rate 250 --set network.rate=1mbit";
     let phases = "--duration 10s --set phases.cool_down=10m --set phases.crash_rounds=0";
-    for variant in simulated(&format!("--variants full,digest,delta,delta-push {overload} {phases}")) {
+    for variant in simulated(&format!("--sync full,digest,delta,delta-push {overload} {phases}")) {
         assert_eq!(variant["convergence"]["unconverged_writes"], 0, "{}", variant["name"]);
         assert_eq!(variant["detection"]["false_deaths"], 0, "{}", variant["name"]);
     }
@@ -200,7 +199,7 @@ fn each_variant_survives_twice_the_writes_that_its_links_carry() {
 fn repetitions_keep_the_ratio_and_merge_their_histograms() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let compare =
-        "compare --on sim --variants full,delta --nodes 10 --duration 10s --repetitions 3 --quiet --out all";
+        "compare --on sim --sync full,delta --nodes 10 --duration 10s --repetitions 3 --quiet --out all";
     for command in [compare, &format!("{compare} --overwrite"), &format!("{compare} --resume"), "report all"]
     {
         let output = Command::new(BINARY)
@@ -220,7 +219,7 @@ fn repetitions_keep_the_ratio_and_merge_their_histograms() {
 #[test]
 fn a_digest_after_a_warm_boot_has_the_entropy_of_an_hour_of_writes() {
     let [digest] = &simulated(
-        "--variants digest --nodes 1000 --set workload.writes_per_second=0 --set phases.crash_rounds=0 \
+        "--sync digest --nodes 1000 --set workload.writes_per_second=0 --set phases.crash_rounds=0 \
          --seconds 3 --set cluster.age=1h",
     )[..] else {
         panic!("one variant")

@@ -11,7 +11,7 @@ use rumormill::{
 };
 use rumormill_harness::Silent;
 use rumormill_metrics::RunResult;
-use rumormill_node::{Config, Dissemination, Message, Node, NodeSettings};
+use rumormill_node::{Config, Message, Node, NodeSettings};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -45,7 +45,7 @@ impl ProtocolSpec for HeavierNode {
     type Settings = NodeSettings;
 
     fn config(_: &NodeSettings, _: &ClusterShape) -> Arc<Config> {
-        Arc::new(Config { dissemination: Dissemination::Tree, ..Config::default() })
+        Arc::new(Config::default())
     }
 }
 
@@ -267,9 +267,9 @@ fn each_exit_code_has_its_cause() {
     let (code, text) = diff(home, "seed-1 larger");
     assert_eq!(code, 4, "{text}");
     assert!(text.contains("cluster.nodes is 40 in OLD and 41 in NEW"), "{text}");
-    run(home, "--seed 1 --set node.fanout=2", "other");
+    run(home, "--seed 1 --set node.gossip_fanout=2", "other");
     let (code, text) = diff(home, "seed-1 other");
-    assert!(code == 0 && text.contains("node.fanout is 3 in OLD and 2 in NEW"), "{text}");
+    assert!(code == 0 && text.contains("node.gossip_fanout is 3 in OLD and 2 in NEW"), "{text}");
     // Only the sizes of the zones differ.
     for (out, [a, b]) in [("even", [20, 20]), ("uneven", [21, 19])] {
         let zones = format!(r#"zones=[{{name="a",nodes={a}}},{{name="b",nodes={b}}}]"#);
@@ -280,10 +280,13 @@ fn each_exit_code_has_its_cause() {
 
     let result = fs::read_to_string(home.join("seed-1/result.json")).expect("it is there");
     // A program with another default for a setting that the user did not change.
-    fs::write(home.join("default.json"), result.replace("\\nfanout = 3\\n", "\\nfanout = 5\\n"))
-        .expect("written");
+    fs::write(
+        home.join("default.json"),
+        result.replace("\\ngossip_fanout = 3\\n", "\\ngossip_fanout = 5\\n"),
+    )
+    .expect("written");
     let (code, text) = diff(home, "seed-1 default.json");
-    assert!(code == 0 && text.contains("node.fanout is 3 in OLD and 5 in NEW"), "{text}");
+    assert!(code == 0 && text.contains("node.gossip_fanout is 3 in OLD and 5 in NEW"), "{text}");
     let mut result: Value = serde_json::from_str(&result).expect("JSON");
     result["verdict"]["status"] = "saturated".into();
     result["verdict"]["reasons"] =
@@ -303,13 +306,13 @@ fn each_exit_code_has_its_cause() {
 fn two_settings_of_one_result_are_compared() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let home = directory.path();
-    let matrix = r#"--set matrix.node.fanout=[2,3] --set matrix.node.compression=["zstd","none"]"#;
-    run(home, &format!("--seed 1 --set node.state=digest --values json --rate 1 {matrix}"), "cells");
+    let matrix = r#"--set matrix.node.gossip_fanout=[2,3] --set matrix.node.compression=["zstd","none"]"#;
+    run(home, &format!("--seed 1 --set node.sync=digest --values json --rate 1 {matrix}"), "cells");
     let (code, text) = diff(home, "cells --across node.compression=zstd,none");
     assert!(code == 0 && text.contains("metrics are compared exactly"), "{text}");
     for fanout in [2, 3] {
         let cell = format!(
-            "node.compression=zstd,none, node.fanout={fanout}, rumormill: Bandwidth (sent per node), mean: "
+            "node.compression=zstd,none, node.gossip_fanout={fanout}, rumormill: Bandwidth (sent per node), mean: "
         );
         assert!(text.contains(&cell) && !text.contains("REGRESSION"), "{text}");
     }
@@ -320,11 +323,11 @@ fn two_settings_of_one_result_are_compared() {
     assert_eq!(code, 0, "{text}");
     let (code, text) = diff(home, "cells --across compression=none,zstd");
     assert!(code == 0 && text.contains("% less"), "{text}");
-    let (code, text) = diff(home, "cells --across node.fanout=2,9");
-    assert!(code == 2 && text.contains("no finished run has node.fanout=9"), "{text}");
+    let (code, text) = diff(home, "cells --across node.gossip_fanout=2,9");
+    assert!(code == 2 && text.contains("no finished run has node.gossip_fanout=9"), "{text}");
     for line in [
-        "cells cells --across node.fanout=2,3",
-        "cells --across node.fanout",
+        "cells cells --across node.gossip_fanout=2,3",
+        "cells --across node.gossip_fanout",
         "cells --across variant=digest,full",
     ] {
         assert_eq!(diff(home, line).0, 2, "{line}");

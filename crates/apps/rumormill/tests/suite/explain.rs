@@ -53,10 +53,10 @@ fn a_pause_is_the_cause_although_a_cut_has_killed_the_same_node_before() {
 #[test]
 fn a_pause_is_the_cause_of_the_slowest_of_many_writes() {
     let scenario = r#"
-        node.state = "digest"
+        node.sync = "digest"
         cluster.nodes = 4
         workload.writes_per_second = 2
-        node.full_interval = "200ms"
+        node.sync_interval = "200ms"
         node.suspicion_mult = 50
         phases = { measure = "20s", cool_down = "10s" }
         fault = [{ at = "5s", kind = "pause", nodes = [3], for = "4s" }]

@@ -126,14 +126,14 @@ fn diff_judges_other_nodes_and_only_shows_another_workload() {
     let home = home.path();
     for (name, options) in [
         ("base", "--rate 10"),
-        ("full", "--set node.state=full"),
+        ("full", "--set node.sync=full"),
         ("busy", "--rate 40"),
         ("other", "--protocol all-to-all"),
     ] {
         words(&mut command(home, &format!("run --on sim -q -n 20 --out {name} {options}")), 0);
     }
     for (name, code, setting) in [
-        ("full", 1, "node.state is"),
+        ("full", 1, "node.sync is"),
         ("other", 1, "protocol is"),
         ("busy", 4, "writes_per_second is 10.0 in OLD"),
     ] {
@@ -162,16 +162,16 @@ fn compare_load_and_a_resumed_study_search_too() {
     let home = home.path();
     let text = study(
         home,
-        "compare --variants delta -n 10 -d 5s --set node.suspicion_mult=2,20 --require detection<15s",
+        "compare --sync delta -n 10 -d 5s --set node.suspicion_mult=2,20 --require detection<15s",
         0,
     );
     assert!(
         text.contains("limits are node.suspicion_mult=2 with"),
         "a limit of detection brings the crashes: {text}"
     );
-    let search = "run --on sim -n 10 --set node.state=digest --set node.full_interval=100ms,1s --out search";
+    let search = "run --on sim -n 10 --set node.sync=digest --set node.sync_interval=100ms,1s --out search";
     words(&mut command(home, &format!("{search} --require convergence<10s")), 0);
-    let table = home.join("search/002-full_interval=1s/result.md");
+    let table = home.join("search/002-sync_interval=1s/result.md");
     let before = fs::read_to_string(&table).expect("it was made");
     words(&mut command(home, &format!("{search} --require convergence<1s --resume")), 0);
     assert_ne!(fs::read_to_string(&table).expect("it stays"), before, "the table follows the new limit");
@@ -179,17 +179,17 @@ fn compare_load_and_a_resumed_study_search_too() {
     assert!(
         fs::read_to_string(home.join("search/summary.txt"))
             .expect("it was made")
-            .contains("limits are node.full_interval=100ms")
+            .contains("limits are node.sync_interval=100ms")
     );
     // With one exchange in 5 s, no rate keeps the default limit of 1 s.
     let text = words(
         &mut command(
             home,
-            "load --on sim -n 4 -d 5s --max-rate 20 --variants delta --set node.full_interval=50ms,5s",
+            "load --on sim -n 4 -d 5s --max-rate 20 --sync delta --set node.sync_interval=50ms,5s",
         ),
         0,
     );
-    assert!(text.contains("limits are node.full_interval=50ms with"), "{text}");
+    assert!(text.contains("limits are node.sync_interval=50ms with"), "{text}");
 }
 
 #[test]
@@ -201,7 +201,7 @@ fn usual_mistakes_get_their_hint() {
         ("run --nodes 10,", "empty value"),
         ("hunt --nodes 10,20", "only run, compare and load"),
         ("run --protocol swim", "\"rumormill\" uses SWIM, and so do \"memberlist\""),
-        ("compare full delta", "--variants full,delta"),
+        ("compare full delta", "--sync full,delta"),
         ("run --set network.latency=0,20", "as in 20ms"),
         ("run --require convergence-p95<=1s", "convergence-p90, convergence-p99"),
     ] {

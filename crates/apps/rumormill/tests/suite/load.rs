@@ -87,26 +87,26 @@ fn all_to_all_sustains_the_packets_that_a_cpu_can_handle() {
 #[test]
 fn a_slow_protocol_gets_a_command_with_the_latency_that_it_needs() {
     let home = home();
-    let variant = load(home.path(), "--on sim --nodes 10 --variants digest --duration 10s --max-rate 20", 1);
+    let variant = load(home.path(), "--on sim --nodes 10 --sync digest --duration 10s --max-rate 20", 1);
     assert_eq!(variant["sustained_writes_per_second"], 0.0);
     let answer = answer(&variant);
     let (_, limit) = answer.split_once("--max-rate 20 --require ").expect("a command");
     let limit = limit.replace(['\'', ' '], "");
     let variant = load(
         home.path(),
-        &format!("--on sim --nodes 10 --variants digest --duration 10s --max-rate 20 --require {limit}"),
+        &format!("--on sim --nodes 10 --sync digest --duration 10s --max-rate 20 --require {limit}"),
         0,
     );
     assert_eq!(variant["sustained_writes_per_second"], 20.0);
     let scenario = fs::read_to_string(home.path().join("out/scenario.toml")).expect("it is saved");
-    assert!(scenario.contains("state = \"digest\""), "{scenario}");
+    assert!(scenario.contains("sync = \"digest\""), "{scenario}");
     assert_eq!(variant["limited_by"], "none");
 }
 
 #[test]
 fn writes_that_replace_each_other_are_no_throughput() {
     let options =
-        "--on sim --nodes 10 --variants digest --require convergence-p99<=30s --set cluster.keys_per_node=20";
+        "--on sim --nodes 10 --sync digest --require convergence-p99<=30s --set cluster.keys_per_node=20";
     let variant = load(home().path(), options, 0);
     assert_eq!(variant["limited_by"], "none");
     assert!(answer(&variant).contains("Raise cluster.keys_per_node"), "{variant:#}");
@@ -197,7 +197,7 @@ fn the_cause_begins_with_the_limit_that_broke() {
             "twice as fast",
         ),
         (
-            "--on sim -n 5 --variants full --max-rate 1 --rate 1 --require convergence-p99<=15s".to_owned(),
+            "--on sim -n 5 --sync full --max-rate 1 --rate 1 --require convergence-p99<=15s".to_owned(),
             0,
             "none",
             "a state of 80.0 kB",
@@ -257,7 +257,7 @@ fn a_limit_of_the_answer_sets_the_exit_code_and_diff_finds_a_lower_rate() {
     load(home.path(), &TINY.replace("5s", "4s"), 0);
     assert_eq!(diff(""), Some(4), "a shorter long step looks better");
     // Each exchange of the whole state needs much of the uplink.
-    load(home.path(), &format!("{TINY} --set node.state=full"), 1);
+    load(home.path(), &format!("{TINY} --set node.sync=full"), 1);
     assert_eq!(diff(""), Some(1));
     assert_eq!(diff("--require sustained>=0"), Some(0));
     load(home.path(), &format!("{TINY} --set workload.write_bytes=2000"), 0);

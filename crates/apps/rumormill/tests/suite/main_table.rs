@@ -133,8 +133,7 @@ fn the_monthly_cost_comes_from_time_without_faults() {
 #[test]
 fn the_headline_and_the_warning_agree_about_handshakes() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let (text, variant) =
-        run(home.path(), "--preset crash --nodes 50 --set node.peers=uniform --set fault.nodes=20");
+    let (text, variant) = run(home.path(), "--preset crash --nodes 50 --sync rumor --set fault.nodes=20");
     assert_eq!(codes(&variant), ["dials-to-dead-nodes"]);
     let bandwidth: Bandwidth =
         serde_json::from_value(variant["bandwidth"].clone()).expect("a block of metrics");

@@ -78,7 +78,7 @@ fn digests_of_nodes_that_have_joined_are_as_short_as_after_a_warm_boot() {
     let bandwidth = |boot: &str| {
         mean_bandwidth(&measure(&format!(
             "cluster = {{ nodes = 100, boot = '{boot}' }}
-            node.state = 'digest'
+            node.sync = 'digest'
             workload.writes_per_second = 1
             phases = {{ warm_up = '30s', measure = '30s' }}"
         )))

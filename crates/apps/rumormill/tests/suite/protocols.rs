@@ -97,13 +97,13 @@ fn protocols_without_election_have_no_election_metrics() {
 
 #[test]
 fn a_setting_without_effect_causes_a_warning() {
-    let warns = |state: &str| {
+    let warns = |strategy: &str| {
         let run =
-            ["run", "--preset", "idle", "--nodes", "5", "--seconds", "5", "--set", "node.full_interval=9s"];
-        let variants = variants(&[&run[..], &["--set", &format!("node.state={state}")]].concat());
+            ["run", "--preset", "idle", "--nodes", "5", "--seconds", "5", "--set", "node.sync_interval=9s"];
+        let variants = variants(&[&run[..], &["--sync", strategy]].concat());
         codes(&variants[0]).contains(&"settings-without-effect")
     };
-    assert_eq!([warns("delta"), warns("digest")], [true, false]);
+    assert_eq!([warns("delta-tree"), warns("digest")], [true, false]);
 }
 
 #[test]

@@ -172,14 +172,7 @@ fn report_regenerates_the_files_of_a_run() {
         "--out",
         "r",
     ];
-    let more = [
-        "--set",
-        "phases.warm_up=1s",
-        "--set",
-        "workload.writes_per_second=4",
-        "--set",
-        "node.dissemination=push",
-    ];
+    let more = ["--set", "phases.warm_up=1s", "--set", "workload.writes_per_second=4", "--sync", "rumor"];
     let (code, printed) = rumormill(home.path(), &[&run[..], &more[..]].concat());
     assert_eq!(code, Some(0), "{printed}");
     let first = files(&home.path().join("r"));

@@ -23,7 +23,7 @@ warm_up = "1s"
 measure = "4s"
 [matrix]
 nodes = [10, 20]
-"node.dissemination" = ["push", "pull"]
+"node.sync" = ["rumor", "digest"]
 "#;
 
 /// The results below a directory, by their own directory.
@@ -51,7 +51,7 @@ fn each_cell_has_its_own_results_and_repetitions_alternate() {
     let runs = index["runs"].as_array().expect("a list");
     let cells: Vec<_> = runs.iter().map(|run| text_at(run, "cell")).collect();
     assert_eq!(cells[..4], cells[4..], "A B C D, A B C D");
-    assert_eq!(cells[1], "cluster.nodes=10, node.dissemination=pull");
+    assert_eq!(cells[1], "cluster.nodes=10, node.sync=digest");
     let seeds: Vec<_> = runs.iter().map(|run| run["seed"].as_u64().expect("a number")).collect();
     assert!(
         seeds[..4].iter().all(|seed| *seed == 1)
@@ -73,7 +73,7 @@ fn each_cell_has_its_own_results_and_repetitions_alternate() {
         );
     }
     let summary = fs::read_to_string(home.join("out/summary.txt")).expect("there is a summary");
-    assert!(summary.contains("nodes  dissemination  ") && summary.contains(" runs are valid"), "{summary}");
+    assert!(summary.contains("nodes  sync  ") && summary.contains(" runs are valid"), "{summary}");
 
     check_the_summary_files(home, runs);
 
@@ -162,11 +162,13 @@ fn a_killed_matrix_keeps_finished_runs_and_resumes() {
         assert_eq!(result["verdict"]["status"], "valid");
     }
 
-    let other =
-        output(home, "run many.toml --on sim --out out --resume --set node.fanout=2 --set cluster.seeds=2");
+    let other = output(
+        home,
+        "run many.toml --on sim --out out --resume --set node.gossip_fanout=2 --set cluster.seeds=2",
+    );
     assert_eq!(other.status.code(), Some(2));
     let sentence = String::from_utf8_lossy(&other.stderr).into_owned();
-    assert!(sentence.contains("node.fanout is 3 there and 2 here"), "{sentence}");
+    assert!(sentence.contains("node.gossip_fanout is 3 there and 2 here"), "{sentence}");
     assert!(sentence.contains("cluster.seeds is 3 there and 2 here"), "{sentence}");
     let other = output(home, "run many.toml --on sim --fidelity quic --out out --resume");
     assert_eq!(other.status.code(), Some(2));

@@ -104,7 +104,7 @@ fn agents_boot_with_the_values_of_the_file() {
 #[test]
 fn a_state_that_melts_has_the_warning_drift() {
     let home = tempfile::tempdir().expect("a directory");
-    let scenario = "node.state = 'full'\ncluster = { nodes = 30, keys_per_node = 1, value_bytes = '1kB' }\n\
+    let scenario = "node.sync = 'full'\ncluster = { nodes = 30, keys_per_node = 1, value_bytes = '1kB' }\n\
                     workload.writes_per_second = 2";
     let steady = run(home.path(), scenario, &[]);
     assert_eq!((number(&steady["workload"]["state_bytes_per_node"]), codes(&steady)), (1_000.0, vec![]));

@@ -105,7 +105,7 @@ for = "60s"
 between = ["zone:a", "zone:b"]
 "#;
     let home = tempfile::tempdir().expect("a temporary directory");
-    for options in [&[][..], &["--set", "node.peers=uniform"]] {
+    for options in [&[][..], &["--sync", "rumor"]] {
         let detection = run(home.path(), SCENARIO, options)["detection"].clone();
         assert_eq!(count(&detection["false_deaths"]), 0, "{options:?}: {detection}");
     }

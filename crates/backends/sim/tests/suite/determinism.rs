@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use rumormill_harness::{Action, Look, Pace};
 use rumormill_net::NetworkConfig;
-use rumormill_node::{Config, Peers, StateTransfer};
 use rumormill_protocol::{Command, IpVersion};
 
-use crate::support::{Fidelity, Plan, act, bytes_to_all_zones_are_all_bytes, event_hash, live, zones};
+use crate::support::{
+    Fidelity, Plan, act, bytes_to_all_zones_are_all_bytes, event_hash, live, with_sync, zones,
+};
 
 /// A network with all kinds of problems.
 fn rough() -> NetworkConfig {
@@ -70,9 +71,7 @@ fn a_run_repeats_on_any_number_of_shards() {
 
 #[test]
 fn the_memory_layout_of_views_does_not_change_the_run() {
-    let uniform = Config { peers: Peers::Uniform, ..Config::default() };
-    let full = Config { state: StateTransfer::Full { every: Duration::from_secs(1) }, ..Config::default() };
-    for node in [Config::default(), uniform, full] {
+    for node in ["delta-tree", "rumor", "full"].map(with_sync) {
         let compact = Plan { node, ..rough_plan(Fidelity::Message) };
         let dense = Plan { compact: false, ..compact.clone() };
         assert_eq!(story(&compact), story(&dense), "{:?}", compact.node);

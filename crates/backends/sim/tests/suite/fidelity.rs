@@ -5,10 +5,9 @@ use std::time::Duration;
 use rand::RngExt;
 use rumormill_harness::{Action, Cluster};
 use rumormill_net::{NetworkConfig, TrafficCounters};
-use rumormill_node::{Config, Peers, StateTransfer};
 use rumormill_protocol::{Command, Event, IpVersion, Time, generator};
 
-use crate::support::{Fidelity, Plan, act, live};
+use crate::support::{Fidelity, Plan, act, live, with_sync};
 
 /// The traffic of all nodes together.
 fn sent(cluster: &mut dyn Cluster) -> TrafficCounters {
@@ -72,14 +71,14 @@ fn far_apart() {
 
 #[test]
 fn with_uniform_peers() {
-    let node = Config { peers: Peers::Uniform, ..Config::default() };
+    let node = with_sync("rumor");
     // Connections are short, and the model leaves out some of their last acknowledgements.
     agree("uniform", &Plan { node, ..Plan::new(40, Fidelity::Quic) }, 0.01, 0.06);
 }
 
 #[test]
 fn with_full_state() {
-    let node = Config { state: StateTransfer::Full { every: Duration::from_secs(1) }, ..Config::default() };
+    let node = with_sync("full");
     agree("full", &Plan { node, ..Plan::new(30, Fidelity::Quic) }, 0.01, 0.01);
 }
 

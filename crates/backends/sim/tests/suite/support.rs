@@ -7,7 +7,7 @@ use std::{
 
 use rumormill_harness::{Action, Cluster, NodeSnapshot, TimedEvent};
 use rumormill_net::{NetworkConfig, Path, QuicTemplate, Zones, tls::null, transport};
-use rumormill_node::{Config, Node, Pool};
+use rumormill_node::{Config, Node, Pool, SyncStrategy};
 use rumormill_protocol::{Command, IpVersion, LinkConfig, NodeId, WarmBoot, make_nodes};
 use rumormill_sim::{Template, Threads, address, cluster, quic_cluster};
 
@@ -126,4 +126,9 @@ pub(crate) fn bytes_to_all_zones_are_all_bytes(cluster: &mut dyn Cluster, ip: Ip
 /// The hash of all events.
 pub(crate) fn event_hash(cluster: &mut dyn Cluster) -> String {
     cluster.snapshot().expect("a simulation cannot fail").event_hash.expect("simulated runs have a hash")
+}
+
+/// The default settings with this sync strategy.
+pub(crate) fn with_sync(name: &str) -> Config {
+    SyncStrategy::named(name).expect("a strategy").into()
 }

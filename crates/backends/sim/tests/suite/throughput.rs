@@ -48,7 +48,7 @@ fn the_uplink_of_a_server_limits_the_delivered_writes() {
 
 #[test]
 fn rounds_skip_the_writes_to_a_single_key() {
-    let found = measure(&["node.state=digest", "cluster.keys_per_node=1", "workload.writes_per_second=200"]);
+    let found = measure(&["node.sync=digest", "cluster.keys_per_node=1", "workload.writes_per_second=200"]);
     assert!(found.skipped_share > 0.8 && found.arrived_share == 1.0 && !found.backlog_grows, "{found:?}");
     let expected = found.offered_per_second * (1.0 - found.skipped_share);
     assert!((found.delivered_per_second / expected - 1.0).abs() < 0.25, "{found:?}");

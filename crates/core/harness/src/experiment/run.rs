@@ -110,9 +110,13 @@ impl Experiment {
 
     /// The sentences about the variants of a comparison that take long with real nodes.
     fn long_variants_warning(&self) -> Option<String> {
+        if !self.compares_strategies() {
+            return None;
+        }
+
         let mut long = Vec::new();
         let mut others = Vec::new();
-        for variant in self.variants.iter().filter(|variant| variant.replication.is_some()) {
+        for variant in &self.variants {
             if variant.scenario.clock() != Some(Clock::Stepped) {
                 others.push(variant.name);
                 continue;
@@ -126,9 +130,9 @@ impl Experiment {
             }
         }
         let fewer = if others.is_empty() {
-            "choose fewer with --variants".to_owned()
+            "choose fewer with --sync".to_owned()
         } else {
-            format!("run only --variants {}", others.join(","))
+            format!("run only --sync {}", others.join(","))
         };
         (!long.is_empty())
             .then(|| format!("With real nodes, {}. Simulate all with --on sim, or {fewer}.", list(&long)))

@@ -23,7 +23,7 @@ fn examples() -> Vec<Problem> {
         NoWriteMade { due: 60, refusal: Some(Refusal::ValueLength) },
         RefusedWrites { refused: 353, due: 380, refusal: Refusal::Unsupported },
         Unsupported { features: vec!["writes"] },
-        SettingsWithoutEffect { settings: vec!["node.full_interval".into()] },
+        SettingsWithoutEffect { settings: vec!["node.sync_interval".into()] },
         LongerInterval(Reduction {
             asked_interval_us: 1_000_000,
             used_interval_us: 25_000_000,

@@ -1,4 +1,4 @@
-//! The colour of a variant follows from its name, so it is the same on each page.
+//! Protocols and the two sides of a diff keep their color on every page. Other names take the free colors in order.
 
 use rumormill_metrics::VariantResult;
 
@@ -6,11 +6,11 @@ use super::VARIANTS_MAX;
 
 /// The variant names that own each colour. Names that share a colour never appear in the same chart.
 const OWNERS: [&[&str]; VARIANTS_MAX] = [
-    &["delta", "rumormill", "new"],
-    &["full", "memberlist"],
-    &["digest", "foca"],
-    &["delta-tree", "js-libp2p"],
-    &["delta-push", "chitchat"],
+    &["rumormill", "new"],
+    &["memberlist"],
+    &["foca"],
+    &["js-libp2p"],
+    &["chitchat"],
     &["cassandra"],
     &["all-to-all"],
     &["central", "old"],
@@ -39,9 +39,7 @@ pub(crate) fn colours<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<usize
     let mut colours = vec![None; names.len()];
     for at in order {
         let name = names[at];
-        // The values of a parameter have several words. They get the first colours, which differ most.
-        let by_letters = if name.contains(' ') { 0 } else { name.bytes().map(usize::from).sum() };
-        let wanted = own_colour(name).unwrap_or(by_letters);
+        let wanted = own_colour(name).unwrap_or(0);
         colours[at] = (wanted..wanted + VARIANTS_MAX)
             .map(|colour| colour % VARIANTS_MAX)
             .find(|colour| !colours.contains(&Some(*colour)));

@@ -12,7 +12,6 @@ use super::{
 };
 use crate::{
     parameter::Parameter,
-    strategies::glossary,
     study::{
         Study,
         map::{Cheapest, losers},
@@ -113,7 +112,7 @@ pub(super) fn map(study: &Study<'_>, [long, short]: [&Parameter; 2], size: Size)
     Chart {
         kind: "map",
         title: format!("Each cell names its cheapest variant.{}", losers(study)),
-        caption: CAPTION.to_owned() + &glossary(&variants),
+        caption: CAPTION.to_owned(),
         legend: Vec::new(),
         svg,
     }

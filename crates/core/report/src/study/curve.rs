@@ -2,7 +2,6 @@
 
 use std::cmp::Ordering;
 
-use rumormill_metrics::Strategy;
 use rumormill_protocol::{Unit, units};
 
 use super::{CONVERGENCE, DETECTION, Study, group_by, skipped_share};
@@ -111,8 +110,7 @@ pub struct Curve<'a> {
 impl Curve<'_> {
     /// The growth of each line, and the crossings. `None` if no line has two points.
     pub fn answer(&self) -> Option<String> {
-        let mut lines: Vec<_> = self.lines.iter().filter(|line| line.points.len() > 1).collect();
-        lines.sort_by_key(|line| !matches!(line.name.parse(), Ok(Strategy::Full | Strategy::Delta)));
+        let lines: Vec<_> = self.lines.iter().filter(|line| line.points.len() > 1).collect();
         let first = lines.first()?;
         let range = self.range(first);
         let mut text = format!("With {range}, {} ", self.subject);
@@ -249,24 +247,21 @@ fn ends(line: &Line) -> [&Point; 2] {
     [&line.points[0], &line.points[line.points.len() - 1]]
 }
 
-fn line_of(lines: &[Line], strategy: Strategy) -> Option<&Line> {
-    lines.iter().find(|line| line.name == strategy.name())
-}
-
-/// Tells where deltas save less than half of full state, or else their smallest saving. Each sentence begins with a space.
-fn savings(curve: &Curve<'_>, full: &Line, delta: &Line) -> String {
+/// Tells where the baseline saves less than half of the subject, or else its smallest saving. Each sentence begins with a space.
+fn savings(curve: &Curve<'_>, subject: &Line, baseline: &Line) -> String {
     let mut text = String::new();
-    for (place, order) in curve.crossings(full, delta, 2.0) {
+    for (place, order) in curve.crossings(subject, baseline, 2.0) {
         let side = if order.is_lt() { "Above" } else { "Below" };
-        text += &format!(" {side} about {place}, deltas save less than half.");
+        text += &format!(" {side} about {place}, {} saves less than half.", baseline.name);
     }
-    let shares = full
-        .points
-        .iter()
-        .filter_map(|point| Some(1.0 - delta.points.iter().find(|same| same.x == point.x)?.y() / point.y()));
+    let shares = subject.points.iter().filter_map(|point| {
+        Some(1.0 - baseline.points.iter().find(|same| same.x == point.x)?.y() / point.y())
+    });
     match shares.reduce(f64::min).filter(|least| *least > 0.0 && text.is_empty()) {
         Some(least) => format!(
-            " Deltas save at least {} % of full state at each of these values.",
+            " Compared with {}, {} saves at least {} % at each of these values.",
+            subject.name,
+            baseline.name,
             (least * 100.0).floor()
         ),
         None => text,
@@ -277,18 +272,20 @@ fn savings(curve: &Curve<'_>, full: &Line, delta: &Line) -> String {
 pub(crate) fn answer(study: &Study<'_>, parameter: &Parameter) -> Option<String> {
     let metric = &study.metric;
     let subject = format!("the {}{}", if metric.name == "rounds" { "number of " } else { "" }, metric.name);
+    let pair = study.headline_pair();
+    let mut lines = study.lines(metric, parameter, None);
+    lines.sort_by_key(|line| !pair.is_some_and(|pair| pair.contains(&line.name.as_str())));
     let curve = Curve {
         parameter,
-        lines: study.lines(metric, parameter, None),
+        lines,
         subject: &subject,
         show: &|estimate| estimate.shown(metric.unit),
         noise_share: BANDWIDTH_NOISE_SHARE,
     };
     let mut text = curve.answer()?;
-    if let Some((full, delta)) =
-        line_of(&curve.lines, Strategy::Full).zip(line_of(&curve.lines, Strategy::Delta))
-    {
-        text += &savings(&curve, full, delta);
+    let line = |name| curve.lines.iter().find(|line| line.name == name);
+    if let Some([Some(subject), Some(baseline)]) = pair.map(|pair| pair.map(line)) {
+        text += &savings(&curve, subject, baseline);
     }
     if study.has_variants() {
         return Some(text);
@@ -314,9 +311,7 @@ pub(crate) fn table(study: &Study<'_>, parameter: &Parameter) -> Table {
         parameter.values.iter().map(|value| cell(value).unwrap_or_else(|| "–".to_owned())).collect()
     };
     let variants = study.variants();
-    let main = [Strategy::Full.name(), Strategy::Delta.name()];
-    let pair =
-        if main.iter().all(|name| variants.contains(name)) { Some(&main) } else { variants.first_chunk() };
+    let pair = study.headline_pair().or(variants.first_chunk().copied());
     for metric in [study.metric.clone(), CONVERGENCE.metric(), DETECTION.metric()]
         .iter()
         .filter(|metric| study.index.has(metric))

@@ -1,7 +1,7 @@
 //! The table of a study, with a row for each variant of each cell. The terminal and the page have the same columns.
 
 use rumormill_metrics::{
-    Level, Metric, Strategy, VerdictStatus,
+    Level, Metric, VerdictStatus,
     bandwidth::{PACKETS, WIRE},
     convergence::WRITES,
     detection::CRASH_BYTES,
@@ -83,7 +83,7 @@ fn ratio(study: &Study<'_>, row: &VariantRuns<'_>) -> Option<f64> {
 
 /// The main metrics and those with a limit, if a row has them.
 pub(crate) fn metrics(study: &Study<'_>) -> Vec<Metric> {
-    let has_strategies = study.rows().any(|row| row.variant.parse::<Strategy>().is_ok());
+    let has_strategies = study.compares_strategies();
     let has_samples =
         study.rows().all(|row| row.mean(WRITES).is_some_and(|writes| writes >= P99_SAMPLES_MIN as f64));
     let mut metrics = Vec::new();

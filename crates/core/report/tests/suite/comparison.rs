@@ -5,8 +5,9 @@ use rumormill_metrics::{
     AgentResult, Bandwidth, BootResult, Conflicts, Convergence, Detection, Difference, Environment,
     FailureTimes, FaultReport, FleetResult, Layers, METHOD_VERSION, MachineUsage, MembershipResult, Problem,
     Reduction, Relief, ReplicationResult, RunResult, SCHEMA_VERSION, Severity, SpreadResult, Staleness,
-    Strategy, Summary, VariantResult, Verdict, statistics::Interval,
+    Summary, VariantResult, Verdict, statistics::Interval,
 };
+use rumormill_protocol::HeadlineRole;
 use rumormill_report::{Detail, Index, IndexEntry};
 use rumormill_scenario::{BackendKind, FaultKind};
 
@@ -183,12 +184,17 @@ fn the_comparison_of_two_variants_equals_the_stored_text() {
 }
 
 /// A variant of `compare` with 1 kB of state per node.
-fn strategy(strategy: Strategy, wire: f64, verdict: Verdict) -> VariantResult {
-    let interval_us = strategy.is_periodic().then_some(1_000_000);
-    let mut variant = variant(strategy.name(), wire, "delta", verdict);
+fn strategy(name: &str, wire: f64, verdict: Verdict) -> VariantResult {
+    let mut variant = variant(name, wire, "delta", verdict);
     variant.replication = Some(ReplicationResult {
-        strategy,
-        interval_us,
+        strategy: name.to_owned(),
+        description: String::new(),
+        headline_role: match name {
+            "full" => Some(HeadlineRole::Subject),
+            "delta" => Some(HeadlineRole::Baseline),
+            _ => None,
+        },
+        interval_us: Some(1_000_000),
         warm_up_us: 1_000_000,
         state_bytes_per_node: 1_000,
         write_bytes: 128,
@@ -200,13 +206,13 @@ fn strategy(strategy: Strategy, wire: f64, verdict: Verdict) -> VariantResult {
 #[test]
 fn the_answer_begins_with_the_ratio_of_full_state_to_deltas_and_names_its_conditions() {
     let text = on_one_line(&comparison(&result(vec![
-        strategy(Strategy::Full, 84_200.0, valid()),
-        strategy(Strategy::Digest, 4_210.0, valid()),
-        strategy(Strategy::Delta, 2_000.0, valid()),
+        strategy("full", 84_200.0, valid()),
+        strategy("digest", 4_210.0, valid()),
+        strategy("delta", 2_000.0, valid()),
     ])));
     assert!(
         text.starts_with(
-            "Full state needs 42.1 times the bandwidth of deltas: 84.2 kB/s against 2.00 kB/s per node."
+            "full needs 42.1 times the bandwidth of delta: 84.2 kB/s against 2.00 kB/s per node."
         ),
         "{text}"
     );
@@ -217,9 +223,9 @@ fn the_answer_begins_with_the_ratio_of_full_state_to_deltas_and_names_its_condit
 
 #[test]
 fn a_variant_that_measured_nothing_has_no_ratio() {
-    let mut interrupted = strategy(Strategy::Full, 0.0, valid());
+    let mut interrupted = strategy("full", 0.0, valid());
     interrupted.measured_seconds = 0.0;
-    let delta = strategy(Strategy::Delta, 2_000.0, valid());
+    let delta = strategy("delta", 2_000.0, valid());
     for variants in [vec![interrupted.clone(), delta.clone()], vec![delta, interrupted]] {
         let text = on_one_line(&comparison(&result(variants)));
         assert!(!text.contains("times the bandwidth") && !text.contains('×'), "{text}");
@@ -228,17 +234,17 @@ fn a_variant_that_measured_nothing_has_no_ratio() {
 
 #[test]
 fn a_difference_that_chance_can_explain_says_so() {
-    let mut digest = strategy(Strategy::Digest, 2_300.0, valid());
-    let delta = strategy(Strategy::Delta, 2_000.0, valid());
+    let mut digest = strategy("digest", 2_300.0, valid());
+    let delta = strategy("delta", 2_000.0, valid());
     let text = comparison(&result(vec![digest.clone(), delta.clone()]));
-    assert!(text.starts_with("Digests need 1.15 times the bandwidth of deltas"), "{text}");
+    assert!(text.starts_with("digest needs 1.15 times the bandwidth of delta"), "{text}");
     digest.intervals.insert(
         "bandwidth.wire_bytes_per_node_per_second.mean".to_owned(),
         Interval::with_error(2_300.0, 230.0),
     );
     let text = comparison(&result(vec![digest, delta]));
     assert!(
-        text.starts_with("Digests need 1.15 times the bandwidth of deltas, which chance can explain"),
+        text.starts_with("digest needs 1.15 times the bandwidth of delta, which chance can explain"),
         "{text}"
     );
 }
@@ -249,10 +255,10 @@ fn a_busy_machine_keeps_the_bytes_and_marks_the_times() {
         Verdict::from_iter([Problem::BusyCores { severity: Severity::Delayed, share, relief: RELIEF }])
     };
     let text = comparison(&result(vec![
-        strategy(Strategy::Full, 84_200.0, busy(0.99)),
-        strategy(Strategy::Delta, 2_000.0, busy(1.0)),
+        strategy("full", 84_200.0, busy(0.99)),
+        strategy("delta", 2_000.0, busy(1.0)),
     ]));
-    assert!(text.starts_with("Full state needs 42.1 times"), "{text}");
+    assert!(text.starts_with("full needs 42.1 times"), "{text}");
     assert!(on_one_line(&text).contains("the times are not valid"), "{text}");
     assert_eq!(row(&text, "full"), ["84.2 kB/s", "42.1", "800 ms !", "1.40 s !"]);
     assert_eq!(text.matches("cores were busy").count(), 1, "{text}");
@@ -355,7 +361,7 @@ fn every_result_starts_with_its_answer() {
         A write reaches all nodes after 800 ms.
         Convergence: time until all nodes have a write p50 800 ms p90 1.60 s p99 2.40 s max 4.00 s Detection: time until a node knows that another one is dead p50 1.20 s p90 2.40 s p99 3.60 s max 6.00 s Verdict: valid warning delta: 1 connections were closed because too much data waited for the peer.
         Send less state, or send it less often.
-        Full state needs 272 times the bandwidth of deltas: 84.2 kB/s against 310 B/s per node.
+        full needs 272 times the bandwidth of delta: 84.2 kB/s against 310 B/s per node.
         real nodes, real time on 2 cores of Some CPU bandwidth ratio convergence detection full 84.2 kB/s 272 2.00 s 1.40 s delta 310 B/s 1.00 800 ms 1.40 s bandwidth: sent per node.
         ratio: to the cheapest variant.
         convergence: all nodes have a write, p50.
@@ -529,7 +535,7 @@ fn the_accuracy_of_times_between_agents_is_reported() {
 
 #[test]
 fn a_longer_interval_is_reported() {
-    let mut full = strategy(Strategy::Full, 84_200.0, valid());
+    let mut full = strategy("full", 84_200.0, valid());
     let reduction = Reduction {
         asked_interval_us: 1_000_000,
         used_interval_us: 25_000_000,
@@ -538,7 +544,7 @@ fn a_longer_interval_is_reported() {
     };
     full.bandwidth.reduction = Some(reduction);
     full.verdict.add(Problem::LongerInterval(reduction));
-    let text = on_one_line(&comparison(&result(vec![full, strategy(Strategy::Delta, 2_000.0, valid())])));
+    let text = on_one_line(&comparison(&result(vec![full, strategy("delta", 2_000.0, valid())])));
     assert!(text.contains("full: Nodes exchanged state every 25.0 s instead of every"), "{text}");
 }
 
@@ -551,16 +557,12 @@ fn the_title_lists_changed_settings() {
 
 #[test]
 fn each_row_of_a_matrix_names_its_cell() {
-    let cell = "cluster.nodes=1000, node.dissemination=push-pull, node.preset=memberlist-lan";
+    let cell = "cluster.nodes=1000, node.sync=delta-push, node.preset=memberlist-lan";
     let mut run = IndexEntry::new("001".into(), cell.into(), 1, 1);
     let result = result(vec![variant("delta", 2_000.0, "delta", valid())]);
     run.finish_with(&result, &[]);
-    let other = IndexEntry::new(
-        "002".into(),
-        "cluster.nodes=10, node.dissemination=push, node.preset=lan".into(),
-        1,
-        1,
-    );
+    let other =
+        IndexEntry::new("002".into(), "cluster.nodes=10, node.sync=rumor, node.preset=lan".into(), 1, 1);
     let limited = vec!["bandwidth.wire_bytes_per_node_per_second.p99".to_owned()];
     let text = matrix(&Index {
         scenario: "many".into(),

@@ -15,6 +15,7 @@ fn run(cell: &str, repetition: u64, verdict: VerdictStatus, metrics: &[(&str, f6
     let metrics: BTreeMap<_, _> =
         metrics.iter().map(|&(path, value)| (path.to_owned(), number(value))).collect();
     let outline = VariantOutline {
+        replication: None,
         name: "delta".into(),
         verdict,
         only_times: false,

@@ -9,7 +9,7 @@ use std::time::Duration;
 use rumormill_protocol::{NodeId, Status};
 
 use crate::{
-    config::{Peers, StateTransfer},
+    config::Peers,
     node::{Context, Node},
     wire::StateChecksum,
 };
@@ -44,43 +44,23 @@ impl Node {
         if !state_differs {
             cx.state_divergence.record_match(cx.now);
         }
-        let may_have_gaps = match cx.config.state {
-            StateTransfer::Delta => state_differs,
-            // The checksum has no writes.
-            StateTransfer::Digest { .. } => true,
-            // Each exchange fills all gaps.
-            StateTransfer::Full { .. } => false,
-        };
-        if may_have_gaps && !members_differ {
-            self.replication.compare_closed_writes(cx, from);
+        if !members_differ {
+            self.replication.replica.compare_closed_writes(cx, from, state_differs);
         }
         if !(members_differ || state_differs) || !cx.links.has_greeted(from) {
             return;
         }
         let members_differ = members_differ && self.record_members_mismatch();
         // Ignore a different state while writes are still on their way to the peer.
-        let state_differs =
-            state_differs && self.replication.is_caught_up(&self.cx, from) && self.record_state_mismatch();
+        let state_differs = state_differs
+            && self.replication.replica.is_caught_up(&self.cx, from)
+            && self.cx.record_state_mismatch();
         if state_differs {
             self.quorum.send_chosen(&mut self.cx, from);
         }
-        // Exchanges lose no write: they cover the whole state, or continue at the cursor of a reliable stream.
-        let writes_differ = state_differs && !self.cx.config.has_exchanges();
-        if writes_differ {
-            // Without new writes the peer notices the difference too, and requests what it lacks. Otherwise it may not.
-            let cx = &mut self.cx;
-            let requests = cx.state_divergence.is_alone(cx.now, state_every(cx));
-            if requests {
-                cx.state_divergence.record_request(cx.now);
-            }
-            if cx.config.uses_tree() {
-                // The difference may consist of writes that are on their way. So both nodes only announce what they have.
-                self.replication.announce_versions(cx, from);
-            } else {
-                self.replication.doubt(from, requests);
-            }
-        }
-        if writes_differ && !self.cx.config.uses_tree() || members_differ {
+        let needs_hello = state_differs
+            && self.replication.strategy.state_differs(&mut self.replication.replica, &mut self.cx, from);
+        if needs_hello || members_differ {
             self.cx.send_hello(from, false);
         }
     }
@@ -97,34 +77,29 @@ impl Node {
         sends
     }
 
-    /// Whether a peer with an unknown state receives recent writes only. Uniform peers meet new nodes
-    /// all the time, and each write is under way to all of them.
-    /// If writes are announced, a new partner receives the announcements too.
-    /// Can record a mismatch of states.
-    pub(super) fn decide_recent_only(&mut self, peer: NodeId, theirs: u64, joins: bool) -> bool {
-        let was_apart = self.cx.members.status(peer) != Status::Alive;
-        let allows_recent_only = !self.cx.config.is_sticky() || self.cx.config.dissemination.announces();
-        allows_recent_only
-            && !joins
-            && !was_apart
-            && (self.cx.config.uses_tree()
-                || theirs == self.cx.summary.state
-                || !self.record_state_mismatch())
-    }
-
     /// Records that a peer's member table differs. Returns whether gossip will not repair that.
     fn record_members_mismatch(&mut self) -> bool {
         let quiet = if self.membership.has_updates() { Duration::MAX } else { quiet_period(&self.cx) };
         self.cx.members_divergence.record_mismatch(self.cx.now);
         self.cx.members_divergence.needs_repair(self.cx.now, quiet, TABLE_COMPARISON_INTERVAL)
     }
+}
 
+impl Context {
     /// Records that a peer's state differs. Returns whether gossip will not repair that.
-    fn record_state_mismatch(&mut self) -> bool {
-        let quiet = quiet_period(&self.cx);
-        let every = state_every(&self.cx);
-        self.cx.state_divergence.record_mismatch(self.cx.now);
-        self.cx.state_divergence.needs_repair(self.cx.now, quiet, every)
+    pub(crate) fn record_state_mismatch(&mut self) -> bool {
+        self.state_divergence.record_mismatch(self.now);
+        self.state_divergence.needs_repair(self.now, quiet_period(self), state_every(self))
+    }
+
+    /// Returns whether this node has to request what it lacks, and if so backs off the next comparison.
+    /// In a quiet cluster the peer notices the difference too, but while writes keep coming it may not.
+    pub(crate) fn begin_state_repair(&mut self) -> bool {
+        let requests = self.state_divergence.is_alone(self.now, state_every(self));
+        if requests {
+            self.state_divergence.record_request(self.now);
+        }
+        requests
     }
 }
 

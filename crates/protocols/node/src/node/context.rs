@@ -273,9 +273,6 @@ impl Context {
 
     /// Schedules a gossip round at the next multiple of the gossip interval after `from`, plus this node's phase.
     pub(crate) fn schedule_gossip(&mut self, from: Time) {
-        if self.config.dissemination.pulls() {
-            return;
-        }
         let interval = (self.config.gossip_interval.as_nanos() as u64).max(1);
         let phase = self.gossip_phase.as_nanos() as u64;
         let at = Time(phase + (from.nanos().saturating_sub(phase) / interval + 1) * interval);

@@ -8,6 +8,7 @@ use rumormill_protocol::{Cause, Channel, Contact, NodeId, Output, Status};
 use crate::{
     membership::MemberState,
     node::{Node, NodePart, SEED_GRACE, Stage},
+    replication::Greeting,
     util::limits::MEMBERS_PER_MESSAGE,
     wire::{Body, Hello, Update},
 };
@@ -18,7 +19,9 @@ impl Node {
             self.cx.repeat_goodbye(from, from);
         }
         let joins = theirs.joining || self.cx.stage == Stage::Joining;
-        let recent_only = self.decide_recent_only(from, theirs.state, joins);
+        let was_apart = self.cx.members.status(from) != Status::Alive;
+        let recent_only =
+            !joins && !was_apart && self.replication.strategy.needs_recent_only(&mut self.cx, theirs.state);
         let roster_len = self.cx.members.roster_len();
         let mut sent = self.cx.links.accept_hello(from, theirs, roster_len);
         if sent.is_none() && !theirs.answer && self.cx.links.is_up(from) {
@@ -30,7 +33,8 @@ impl Node {
                 self.send_members(from);
             }
             let equal_at = (mine.state == theirs.state).then_some(log_end);
-            self.replication.greet(&mut self.cx, from, equal_at, recent_only);
+            let greeting = Greeting { peer: from, equal_at, recent_only };
+            self.replication.strategy.greeted(&mut self.replication.replica, &mut self.cx, greeting);
             // Both ends see that the tables are equal, and one offer is enough.
             if mine.members == theirs.members && self.cx.start.me < from {
                 self.offer_names(from);
@@ -179,7 +183,7 @@ impl Node {
     pub(super) fn release_seeds(&mut self) {
         let seeds = std::mem::take(&mut self.seeds);
         let (sending, idle): (Vec<_>, Vec<_>) =
-            seeds.into_iter().partition(|seed| self.replication.receives_from(&self.cx, *seed));
+            seeds.into_iter().partition(|seed| self.replication.replica.receives_from(&self.cx, *seed));
         for seed in idle {
             self.cx.output(Output::Release(seed));
         }

@@ -29,7 +29,6 @@ struct Link {
     /// The last Hello to the peer and the length of the log at that time, until the peer's Hello arrives.
     pending_hello: Option<Box<(Hello, u64)>>,
     awaits_first_hello: bool,
-    role: LinkRole,
     /// The hash of the peer's member table at the last Hello, until this node sends its own table.
     table_hash: Option<u64>,
     contact: Liveness,
@@ -42,17 +41,6 @@ pub(crate) struct Liveness {
     pub(crate) heard_at: Time,
     /// The time since which both ends have reached each other.
     pub(crate) since: Time,
-}
-
-/// The role of a link in the tree along which writes travel.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LinkRole {
-    /// There is no tree yet. Writes use this link if the peer is a partner.
-    Undecided,
-    /// Writes use this link.
-    Eager,
-    /// Writes are announced over this link. If the tree loses a write, the peer can request it.
-    Lazy,
 }
 
 /// The outcome of [`PeerLinks::claim_bit`].
@@ -76,7 +64,6 @@ impl PeerLinks {
             named: 0,
             pending_hello: None,
             awaits_first_hello: true,
-            role: LinkRole::Undecided,
             table_hash: None,
             contact: Liveness { heard_at: now, since: now },
         };
@@ -163,17 +150,6 @@ impl PeerLinks {
     /// The length of the roster that a peer has too. 0 if it has another one, or none.
     pub(crate) fn common_roster(&self, peer: NodeId) -> u32 {
         self.links.get(peer).map_or(0, |link| link.common_roster)
-    }
-
-    /// The role of a link in the tree. Without a connection it is lazy.
-    pub(crate) fn role(&self, peer: NodeId) -> LinkRole {
-        self.links.get(peer).map_or(LinkRole::Lazy, |link| link.role)
-    }
-
-    pub(crate) fn set_role(&mut self, peer: NodeId, role: LinkRole) {
-        if let Some(link) = self.links.get_mut(peer) {
-            link.role = role;
-        }
     }
 
     /// Whether both ends have exchanged their latest Hello.

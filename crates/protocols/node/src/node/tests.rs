@@ -10,8 +10,9 @@ use rumormill_protocol::{Contact, Dot, Event, NodeId, Output, Start, Time, WarmB
 
 use super::{Context, NodePart, Stage};
 use crate::{
-    config::{Config, Dissemination},
-    replication::{LocalWrite, Replication, send_receipt, store::BootState},
+    config::{Config, SyncStrategy},
+    replication::{Greeting, LinkChange, LocalWrite, Replication, SyncTimer, send_receipt, store::BootState},
+    sync,
     wire::Body,
 };
 
@@ -27,29 +28,32 @@ struct Node {
 type Pipes = BTreeMap<(NodeId, NodeId), VecDeque<Body>>;
 
 impl Node {
-    fn new(number: u32, dissemination: Dissemination) -> Self {
+    fn new(number: u32, strategy: SyncStrategy) -> Self {
         let address = ([127, 0, 0, 1], 1).into();
         let roster = (0..NODES).map(|number| Contact { id: NodeId(number), address }).collect();
-        let config = Arc::new(Config { dissemination, ..Config::default() });
+        let config = Arc::new(Config::from(strategy));
         let start = Start { me: NodeId(number), address, generation: 0, seed: u64::from(number) };
         let mut cx = Context::new(&config, &start, Time::ZERO);
         cx.members.load(Arc::new(BootState::new(&Arc::new(WarmBoot::new(roster, Vec::new())))));
         cx.stage = Stage::Running;
         cx.partners.recompute(cx.start.me, &cx.members, None, cx.now, &mut cx.random[NodePart::Membership]);
-        Self { cx, replication: Replication::default(), applied: Vec::new() }
+        let mut replication = sync::start(&config);
+        replication.strategy.begin(&mut cx);
+        Self { cx, replication, applied: Vec::new() }
     }
 
     fn open(&mut self, peer: NodeId) {
         let replaced = self.cx.links.open(self.cx.now, peer);
-        self.replication.open_link(peer, replaced);
+        self.replication.replica.open_link(peer, replaced);
         self.cx.send_hello(peer, false);
-        self.replication.join_tree(&mut self.cx, peer);
+        self.replication.link_changed(&mut self.cx, peer, LinkChange::Up);
     }
 
     fn close(&mut self, peer: NodeId) {
         let link = self.cx.links.close(peer);
-        self.replication.close_link(&mut self.cx, peer, link);
-        self.replication.request_next(&mut self.cx);
+        self.replication.replica.close_link(peer, link);
+        self.replication.link_changed(&mut self.cx, peer, LinkChange::Down);
+        self.replication.replica.request_next(&mut self.cx);
     }
 
     fn receive(&mut self, from: NodeId, body: Body) {
@@ -59,21 +63,24 @@ impl Node {
             Body::Hello(theirs) => {
                 if let Some((mine, log_end)) = cx.links.accept_hello(from, &theirs, NODES as usize) {
                     let equal_at = (mine.state == theirs.state).then_some(log_end);
-                    replication.greet(cx, from, equal_at, false);
+                    let greeting = Greeting { peer: from, equal_at, recent_only: false };
+                    replication.strategy.greeted(&mut replication.replica, cx, greeting);
                 }
             }
-            Body::AskDigest => replication.handle_digest_request(cx, from),
-            Body::Digest(digest) => replication.handle_digest(cx, from, &digest),
+            Body::AskDigest => replication.replica.handle_digest_request(cx, from),
+            Body::Digest(digest) => replication.replica.handle_digest(cx, from, &digest),
             Body::Want { eager, after } => replication.handle_want(cx, from, eager, &after),
             Body::Delta { complete, entries } => replication.handle_delta(cx, from, complete, &entries),
             Body::Rumors(entries) => replication.handle_rumors(cx, from, &entries),
-            Body::Have(dots) => replication.handle_have(cx, from, &dots),
+            Body::Versions(digest) => replication.handle_versions(cx, from, &digest),
+            Body::FullState(page) => replication.handle_full_state(cx, from, &page),
+            Body::Have(dots) | Body::Changes(dots) => replication.handle_have(cx, from, &dots),
             Body::Run { after, entries } => replication.handle_run(cx, from, after, &entries),
             Body::AskReceipt => send_receipt(cx, from),
-            Body::Receipt { arrived_at_us } => replication.handle_receipt(cx, from, arrived_at_us),
-            Body::Graft => replication.handle_graft(cx, from),
-            Body::Prune => replication.leave_tree(cx, from),
-            Body::Wave(wave) => replication.handle_wave(cx, from, wave),
+            Body::Receipt { arrived_at_us } => replication.replica.handle_receipt(cx, from, arrived_at_us),
+            ref body @ (Body::Exchange | Body::Graft | Body::Prune | Body::Wave(_)) => {
+                replication.strategy.handle_message(&mut replication.replica, cx, from, body);
+            }
             other => panic!("{other:?}"),
         }
     }
@@ -81,13 +88,17 @@ impl Node {
     /// Runs the timers, and a gossip round.
     fn tick(&mut self, now: Time) {
         let cx = &mut self.cx;
-        let replication = &mut self.replication;
+        let Replication { replica, strategy } = &mut self.replication;
         cx.now = now;
-        replication.request_next(cx);
-        replication.request_missing(cx);
-        replication.advance_tree(cx);
-        replication.send_batches(cx);
-        cx.connected_partners().into_iter().for_each(|peer| replication.send_writes(cx, peer));
+        replica.request_next(cx);
+        strategy.request_missing(replica, cx);
+        for timer in [SyncTimer::Round, SyncTimer::Maintenance] {
+            if strategy.deadline(timer).is_some_and(|due| due <= now) {
+                strategy.handle_timeout(replica, cx);
+            }
+        }
+        replica.send_batches(cx);
+        cx.connected_partners().into_iter().for_each(|peer| strategy.piggyback(replica, cx, peer));
     }
 
     fn drain(&mut self, pipes: &mut Pipes) {
@@ -107,11 +118,11 @@ impl Node {
 
 #[test]
 fn all_nodes_apply_each_write_once_whatever_connections_end() {
-    for (seed, dissemination) in
-        (0..30).flat_map(|seed| [(seed, Dissemination::Push), (seed, Dissemination::Tree)])
-    {
+    // Rumors rely on probes to find what they missed, and these nodes don't probe.
+    let strategies = || SyncStrategy::all().filter(|strategy| Config::from(*strategy).is_sticky());
+    for (seed, strategy) in (0..30).flat_map(|seed| strategies().map(move |strategy| (seed, strategy))) {
         let mut random = generator(seed);
-        let mut nodes: Vec<Node> = (0..NODES).map(|number| Node::new(number, dissemination)).collect();
+        let mut nodes: Vec<Node> = (0..NODES).map(|number| Node::new(number, strategy)).collect();
         let mut pipes = Pipes::new();
         let pairs =
             || (0..NODES).flat_map(|from| (from + 1..NODES).map(move |to| (NodeId(from), NodeId(to))));
@@ -152,7 +163,11 @@ fn all_nodes_apply_each_write_once_whatever_connections_end() {
         let written: BTreeSet<Dot> = nodes.iter().flat_map(|node| node.applied.iter().copied()).collect();
         assert!(written.len() > 100);
         for node in &nodes {
-            assert_eq!(node.replication.store().hash(), nodes[0].replication.store().hash(), "seed {seed}");
+            assert_eq!(
+                node.replication.replica.store().hash(),
+                nodes[0].replication.replica.store().hash(),
+                "{strategy}, seed {seed}"
+            );
             let once: BTreeSet<Dot> = node.applied.iter().copied().collect();
             assert_eq!(once.len(), node.applied.len(), "each write is applied once");
         }

@@ -2,7 +2,10 @@
 
 use rumormill_protocol::{Output, Time};
 
-use crate::node::{Node, Stage, StallDetector};
+use crate::{
+    node::{Node, Stage, StallDetector},
+    replication::SyncTimer,
+};
 
 /// The timers of a node. Timers that are due together run in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,8 +21,7 @@ enum Timer {
     Gossip,
     /// Send writes that waited for a batch.
     Batch,
-    /// Send the whole state, a digest or periodic deltas.
-    Exchange,
+    SyncRound,
     /// Request missing writes from the next peer.
     CatchUp,
     /// Dial all seeds, or release them after the join.
@@ -30,9 +32,7 @@ enum Timer {
     Expiry,
     /// Request announced writes that did not arrive.
     Missing,
-    /// Stop waiting for a parent, or for the tree of a new wave.
-    Tree,
-    Pull,
+    SyncMaintenance,
     Election,
     Consensus,
     /// Flood membership updates.
@@ -40,21 +40,20 @@ enum Timer {
 }
 
 impl Timer {
-    const ALL: [Self; 17] = [
+    const ALL: [Self; 16] = [
         Self::Partners,
         Self::Suspicion,
         Self::Probe,
         Self::Period,
         Self::Gossip,
         Self::Batch,
-        Self::Exchange,
+        Self::SyncRound,
         Self::CatchUp,
         Self::Seeds,
         Self::LocalWrites,
         Self::Expiry,
         Self::Missing,
-        Self::Tree,
-        Self::Pull,
+        Self::SyncMaintenance,
         Self::Election,
         Self::Consensus,
         Self::Flood,
@@ -79,16 +78,15 @@ impl Node {
             Timer::Probe => self.membership.next_probe_step(),
             Timer::Period => Some(self.membership.next_period()),
             Timer::Gossip => self.cx.next_gossip,
-            Timer::Batch => self.replication.next_batch(),
+            Timer::Batch => self.replication.replica.next_batch(),
             Timer::Flood => self.membership.next_flood(&self.cx).map(|at| at.max(self.cx.now)),
-            Timer::Exchange => self.next_exchange,
-            Timer::CatchUp => self.replication.next_source(),
+            Timer::SyncRound => self.replication.strategy.deadline(SyncTimer::Round),
+            Timer::CatchUp => self.replication.replica.next_source(),
             Timer::Seeds => self.seeds_due,
             Timer::LocalWrites => self.replication.next_recall(),
             Timer::Expiry => self.cx.members.next_expiry().map(|at| at.max(self.cx.now)),
-            Timer::Missing => self.replication.next_request(),
-            Timer::Tree => self.replication.next_tree(),
-            Timer::Pull => self.next_pull,
+            Timer::Missing => self.replication.replica.next_request(),
+            Timer::SyncMaintenance => self.replication.strategy.deadline(SyncTimer::Maintenance),
             Timer::Election => self.quorum.next_election(),
             Timer::Consensus => self.quorum.next_consensus(),
         }
@@ -129,21 +127,21 @@ impl Node {
             Timer::Probe => self.membership.continue_probes(cx),
             Timer::Period => self.begin_period(),
             Timer::Gossip => self.gossip(),
-            Timer::Batch => self.replication.send_batches(cx),
+            Timer::Batch => self.replication.replica.send_batches(cx),
             Timer::Flood => self.flood(),
-            Timer::Exchange => self.exchange(),
-            Timer::CatchUp => self.replication.request_next(cx),
+            Timer::SyncRound | Timer::SyncMaintenance => {
+                self.replication.strategy.handle_timeout(&mut self.replication.replica, cx);
+            }
+            Timer::CatchUp => self.replication.replica.request_next(cx),
             Timer::Seeds if cx.stage == Stage::Joining => self.dial_seeds(),
             Timer::Seeds => self.release_seeds(),
             Timer::LocalWrites => self.replication.end_recall(cx),
             Timer::Expiry => {
                 for member in self.membership.expire_goodbyes(cx) {
-                    self.replication.expire(cx, member);
+                    self.replication.replica.expire(cx, member);
                 }
             }
-            Timer::Missing => self.replication.request_missing(cx),
-            Timer::Tree => self.replication.advance_tree(cx),
-            Timer::Pull => self.pull(),
+            Timer::Missing => self.replication.strategy.request_missing(&mut self.replication.replica, cx),
             Timer::Election => self.quorum.run_election(cx),
             Timer::Consensus => self.quorum.run_consensus(cx),
         }

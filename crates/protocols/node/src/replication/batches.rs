@@ -29,7 +29,7 @@ pub(super) fn digests(store: &NodeStore) -> Vec<Digest> {
 }
 
 /// This node's digest, as in [`digests`]. If one part suffices, it refers to the state in memory instead of copying it.
-pub(super) fn shared_digests(store: &NodeStore) -> Vec<Digest> {
+pub(crate) fn shared_digests(store: &NodeStore) -> Vec<Digest> {
     let state = store.state();
     let boot = state.boot().map_or(0, |boot| boot.writer_numbers());
     // The sum can be too high, because it includes writer numbers without writes. Then the digest is copied without need.

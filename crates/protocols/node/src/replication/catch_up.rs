@@ -5,7 +5,7 @@ use std::{collections::VecDeque, time::Duration};
 
 use rumormill_protocol::{Cause, Channel, Entry, NodeId, Time};
 
-use super::{Replication, batches::digests, request_timeout};
+use super::{Replica, Replication, batches::digests, request_timeout};
 use crate::{
     node::Context,
     wire::{Body, Digest},
@@ -13,7 +13,7 @@ use crate::{
 
 /// The peers that can send what this node lacks. One does so at a time. Otherwise all of them would send the same writes.
 #[derive(Debug, Default)]
-pub(super) struct CatchUp {
+pub(crate) struct CatchUp {
     /// The peer that sends at present, and its deadline.
     source: Option<(NodeId, Time)>,
     /// Peers that asked for this node's digest.
@@ -35,12 +35,12 @@ impl CatchUp {
     }
 
     /// Whether old writes, which this node lacked, follow after a position of the log.
-    pub(super) const fn is_before_last(&self, position: u64) -> bool {
+    pub(crate) const fn is_before_last(&self, position: u64) -> bool {
         position < self.last
     }
 
     /// Whether a peer is sending all that this node lacks.
-    pub(super) fn is_running(&self, now: Time) -> bool {
+    pub(crate) fn is_running(&self, now: Time) -> bool {
         self.source.is_some_and(|(_, until)| until > now)
     }
 
@@ -55,7 +55,7 @@ impl CatchUp {
     }
 }
 
-impl Replication {
+impl Replica {
     /// Whether a peer is sending what this node lacks.
     pub(crate) fn receives_from(&self, cx: &Context, peer: NodeId) -> bool {
         self.catch_up.source.is_some_and(|(source, until)| source == peer && until > cx.now)
@@ -86,34 +86,6 @@ impl Replication {
                 cx.send(source, Channel::Stream, Cause::Digest, Body::Digest(digest));
             }
         }
-    }
-
-    /// Missing writes arrived. With `complete`, this node now has all that the peer has.
-    pub(crate) fn handle_delta(&mut self, cx: &mut Context, from: NodeId, complete: bool, entries: &[Entry]) {
-        let hash_before = self.store.hash();
-        let has_filled_gap = self.apply(cx, from, entries);
-        self.record_crossed(cx, from, entries);
-        if has_filled_gap {
-            self.send_closed_hash(cx, from);
-        }
-        self.catch_up.last = self.log.end();
-        if let Some(cursor) = self.cursors.get_mut(from)
-            && self.store.hash() != hash_before
-        {
-            cursor.repaired_at = Some(cx.now);
-        }
-        if complete {
-            self.catch_up.finish_source(from);
-            self.request_next(cx);
-            self.end_recall(cx);
-        } else if let Some((_, until)) = self.catch_up.source.as_mut().filter(|(source, _)| *source == from) {
-            *until = cx.now + request_timeout(cx);
-        }
-        if !cx.config.uses_tree() {
-            self.request_missing(cx);
-            self.end_recall_if_arrived(cx);
-        }
-        self.push(cx);
     }
 
     /// A peer's digest arrived. Sends the writes that the peer lacks.
@@ -173,5 +145,35 @@ impl Replication {
         }
         versions.extend(theirs.filter_map(only_there));
         versions
+    }
+}
+
+impl Replication {
+    /// Missing writes arrived. With `complete`, this node now has all that the peer has.
+    pub(crate) fn handle_delta(&mut self, cx: &mut Context, from: NodeId, complete: bool, entries: &[Entry]) {
+        let hash_before = self.replica.store.hash();
+        let has_filled_gap = self.apply(cx, from, entries);
+        self.replica.record_crossed(cx, from, entries);
+        if has_filled_gap {
+            self.replica.send_closed_hash(cx, from);
+        }
+        self.replica.catch_up.last = self.replica.log.end();
+        if let Some(cursor) = self.replica.cursors.get_mut(from)
+            && self.replica.store.hash() != hash_before
+        {
+            cursor.repaired_at = Some(cx.now);
+        }
+        if complete {
+            self.replica.catch_up.finish_source(from);
+            self.replica.request_next(cx);
+            self.end_recall(cx);
+        } else if let Some((_, until)) =
+            self.replica.catch_up.source.as_mut().filter(|(source, _)| *source == from)
+        {
+            *until = cx.now + request_timeout(cx);
+        }
+        self.strategy.repair_applied(&mut self.replica, cx);
+        self.end_recall_if_arrived(cx);
+        self.flush(cx);
     }
 }

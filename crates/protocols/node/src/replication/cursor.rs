@@ -4,23 +4,15 @@
 //! it is the end of the log at that time. Otherwise the peer sends a digest, or it receives only recent writes.
 //! From then on the peer receives all writes after its cursor that did not come from it.
 
-use std::{cmp::Reverse, time::Duration};
+use std::{cmp::Reverse, ops::Range, time::Duration};
 
 use rumormill_protocol::{Cause, Channel, Dot, Entry, NodeId, Time};
 
-use super::{Replication, recent_since};
-use crate::{
-    config::Dissemination,
-    node::{Context, LinkRole},
-    wire::Body,
-};
+use super::{Greeting, Replica};
+use crate::{node::Context, wire::Body};
 
 /// The greatest number of peers without a connection that a node remembers, to send them writes after the next Hello.
 const MAX_OWED: usize = 64;
-
-/// With this number of writes or more, an announcement is a separate message.
-/// Outside the tree, smaller announcements wait for a probe or an ack.
-const ANNOUNCE_BATCH: u64 = 64;
 
 /// The position of a peer in this node's log of applied writes.
 #[derive(Debug, Default)]
@@ -38,49 +30,41 @@ pub(super) struct Cursor {
     pub(super) repaired_at: Option<Time>,
 }
 
-/// How a peer receives writes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Form {
-    /// With their values.
-    Values,
-    /// By announcement. The peer requests those that it lacks.
-    Have,
-}
-
 impl Cursor {
     pub(super) fn has_repaired_within(&self, now: Time, time: Duration) -> bool {
         self.repaired_at.is_some_and(|at| now.since(at) < time)
     }
 }
 
-impl Replication {
-    /// Both ends of a connection have sent their Hellos.
-    /// If the states are equal, `equal_at` is the length of the log at that time.
-    /// A peer with another state receives the recent writes, or sends its digest.
-    pub(crate) fn greet(&mut self, cx: &mut Context, peer: NodeId, equal_at: Option<u64>, recent_only: bool) {
-        let recent = recent_only
-            .then(|| self.recent.begin(recent_since(cx), self.log.end()).max(self.log.earliest_start()));
-        let Some(cursor) = self.cursors.get_mut(peer) else { return };
-        if cx.config.has_exchanges() {
-            // A later Hello leaves the cursor where it is. An unknown position waits for the next exchange.
-            cursor.position = cursor.position.or(equal_at);
-            if self.peers_awaiting_writes.remove(&peer) {
-                self.send_exchange(cx, peer);
-            }
-            return;
-        }
+impl Replica {
+    /// Places a peer's cursor after a Hello: where both states were equal, or else at `recent` if the peer needs
+    /// only recent writes. Otherwise asks for its digest.
+    pub(crate) fn reset_cursor(&mut self, cx: &mut Context, greeting: Greeting, recent: u64) {
+        let Some(cursor) = self.cursors.get_mut(greeting.peer) else { return };
         let doubted = std::mem::take(&mut cursor.doubted);
-        cursor.position = if doubted { equal_at } else { equal_at.or(recent) };
-        if cursor.position.is_none() {
-            cx.send(peer, Channel::Stream, Cause::Digest, Body::AskDigest);
+        cursor.position = greeting.equal_at;
+        if greeting.recent_only && !doubted {
+            cursor.position.get_or_insert(recent.max(self.log.earliest_start()));
         }
-        if self.peers_awaiting_writes.remove(&peer) {
-            self.send_writes(cx, peer);
+
+        if cursor.position.is_none() {
+            cx.send(greeting.peer, Channel::Stream, Cause::Digest, Body::AskDigest);
         }
     }
 
+    pub(crate) fn place_cursor_if_unknown(&mut self, peer: NodeId, position: Option<u64>) {
+        if let Some(cursor) = self.cursors.get_mut(peer) {
+            cursor.position = cursor.position.or(position);
+        }
+    }
+
+    /// Returns whether a peer was [owed](Self::owe_writes) writes, and clears the debt.
+    pub(crate) fn take_owed(&mut self, peer: NodeId) -> bool {
+        self.peers_awaiting_writes.remove(&peer)
+    }
+
     /// Remembers to send a peer writes after the next Hello.
-    pub(super) fn owe_writes(&mut self, peer: NodeId) {
+    pub(crate) fn owe_writes(&mut self, peer: NodeId) {
         if self.cursors.contains(peer) || self.peers_awaiting_writes.len() < MAX_OWED {
             self.peers_awaiting_writes.insert(peer);
         }
@@ -109,7 +93,7 @@ impl Replication {
     }
 
     /// The number of writes in the log that the peer may lack.
-    pub(super) fn lag(&self, cx: &Context, peer: NodeId) -> u64 {
+    pub(crate) fn lag(&self, cx: &Context, peer: NodeId) -> u64 {
         let position = self.cursors.get(peer).and_then(|cursor| cursor.position);
         let behind = position.map_or(0, |position| self.log.end().saturating_sub(position));
         if behind > 0 && cx.links.has_greeted(peer) { behind } else { 0 }
@@ -121,44 +105,24 @@ impl Replication {
     }
 
     /// Whether the log has lost writes that the peer needs.
-    pub(super) fn is_lost(&self, cx: &Context, peer: NodeId) -> bool {
+    pub(crate) fn is_lost(&self, cx: &Context, peer: NodeId) -> bool {
         self.position(cx, peer).is_some_and(|position| !self.log.reaches(position))
     }
 
-    /// Whether a partner receives writes in a separate message.
-    /// Announcements beside the tree wait for a message that the partner gets anyway, unless there are many.
-    pub(crate) fn has_writes_for(&self, cx: &Context, peer: NodeId) -> bool {
-        if cx.config.has_exchanges() {
-            return false;
-        }
-        let behind = self.lag(cx, peer);
-        behind >= ANNOUNCE_BATCH || behind > 0 && !(cx.config.has_tree() && form(cx, peer) == Form::Have)
-    }
-
-    /// Moves a random peer's cursor past the old writes, because the peer has them from other nodes.
-    pub(crate) fn skip_old_writes(&mut self, cx: &Context, peer: NodeId) {
-        let begin = self.recent.begin(recent_since(cx), self.log.end());
-        if let Some(cursor) = self.cursors.get_mut(peer)
-            && cursor.position.is_some_and(|position| position < begin)
-        {
-            cursor.position = Some(begin);
-        }
-    }
-
-    /// Sends a peer all writes that it lacks, unless they wait for an exchange.
-    pub(crate) fn send_writes(&mut self, cx: &mut Context, to: NodeId) {
-        if !cx.config.has_exchanges() {
-            self.send_after_cursor(cx, to);
+    /// Moves a peer's cursor forward to `position`, if its place is known.
+    pub(crate) fn skip_to(&mut self, peer: NodeId, position: u64) {
+        if let Some(cursor) = self.cursors.get_mut(peer) {
+            cursor.position = cursor.position.map(|current| current.max(position));
         }
     }
 
     /// Whether the log shows all that the peer may lack.
-    pub(super) fn has_position(&self, cx: &Context, peer: NodeId) -> bool {
+    pub(crate) fn has_position(&self, cx: &Context, peer: NodeId) -> bool {
         self.position(cx, peer).is_some_and(|position| self.log.reaches(position))
     }
 
     /// The peer knows of all writes in the log.
-    pub(super) fn move_to_end(&mut self, peer: NodeId) {
+    pub(crate) fn move_to_end(&mut self, peer: NodeId) {
         if let Some(cursor) = self.cursors.get_mut(peer) {
             cursor.position = Some(self.log.end());
         }
@@ -172,36 +136,27 @@ impl Replication {
 
     /// These values have crossed the link with a peer. Only between exchanges can they be far from the end of the log.
     pub(super) fn record_crossed(&mut self, cx: &Context, peer: NodeId, entries: &[Entry]) {
-        if cx.config.has_exchanges() {
+        if self.is_periodic {
             let mut dots: Vec<Dot> = entries.iter().map(|entry| entry.dot).collect();
             dots.sort_unstable();
             self.record_held(cx, peer, &dots);
         }
     }
 
-    /// Sends a peer all writes after its cursor, now or after the next Hello.
-    pub(super) fn send_after_cursor(&mut self, cx: &mut Context, to: NodeId) {
-        if !cx.config.is_sticky() && cx.config.carries_deltas() && !cx.links.has_greeted(to) {
-            return self.owe_writes(to);
-        }
+    /// The part of the log after a peer's cursor, if there is any. If the log no longer reaches back that far,
+    /// sends a Hello instead, which places the cursor again.
+    pub(crate) fn unsent(&self, cx: &mut Context, peer: NodeId) -> Option<Range<u64>> {
         let end = self.log.end();
         if end == 0 {
-            return;
+            return None;
         }
-        let Some(position) = self.position(cx, to).filter(|position| *position < end) else { return };
-        if !self.log.reaches(position) {
-            return cx.send_hello(to, false);
+
+        let start = self.position(cx, peer).filter(|position| *position < end)?;
+        if !self.log.reaches(start) {
+            cx.send_hello(peer, false);
+            return None;
         }
-        // Nodes that catch up at the same time would send each other the same old writes. So this node only announces them.
-        let has_many_old_writes = end - position >= ANNOUNCE_BATCH && self.catch_up.is_before_last(position);
-        match form(cx, to) {
-            Form::Have => self.announce_up_to(cx, to, end),
-            Form::Values if has_many_old_writes && cx.config.has_tree() => self.announce_up_to(cx, to, end),
-            Form::Values => {
-                self.advance(cx, to, end);
-                self.queue_pushes(cx, to, position, end);
-            }
-        }
+        Some(start..end)
     }
 
     /// Moves the cursor of a peer to `end`, if it is before that. Returns its previous position.
@@ -212,7 +167,7 @@ impl Replication {
     }
 
     /// Announces the writes before `end` of the log to a peer.
-    pub(super) fn announce_up_to(&mut self, cx: &mut Context, to: NodeId, end: u64) {
+    pub(crate) fn announce_up_to(&mut self, cx: &mut Context, to: NodeId, end: u64) {
         let dots = self.take_unannounced(cx, to, end);
         if !dots.is_empty() {
             cx.send(to, Channel::Stream, Cause::Announce, Body::Have(dots));
@@ -221,7 +176,7 @@ impl Replication {
 
     /// Moves the cursor of a peer to `end`. Returns the writes on the way that the peer may lack, ascending.
     /// The last write of a writer stands for its earlier ones.
-    pub(super) fn take_unannounced(&mut self, cx: &Context, to: NodeId, end: u64) -> Vec<Dot> {
+    pub(crate) fn take_unannounced(&mut self, cx: &Context, to: NodeId, end: u64) -> Vec<Dot> {
         let Some(start) = self.advance(cx, to, end) else { return Vec::new() };
         let link = cx.links.bit(to);
         let mut dots: Vec<Dot> =
@@ -252,25 +207,5 @@ impl Replication {
         let Some(cursor) = self.cursors.get_mut(peer) else { return false };
         cursor.requests = false;
         true
-    }
-}
-
-/// How a peer receives writes at present.
-fn form(cx: &Context, to: NodeId) -> Form {
-    match cx.config.dissemination {
-        Dissemination::Push | Dissemination::PeriodicPush { .. } => Form::Values,
-        Dissemination::Pull | Dissemination::PushPull | Dissemination::Periodic { .. } => Form::Have,
-        Dissemination::Tree if is_eager(cx, to) => Form::Values,
-        Dissemination::Tree => Form::Have,
-    }
-}
-
-/// Whether writes travel over a link immediately. Before the first wave they go to all partners. After that wave,
-/// any connection may belong to the tree: if partners change, one end learns of the change before the other.
-pub(super) fn is_eager(cx: &Context, peer: NodeId) -> bool {
-    match cx.links.role(peer) {
-        LinkRole::Undecided => cx.partners.contains(peer),
-        LinkRole::Eager => true,
-        LinkRole::Lazy => false,
     }
 }

@@ -11,9 +11,8 @@ use std::time::Duration;
 
 use rumormill_protocol::{Cause, Channel, Dot, Entry, NodeId};
 
-use super::{Replication, batches::weight};
+use super::{Reconciliation, Replica, batches::weight};
 use crate::{
-    config::StateTransfer,
     node::Context,
     util::{
         limits::{CHUNK_BYTES, COUNTER_BITS, DIGEST_WRITERS},
@@ -25,10 +24,17 @@ use crate::{
 /// The shortest time between two comparisons that a node begins, unless one has filled a gap.
 const COMPARE_EVERY: Duration = Duration::from_secs(5);
 
-impl Replication {
+impl Replica {
     /// Begins a comparison with a peer that has the same member table, if one is due.
-    pub(crate) fn compare_closed_writes(&mut self, cx: &mut Context, peer: NodeId) {
-        if cx.now >= self.next_gap_check {
+    pub(crate) fn compare_closed_writes(&mut self, cx: &mut Context, peer: NodeId, state_differs: bool) {
+        let may_have_gaps = match self.reconciliation {
+            Reconciliation::Log => state_differs,
+            // The checksum doesn't cover the writes.
+            Reconciliation::Versions => true,
+            // Every exchange fills all gaps.
+            Reconciliation::FullState => false,
+        };
+        if may_have_gaps && cx.now >= self.next_gap_check {
             self.next_gap_check = cx.now + COMPARE_EVERY;
             self.send_closed_hash(cx, peer);
         }
@@ -82,7 +88,7 @@ impl Replication {
     pub(super) fn fill_gaps(&mut self, cx: &mut Context, run: &[Entry]) -> bool {
         // Full state also repairs the logs of running writers, because a connection can end between two pages of one log.
         let checked =
-            if matches!(cx.config.state, StateTransfer::Full { .. }) { run } else { closed_part(cx, run) };
+            if self.reconciliation == Reconciliation::FullState { run } else { closed_part(cx, run) };
         let Some(last) = checked.last() else { return false };
         let added = self.store.fill_gaps(last.dot.writer, run);
         for &dot in &added {

@@ -42,23 +42,27 @@ pub(crate) struct LocalWrite {
 impl Replication {
     /// A restarted node waits for its earlier writes.
     pub(crate) fn begin(&mut self, cx: &Context) {
-        self.local.recall_until = (cx.start.generation > 0).then(|| cx.now + RECALL_TIMEOUT);
+        self.replica.local.recall_until = (cx.start.generation > 0).then(|| cx.now + RECALL_TIMEOUT);
     }
 
     /// The end of the wait, if any writes wait.
     #[inline]
     pub(crate) fn next_recall(&self) -> Option<Time> {
-        let until = self.local.recall_until?;
-        if self.local.owes_sweep || !self.local.waiting.is_empty() { Some(until) } else { None }
+        let until = self.replica.local.recall_until?;
+        if self.replica.local.owes_sweep || !self.replica.local.waiting.is_empty() {
+            Some(until)
+        } else {
+            None
+        }
     }
 
     /// Makes a write, now or when the node knows its earlier ones.
     pub(crate) fn write(&mut self, cx: &mut Context, write: LocalWrite) {
-        if self.local.recall_until.is_none_or(|until| until <= cx.now) {
+        if self.replica.local.recall_until.is_none_or(|until| until <= cx.now) {
             self.end_recall(cx);
             self.write_now(cx, write);
-        } else if self.local.waiting.len() < MAX_WAITING {
-            self.local.waiting.push_back(write);
+        } else if self.replica.local.waiting.len() < MAX_WAITING {
+            self.replica.local.waiting.push_back(write);
         } else {
             cx.emit(Event::Refused { number: write.number, refusal: Refusal::TooManyWaiting });
         }
@@ -67,8 +71,8 @@ impl Replication {
     /// This node returns after its keys have expired. A sweep makes that final.
     /// Otherwise a peer that missed the goodbye would spread its old values again.
     pub(crate) fn confirm_expiry(&mut self, cx: &mut Context) {
-        if self.local.recall_until.is_some_and(|until| until > cx.now) {
-            self.local.owes_sweep = true;
+        if self.replica.local.recall_until.is_some_and(|until| until > cx.now) {
+            self.replica.local.owes_sweep = true;
         } else {
             self.sweep(cx);
         }
@@ -76,18 +80,18 @@ impl Replication {
 
     /// Ends the wait if this node has all its earlier writes that peers have named in exchanges.
     pub(super) fn end_recall_if_arrived(&mut self, cx: &mut Context) {
-        if self.local.has_seen_versions && !self.missing.contains(cx.start.me) {
+        if self.replica.local.has_seen_versions && !self.replica.missing.contains(cx.start.me) {
             self.end_recall(cx);
         }
     }
 
     /// Ends the wait for earlier writes.
     pub(crate) fn end_recall(&mut self, cx: &mut Context) {
-        if self.local.recall_until.take().is_some() {
-            if std::mem::take(&mut self.local.owes_sweep) {
+        if self.replica.local.recall_until.take().is_some() {
+            if std::mem::take(&mut self.replica.local.owes_sweep) {
                 self.sweep(cx);
             }
-            for write in std::mem::take(&mut self.local.waiting) {
+            for write in std::mem::take(&mut self.replica.local.waiting) {
                 self.write_now(cx, write);
             }
         }
@@ -107,20 +111,22 @@ impl Replication {
         }
         let deletes = value.is_none();
         let entry = match value {
-            Some(value) => self.store.write(me, floor, key, value),
-            None => self.store.delete(me, floor, key),
+            Some(value) => self.replica.store.write(me, floor, key, value),
+            None => self.replica.store.delete(me, floor, key),
         };
         let Some(entry) = entry else { return cx.emit(refused(Refusal::TooManyKeys)) };
         cx.emit(Event::Wrote { number, dot: entry.dot });
         self.record_local_write(cx, entry.dot);
-        if deletes && generation == 0 && sweep::is_due(self.store.state().view(me).iter()) {
+        if deletes && generation == 0 && sweep::is_due(self.replica.store.state().view(me).iter()) {
             self.sweep(cx);
         }
     }
 
     /// Writes a sweep that keeps the keys of this generation. Nobody asked for it, so there is no event.
     fn sweep(&mut self, cx: &mut Context) {
-        if let Some(entry) = self.store.sweep(cx.start.me, u64::from(cx.start.generation) << COUNTER_BITS) {
+        if let Some(entry) =
+            self.replica.store.sweep(cx.start.me, u64::from(cx.start.generation) << COUNTER_BITS)
+        {
             self.record_local_write(cx, entry.dot);
         }
     }
@@ -128,25 +134,23 @@ impl Replication {
     /// Whether a key has a value. After a restart, other nodes may have one for a key that this node does not know.
     fn may_exist(&self, cx: &Context, key: &Key) -> bool {
         let me = cx.start.me;
-        self.store.has(me, key)
+        self.replica.store.has(me, key)
             || cx.start.generation > 0
                 && !is_shared(key)
-                && self.store.state().view(me).iter().all(|entry| entry.key != *key)
+                && self.replica.store.state().view(me).iter().all(|entry| entry.key != *key)
     }
 
     fn record_local_write(&mut self, cx: &mut Context, dot: Dot) {
         for (first, second) in
-            self.store.resolve_local_write(dot).into_iter().flat_map(|outcome| outcome.conflicts)
+            self.replica.store.resolve_local_write(dot).into_iter().flat_map(|outcome| outcome.conflicts)
         {
             cx.emit(Event::Conflict(first, second));
         }
-        if cx.config.carries_deltas() {
-            self.mark_recent(cx);
-            self.log.push(dot, 0);
-            self.summarize(cx);
-            self.start_wave_if_due(cx);
-            self.pass_on(cx);
-            self.push(cx);
+        if self.replica.keeps_log() {
+            self.strategy.before_writes(&self.replica, cx);
+            self.log_write(cx, dot, 0);
+            self.replica.summarize(cx);
+            self.flush(cx);
         }
     }
 }

@@ -10,11 +10,12 @@ use std::{collections::VecDeque, ops::Range, time::Duration};
 
 use rumormill_protocol::{BACKLOG_BYTES, Cause, Channel, Dot, NodeId, Status, Time};
 
+pub(crate) use self::backlog::Reason;
 use self::{
-    backlog::{Backlog, Reason},
+    backlog::Backlog,
     window::{Window, clock_us},
 };
-use super::{Replication, store::StatePage};
+use super::{Replica, store::StatePage};
 use crate::{
     node::Context,
     util::{
@@ -61,19 +62,12 @@ pub(crate) fn send_receipt(cx: &mut Context, to: NodeId) {
     cx.send(to, Channel::Stream, Cause::Announce, Body::Receipt { arrived_at_us: clock_us(cx.now) });
 }
 
-impl Replication {
-    /// Queues the writes of the log for a peer, up to the position `end`.
-    pub(super) fn queue_pushes(&mut self, cx: &mut Context, to: NodeId, start: u64, end: u64) {
+impl Replica {
+    /// Queues the [`unsent`](Self::unsent) part of the log for a peer, and moves its cursor past it.
+    pub(crate) fn queue_pushes(&mut self, cx: &mut Context, to: NodeId, unsent: Range<u64>, reason: Reason) {
+        self.skip_to(to, unsent.end);
         let link = cx.links.bit(to);
-        let reason = if cx.config.has_tree() {
-            Reason::Push
-        } else if cx.config.is_sticky() {
-            // A partner has all writes before its cursor.
-            Reason::Repair
-        } else {
-            Reason::Rumor
-        };
-        for position in start..end {
+        for position in unsent {
             if let Some(dot) = self.log.deliver_to(position, link) {
                 self.outbox(to).backlog.add(dot, reason);
             }
@@ -107,19 +101,17 @@ impl Replication {
     /// Measures the delay of a new connection before an exchange fills its queue.
     /// A later measurement would mistake the queueing delay for the delay of the path.
     pub(crate) fn measure_path(&mut self, cx: &mut Context, peer: NodeId) {
-        if cx.config.has_exchanges() {
-            ask_for_receipt(cx, peer, &mut self.outbox(peer).window);
-        }
+        ask_for_receipt(cx, peer, &mut self.outbox(peer).window);
     }
 
     /// Queues the whole state.
-    pub(super) fn queue_pages(&mut self, cx: &mut Context, to: NodeId, pages: Vec<StatePage>) {
+    pub(crate) fn queue_pages(&mut self, cx: &mut Context, to: NodeId, pages: Vec<StatePage>) {
         self.outbox(to).pages = pages.into();
         self.send_backlog(cx, to);
     }
 
     /// Sends a message of about `bytes` to a connected peer immediately. It takes room in the window.
-    pub(super) fn send_counted(
+    pub(crate) fn send_counted(
         &mut self,
         cx: &mut Context,
         to: NodeId,
@@ -137,17 +129,17 @@ impl Replication {
     }
 
     /// Whether the window of a peer is full. Values wait only then, apart from the short wait for a batch.
-    pub(super) fn is_sending_to(&self, peer: NodeId) -> bool {
+    pub(crate) fn is_sending_to(&self, peer: NodeId) -> bool {
         self.outboxes.get(peer).is_some_and(|outbox| !outbox.window.is_open())
     }
 
     /// Whether a peer's receipt is overdue.
-    pub(super) fn is_stalled(&self, cx: &Context, peer: NodeId) -> bool {
+    pub(crate) fn is_stalled(&self, cx: &Context, peer: NodeId) -> bool {
         self.outboxes.get(peer).is_some_and(|outbox| LATE_RECEIPT.start <= outbox.window.lateness(cx.now))
     }
 
     /// Whether the receipts of several live peers are late. The queue is then probably at this node's own uplink.
-    pub(super) fn is_congested(&self, cx: &Context) -> bool {
+    pub(crate) fn is_congested(&self, cx: &Context) -> bool {
         let mut late = self.outboxes.iter().filter(|(peer, outbox)| {
             LATE_RECEIPT.contains(&outbox.window.lateness(cx.now))
                 && cx.members.status(*peer) == Status::Alive
@@ -157,7 +149,7 @@ impl Replication {
 
     /// The link with a peer has become lazy. The peer gets the writes that waited for it over other links,
     /// so this node only announces them. Its own writes still leave, because no other node may have them.
-    pub(super) fn announce_backlog(&mut self, cx: &mut Context, to: NodeId) {
+    pub(crate) fn announce_backlog(&mut self, cx: &mut Context, to: NodeId) {
         let Some(outbox) = self.outboxes.get_mut(to) else { return };
         let last_write = |writer| Dot { writer, counter: self.store.version(writer) };
         let dots: Vec<Dot> =

@@ -103,7 +103,6 @@ mod kind {
     pub(super) const DIGEST: u8 = 7;
     pub(super) const DELTA: u8 = 8;
     pub(super) const FULL_STATE: u8 = 9;
-    pub(super) const PULL: u8 = 10;
     pub(super) const RUMORS: u8 = 11;
     pub(super) const HAVE: u8 = 16;
     pub(super) const GRAFT: u8 = 17;
@@ -136,7 +135,6 @@ const fn kind_of(body: &Body) -> u8 {
         Body::Digest(_) => kind::DIGEST,
         Body::Delta { .. } => kind::DELTA,
         Body::FullState(_) => kind::FULL_STATE,
-        Body::Pull { .. } => kind::PULL,
         Body::Rumors(_) => kind::RUMORS,
         Body::Have(_) => kind::HAVE,
         Body::Graft => kind::GRAFT,
@@ -168,7 +166,6 @@ mod tests {
     use super::*;
     use crate::{
         membership::MemberState,
-        replication::Wave,
         wire::{Digest, Hello, StateChecksum, Update},
     };
 
@@ -209,7 +206,6 @@ mod tests {
         ];
         vec![
             Body::Ping { seq: 7, again: true, checksum: CHECKSUM, updates: updates.clone() },
-            Body::Pull { salt: 9, checksum: CHECKSUM },
             Body::Ack { seq: u16::MAX, updates: Vec::new() },
             Body::Nack { seq: 300 },
             Body::PingRequest { seq: 1, target: NodeId(2), updates: updates.clone() },
@@ -252,7 +248,7 @@ mod tests {
             Body::Graft,
             Body::Want { eager: true, after: vec![(NodeId(1), 0), (NodeId(700), u64::MAX)] },
             Body::Prune,
-            Body::Wave(Wave { epoch: 1 << 40, root: NodeId(700), distance: u32::MAX, offers: true }),
+            Body::Wave(crate::Wave { epoch: 1 << 40, root: NodeId(700), distance: u32::MAX, offers: true }),
             Body::Names { known: u64::MAX, ranked: u32::MAX, answer: true },
             Body::Closed { hash: u64::MAX },
             Body::Inventory { answer: true, dots: vec![entry(1, 0, b"").dot, entry(700, 1 << 40, b"").dot] },

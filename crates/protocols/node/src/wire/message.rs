@@ -7,10 +7,7 @@ use crate::{
     config::Compression,
     membership::MemberState,
     quorum::{ElectionMessage, Proposal},
-    replication::{
-        Wave,
-        store::{StatePage, VersionList},
-    },
+    replication::store::{StatePage, VersionList},
     util::limits::MAX_MEMBERS,
 };
 
@@ -54,13 +51,6 @@ pub enum Body {
         target: NodeId,
         /// Membership updates for the receiver.
         updates: Vec<Update>,
-    },
-    /// Asks for updates. The answer contains all that the sender lacks, if anything.
-    Pull {
-        /// The salt of the checksum.
-        salt: u16,
-        /// A hash of what the sender holds.
-        checksum: StateChecksum,
     },
     /// Reports to the sender of a ping request that no ack arrived (Lifeguard).
     Nack {
@@ -236,4 +226,19 @@ impl Digest {
     pub(crate) const fn is_last(&self) -> bool {
         self.end as usize >= MAX_MEMBERS
     }
+}
+
+/// A message that builds the tree. A member sends it over all its links, and each node passes it on once it has
+/// a parent. A node offers only some of its partners to become its children, and each node takes the first offer.
+/// So the tree has short paths to the root, as in 802.1D, but no node sends a write more than a few times.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Wave {
+    /// Counts the waves. It stays at the greatest number, which only a forged wave reaches.
+    pub epoch: u64,
+    /// The member that started the wave. If two waves have the same epoch, the lower root wins.
+    pub root: NodeId,
+    /// The number of links from the root to the sender.
+    pub distance: u32,
+    /// Whether the sender has room for the receiver as a child.
+    pub offers: bool,
 }

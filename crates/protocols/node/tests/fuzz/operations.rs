@@ -4,9 +4,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_node::{
-    Body, Compression, Config, Dissemination, Hello, Message, Names, Node, Peers, StateTransfer, Wave,
-};
+use rumormill_node::{Body, Compression, Config, Hello, Message, Names, Node, Wave};
 use rumormill_protocol::{
     Command, Contact, Dot, Entry, LinkEvent, MAX_MESSAGE_BYTES, NodeId, Output, Protocol, Reader, Start, Tag,
     Time, WarmBoot, Wire,
@@ -45,24 +43,10 @@ struct Rig {
 
 impl Rig {
     fn new(settings: u8) -> Self {
-        let (peers, dissemination) = match settings & 7 {
-            0 | 1 => (Peers::Sticky, Dissemination::Push),
-            2 | 3 => (Peers::Sticky, Dissemination::Tree),
-            4 | 5 => (Peers::Uniform, Dissemination::Push),
-            6 => (Peers::Uniform, Dissemination::Pull),
-            _ => (Peers::Uniform, Dissemination::PushPull),
-        };
-        let config = Config {
-            peers,
-            dissemination,
-            state: match settings >> 3 & 1 {
-                0 => StateTransfer::Delta,
-                _ => StateTransfer::Full { every: Duration::from_secs(1) },
-            },
-            compression: Compression::None,
-            rotate_every: Duration::from_secs(20),
-            ..Config::default()
-        };
+        let mut configs = Config::of_every_strategy();
+        let strategy = configs.swap_remove(usize::from(settings & 15) % configs.len());
+        let config =
+            Config { compression: Compression::None, rotate_every: Duration::from_secs(20), ..strategy };
         let start = Start { me: NodeId(0), address: contact(0).address, generation: 0, seed: 7 };
         let mut rig = Self {
             node: Node::new(&Arc::new(config), &start, Time::ZERO),
@@ -193,7 +177,7 @@ fn things(body: &Body) -> usize {
         Body::Digest(digest) | Body::Versions(digest) => digest.versions.iter().count(),
         Body::Delta { entries, .. } | Body::Rumors(entries) | Body::Run { entries, .. } => entries.len(),
         Body::FullState(part) => part.entries().count(),
-        Body::Have(dots) | Body::Inventory { dots, .. } => dots.len(),
+        Body::Have(dots) | Body::Changes(dots) | Body::Inventory { dots, .. } => dots.len(),
         Body::Want { after, .. } => after.len(),
         _ => 0,
     }

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use crate::world::{World, contact, put};
-use rumormill_node::{Config, Peers, StateTransfer};
+use crate::world::{World, contact, put, with_peers};
+use rumormill_node::{Config, Peers};
 use rumormill_protocol::{Command, Event, LinkEvent, NodeId, Protocol, Status};
 
 #[test]
@@ -34,10 +34,9 @@ fn a_crash_is_suspected_in_time_and_everyone_declares_it_and_nobody_else_dead() 
 }
 
 #[test]
-fn every_write_reaches_everyone_by_deltas_by_digests_and_by_full_pushes() {
-    let every = Duration::from_secs(1);
-    for state in [StateTransfer::Delta, StateTransfer::Digest { every }, StateTransfer::Full { every }] {
-        let mut world = World::warm(30, &Config { state, ..Config::default() });
+fn every_write_reaches_everyone_once_under_every_strategy() {
+    for config in Config::of_every_strategy() {
+        let mut world = World::warm(30, &config);
         world.run(Duration::from_secs(2));
         for round in 0..10 {
             world.command(NodeId(round), put("k1"));
@@ -46,7 +45,7 @@ fn every_write_reaches_everyone_by_deltas_by_digests_and_by_full_pushes() {
         }
         world.run(Duration::from_secs(40));
         for node in world.live() {
-            assert!((0..10).all(|writer| node.view().version(NodeId(writer)) == 5), "{state:?}");
+            assert!((0..10).all(|writer| node.view().version(NodeId(writer)) == 5), "{config:?}");
         }
         let applied = world.events.iter().filter(|(_, _, event)| matches!(event, Event::Applied(_))).count();
         assert!(applied <= 20 * 29, "no write is applied twice");
@@ -97,7 +96,7 @@ fn those_who_join_through_one_seed_learn_all_members_and_all_state() {
 #[test]
 fn a_new_member_that_nobody_knows_announces_itself() {
     for nodes in [2, 5, 20] {
-        let mut world = World::warm(nodes, &Config { peers: Peers::Uniform, ..Config::default() });
+        let mut world = World::warm(nodes, &with_peers(Peers::Uniform));
         world.run(Duration::from_secs(5));
         let newcomer = NodeId(nodes);
         world.enter(nodes);

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use crate::world::{World, contact};
+use crate::world::{World, contact, with_peers};
 use rand::{RngExt, seq::SliceRandom};
 use rumormill_node::{Config, Peers};
 use rumormill_protocol::{Command, Event, NodeId, generator};
@@ -40,7 +40,7 @@ fn settled(world: &World) -> BTreeMap<u64, BTreeSet<NodeId>> {
 #[test]
 fn all_settle_on_one_of_the_values_that_are_proposed_at_once() {
     for peers in [Peers::Sticky, Peers::Uniform] {
-        let mut world = World::warm(50, &Config { peers, ..Config::default() });
+        let mut world = World::warm(50, &with_peers(peers));
         world.run(seconds(5));
         for (slot, proposers) in [(1, 1), (2, 5), (3, 50)] {
             for node in 0..proposers {

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use crate::world::World;
+use crate::world::{World, with_peers};
 use rumormill_node::{
     Body, Candidacy, Compression, Config, ElectionBody, ElectionMessage, ElectionMode, Message, Names, Peers,
     Votes,
@@ -69,7 +69,7 @@ fn by_rank(count: u32) -> Vec<NodeId> {
 #[test]
 fn the_first_in_rank_leads_and_the_next_follows_after_its_death() {
     for peers in [Peers::Sticky, Peers::Uniform] {
-        let mut world = World::warm(50, &Config { peers, ..config() });
+        let mut world = World::warm(50, &Config { election: config().election, ..with_peers(peers) });
         world.run(seconds(10));
         let order = by_rank(50);
         assert_eq!(agreed(&followed(&world, &[]), &ids(0..50)), Some(order[0]), "{peers:?}");
@@ -128,7 +128,7 @@ fn a_leader_that_is_cut_off_steps_down_before_another_leads_and_follows_afterwar
 fn neither_half_has_a_leader_and_the_whole_has_one_again_within_three_leases() {
     for peers in [Peers::Sticky, Peers::Uniform] {
         for (count, lasts) in [(4, 9), (10, 60), (40, 25)] {
-            let mut world = World::warm(count, &Config { peers, ..config() });
+            let mut world = World::warm(count, &Config { election: config().election, ..with_peers(peers) });
             world.run(seconds(10));
             let order = by_rank(count);
             let (left, right) = order.split_at(count as usize / 2);

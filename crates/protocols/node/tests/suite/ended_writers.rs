@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_node::{Body, Config, Dissemination, Node, Peers, StateTransfer};
+use rumormill_node::{Body, Config, Node};
 use rumormill_protocol::{Cause, Command, Entry, NodeId, Protocol, Status};
 
 use crate::world::{World, contact, entry, put};
@@ -16,17 +16,9 @@ const fn seconds(seconds: u64) -> Duration {
 
 /// Runs a test on a warm cluster for each way to share state, with and without encoded messages.
 fn in_each_world(test: impl Fn(&mut World)) {
-    let every = seconds(1);
-    for config in [
-        Config { state: StateTransfer::Full { every }, ..Config::default() },
-        Config { state: StateTransfer::Digest { every }, ..Config::default() },
-        Config { dissemination: Dissemination::Periodic { every }, ..Config::default() },
-        Config { dissemination: Dissemination::PeriodicPush { every }, ..Config::default() },
-        Config { dissemination: Dissemination::Tree, ..Config::default() },
-        Config { peers: Peers::Uniform, ..Config::default() },
-    ] {
+    for config in Config::of_every_strategy() {
         for typed in [false, true] {
-            println!("{:?}, {:?}, typed: {typed}", config.state, config.dissemination);
+            println!("{:?}, {:?}, typed: {typed}", config.sync, config.peers);
             let mut world = World::warm(NODES, &config);
             world.typed = typed;
             world.run(seconds(5));

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::world::{World, put};
-use rumormill_node::{Config, Dissemination, Lifeguard, Peers, StateTransfer};
+use crate::world::{World, put, with_peers};
+use rumormill_node::{Config, Lifeguard, Peers};
 use rumormill_protocol::{Event, NodeId, Protocol, Status, Time};
 
 fn ids(range: std::ops::Range<u32>) -> Vec<NodeId> {
@@ -11,7 +11,7 @@ fn ids(range: std::ops::Range<u32>) -> Vec<NodeId> {
 }
 
 fn both() -> [Config; 2] {
-    [Peers::Sticky, Peers::Uniform].map(|peers| Config { peers, ..Config::default() })
+    [Peers::Sticky, Peers::Uniform].map(with_peers)
 }
 
 /// Whether all live nodes hold each other for alive, in their present generations.
@@ -209,26 +209,17 @@ fn restarted_nodes_are_known_in_their_new_generation_and_have_all_writes() {
 }
 
 #[test]
-fn every_dissemination_brings_all_writes_to_all() {
-    for (peers, dissemination) in [
-        (Peers::Sticky, Dissemination::Tree),
-        (Peers::Sticky, Dissemination::Push),
-        (Peers::Uniform, Dissemination::Push),
-        (Peers::Uniform, Dissemination::Pull),
-        (Peers::Uniform, Dissemination::PushPull),
-    ] {
-        for state in [StateTransfer::Delta, StateTransfer::Full { every: Duration::from_secs(1) }] {
-            let config = Config { peers, dissemination, state, ..Config::default() };
-            let mut world = World::warm(30, &config);
-            world.run(Duration::from_secs(2));
-            for writer in 0..10 {
-                world.command(NodeId(writer), put("k1"));
-                world.run(Duration::from_millis(500));
-            }
-            world.run(Duration::from_secs(20));
-            let has = |node: &rumormill_node::Node| (0..10).all(|id| node.view().version(NodeId(id)) == 4);
-            assert!(world.live().all(has), "{config:?}");
-            assert!(agrees(&world), "{config:?}");
+fn every_strategy_brings_all_writes_to_all() {
+    for config in Config::of_every_strategy() {
+        let mut world = World::warm(30, &config);
+        world.run(Duration::from_secs(2));
+        for writer in 0..10 {
+            world.command(NodeId(writer), put("k1"));
+            world.run(Duration::from_millis(500));
         }
+        world.run(Duration::from_secs(20));
+        let has = |node: &rumormill_node::Node| (0..10).all(|id| node.view().version(NodeId(id)) == 4);
+        assert!(world.live().all(has), "{config:?}");
+        assert!(agrees(&world), "{config:?}");
     }
 }

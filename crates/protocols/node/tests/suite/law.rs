@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::world::World;
+use crate::world::{World, with_peers};
 use rumormill_node::{Config, Peers};
 use rumormill_protocol::{Event, NodeId};
 
@@ -58,7 +58,7 @@ fn sticky_partners_notice_a_crash_as_the_formula_predicts() {
 
 #[test]
 fn uniform_peers_notice_a_crash_as_the_formula_predicts() {
-    let config = Config { peers: Peers::Uniform, ..Config::default() };
+    let config = with_peers(Peers::Uniform);
     let (mean, error) = first_suspicions(&config, 40);
     // Between 39 and 20 members are left to probe.
     let expected = f64::midpoint(law(39.0), law(20.0));

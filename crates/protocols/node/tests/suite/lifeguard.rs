@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use crate::world::{World, contact};
+use crate::world::{World, contact, with_peers};
 use rumormill_node::{
     Body, Config, Lifeguard, MemberState, Message, Names, Node, Peers, StateChecksum, Update,
 };
@@ -89,7 +89,7 @@ fn a_helper_reports_a_missing_ack_after_four_fifths_of_its_time() {
 #[test]
 fn a_node_without_acks_and_nacks_probes_less_often() {
     for (lifeguard, periods) in [(Lifeguard::ALL, [1, 5, 9]), (Lifeguard::OFF, [1, 1, 1])] {
-        let mut node = node_of(Config { lifeguard, peers: Peers::Uniform, ..Config::default() });
+        let mut node = node_of(Config { lifeguard, ..with_peers(Peers::Uniform) });
         (2..8).for_each(|peer| node.handle_link(Time::ZERO, NodeId(peer), LinkEvent::Up));
         let mut probes = Vec::new();
         for (at, output) in say_until(&mut node, ms(20_000)) {
@@ -115,7 +115,7 @@ fn a_suspect_learns_of_the_suspicion_with_the_next_ack() {
         (Peers::Sticky, Lifeguard::ALL, true),
         (Peers::Sticky, without, true),
     ] {
-        let mut node = node_of(Config { lifeguard, peers, ..Config::default() });
+        let mut node = node_of(Config { lifeguard, ..with_peers(peers) });
         hear(&mut node, ms(10), 2, Body::Updates(vec![record(Some(NodeId(2)))]));
         let mut probe = |seq| {
             let ping = Body::Ping { seq, again: false, checksum: CHECKSUM, updates: Vec::new() };
@@ -257,7 +257,7 @@ fn a_node_that_always_wakes_late_probes_less_and_suspects_nobody() {
 #[test]
 fn a_suspicion_names_its_source_in_plain_swim_too() {
     for peers in [Peers::Uniform, Peers::Sticky] {
-        let mut node = node_of(Config { lifeguard: Lifeguard::OFF, peers, ..Config::default() });
+        let mut node = node_of(Config { lifeguard: Lifeguard::OFF, ..with_peers(peers) });
         (2..8).for_each(|peer| node.handle_link(Time::ZERO, NodeId(peer), LinkEvent::Up));
         let updates = say_until(&mut node, ms(5_000)).into_iter().flat_map(|(_, output)| match output {
             Output::Send {
@@ -277,7 +277,7 @@ fn a_suspicion_names_its_source_in_plain_swim_too() {
 
 #[test]
 fn a_node_dials_a_uniform_peer_one_period_before_its_probe() {
-    let mut node = node_of(Config { lifeguard: Lifeguard::OFF, peers: Peers::Uniform, ..Config::default() });
+    let mut node = node_of(Config { lifeguard: Lifeguard::OFF, ..with_peers(Peers::Uniform) });
     let emitted = say_until(&mut node, ms(6_500));
     let dialled: Vec<(Time, NodeId)> = emitted
         .windows(2)
@@ -353,7 +353,7 @@ fn after_a_warm_boot_a_node_probes_nobody_until_its_partners_are_connected() {
 
 /// Deaths of members that were never blocked. Five of forty nodes are blocked for 20 s, four times, with 10 ms between.
 fn false_deaths(lifeguard: Lifeguard) -> usize {
-    let config = Config { lifeguard, peers: Peers::Uniform, ..Config::default() };
+    let config = Config { lifeguard, ..with_peers(Peers::Uniform) };
     let mut world = World::warm(40, &config);
     world.run(Duration::from_secs(10));
     let victims: Vec<NodeId> = (3..8).map(NodeId).collect();

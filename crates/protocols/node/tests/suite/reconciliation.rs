@@ -2,13 +2,9 @@
 
 use std::time::Duration;
 
-use crate::world::{World, contact, entry, put};
-use rumormill_node::{Body, Config, Peers, StateTransfer};
+use crate::world::{World, contact, entry, put, with_peers, with_sync};
+use rumormill_node::{Body, Config, Peers};
 use rumormill_protocol::{Command, LinkEvent, NodeId, Protocol};
-
-fn config(peers: Peers) -> Config {
-    Config { peers, ..Config::default() }
-}
 
 fn agree(world: &World, writers: u32) -> bool {
     let versions = |node: &rumormill_node::Node| -> Vec<u64> {
@@ -22,7 +18,7 @@ fn agree(world: &World, writers: u32) -> bool {
 #[test]
 fn both_sides_of_a_cut_receive_the_writes_of_the_other() {
     for peers in [Peers::Sticky, Peers::Uniform] {
-        let mut world = World::warm(40, &config(peers));
+        let mut world = World::warm(40, &with_peers(peers));
         world.run(Duration::from_secs(3));
         let (left, right): (Vec<_>, Vec<_>) = (0..40).map(NodeId).partition(|node| node.0 < 20);
         world.cut(&left, &right);
@@ -41,7 +37,7 @@ fn both_sides_of_a_cut_receive_the_writes_of_the_other() {
 #[test]
 fn many_nodes_that_join_or_return_together_have_all_writes() {
     const NODES: u32 = 60;
-    let mut world = World::silent(NODES, &config(Peers::Sticky));
+    let mut world = World::silent(NODES, &with_peers(Peers::Sticky));
     world.command(NodeId(0), Command::Join { seeds: Vec::new() });
     for number in 1..NODES {
         world.command(NodeId(number), Command::Join { seeds: vec![contact(0)] });
@@ -62,7 +58,7 @@ fn many_nodes_that_join_or_return_together_have_all_writes() {
 
 #[test]
 fn nodes_find_writes_that_rumors_missed() {
-    let mut world = World::warm(60, &config(Peers::Uniform));
+    let mut world = World::warm(60, &with_peers(Peers::Uniform));
     world.loss = 0.3;
     for round in 0..60 {
         world.command(NodeId(round), put("k1"));
@@ -86,9 +82,8 @@ fn the_rest_of_a_transfer_does_not_count_on_a_new_connection() {
 
 #[test]
 fn full_state_brings_the_writes_of_a_lost_page() {
-    let state = StateTransfer::Full { every: Duration::from_secs(1) };
     for typed in [false, true] {
-        let mut world = World::warm(3, &Config { state, ..Config::default() });
+        let mut world = World::warm(3, &with_sync("full"));
         world.typed = typed;
         world.forge(NodeId(1), NodeId(0), Body::FullState(vec![entry(1, 5)].into()));
         world.forge(NodeId(1), NodeId(2), Body::FullState(vec![entry(1, 4), entry(1, 5)].into()));

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::world::{World, put};
+use crate::world::{World, put, with_peers};
 use rumormill_epidemic::Epidemic;
-use rumormill_node::{Config, Dissemination, Peers};
+use rumormill_node::{Config, Peers};
 use rumormill_protocol::{Event, NodeId};
 use rumormill_scenario::{Calls, Spread, Stop};
 
@@ -14,14 +14,12 @@ const WRITES: u32 = 16;
 const PERIOD: Duration = Duration::from_secs(10);
 
 /// For each of many writes, the number of periods until all nodes have it.
-fn last_arrivals(dissemination: Dissemination) -> Vec<f64> {
+fn last_arrivals() -> Vec<f64> {
     let config = Config {
-        peers: Peers::Uniform,
-        dissemination,
-        fanout: 1,
+        gossip_fanout: 1,
         gossip_interval: PERIOD,
         protocol_period: PERIOD,
-        ..Config::default()
+        ..with_peers(Peers::Uniform)
     };
     let mut world = World::warm(NODES, &config);
     world.run(4 * PERIOD);
@@ -53,23 +51,15 @@ fn mean(values: &[f64]) -> (f64, f64) {
 
 #[test]
 fn writes_take_as_many_periods_as_rumors_in_the_model() {
-    for (dissemination, spread) in [
-        (Dissemination::Push, Spread::Push),
-        (Dissemination::Pull, Spread::Pull),
-        (Dissemination::PushPull, Spread::PushPull),
-    ] {
-        let (measured, error) = mean(&last_arrivals(dissemination));
-        let model =
-            Epidemic { nodes: NODES, spread, fanout: 1, calls: Calls::Periodic, stop: Stop::Never, k: 1 };
-        let courses: Vec<f64> = (0..400).map(|number| model.repetition(5, number).last_arrival).collect();
-        let (expected, its_error) = mean(&courses);
-        let bound = 4.0 * error.hypot(its_error);
-        println!(
-            "{spread:?}: {measured:.2} ± {error:.2} periods, by the model {expected:.2} ± {its_error:.2}"
-        );
-        assert!((measured - expected).abs() < bound, "{spread:?}: {measured} ± {error} against {expected}");
-        assert!(error < 0.6, "{error}");
-    }
+    let spread = Spread::Push;
+    let (measured, error) = mean(&last_arrivals());
+    let model = Epidemic { nodes: NODES, spread, fanout: 1, calls: Calls::Periodic, stop: Stop::Never, k: 1 };
+    let courses: Vec<f64> = (0..400).map(|number| model.repetition(5, number).last_arrival).collect();
+    let (expected, its_error) = mean(&courses);
+    let bound = 4.0 * error.hypot(its_error);
+    println!("{spread:?}: {measured:.2} ± {error:.2} periods, by the model {expected:.2} ± {its_error:.2}");
+    assert!((measured - expected).abs() < bound, "{spread:?}: {measured} ± {error} against {expected}");
+    assert!(error < 0.6, "{error}");
 }
 
 /// Each writer writes several keys in a row, so that rumors of later writes overtake earlier ones.
@@ -77,7 +67,7 @@ fn writes_take_as_many_periods_as_rumors_in_the_model() {
 #[test]
 fn a_rumor_that_overtakes_an_earlier_one_hides_no_gap() {
     const KEYS: [&str; 4] = ["a", "b", "c", "d"];
-    let config = Config { peers: Peers::Uniform, fanout: 1, ..Config::default() };
+    let config = Config { gossip_fanout: 1, ..with_peers(Peers::Uniform) };
     let mut world = World::warm(40, &config);
     world.loss = 0.1;
     world.run(Duration::from_secs(5));
@@ -103,8 +93,7 @@ fn a_rumor_that_overtakes_an_earlier_one_hides_no_gap() {
 fn each_node_sends_a_write_as_often_as_other_updates_and_not_to_all_others() {
     const NODES: u32 = 60;
     const WRITES: usize = 60;
-    let config =
-        Config { peers: Peers::Uniform, dissemination: Dissemination::Push, fanout: 3, ..Config::default() };
+    let config = Config { gossip_fanout: 3, ..with_peers(Peers::Uniform) };
     let mut world = World::warm(NODES, &config);
     world.run(Duration::from_secs(60));
     for write in 0..WRITES as u32 {

@@ -2,18 +2,14 @@
 
 use std::time::Duration;
 
-use crate::world::{World, contact, put};
+use crate::world::{World, contact, put, with_peers};
 use rumormill_node::{Config, Peers};
 use rumormill_protocol::{Command, NodeId, Output, Protocol};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
 fn configs() -> [Config; 2] {
-    [Peers::Sticky, Peers::Uniform].map(|peers| Config {
-        peers,
-        seed_nodes: vec![NodeId(0)],
-        ..Config::default()
-    })
+    [Peers::Sticky, Peers::Uniform].map(|peers| Config { seed_nodes: vec![NodeId(0)], ..with_peers(peers) })
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use crate::world::{World, contact, put};
-use rumormill_node::{Config, Dissemination, Node, Peers, Pool, StateTransfer};
+use rumormill_node::{Config, Node, Pool};
 use rumormill_protocol::{Command, NodeId, Protocol};
 
 /// A busy cluster: writes, crashes, restarts, joins, departures, a cut, and rotation of partners.
@@ -33,18 +33,8 @@ fn day(config: &Config, typed: bool) -> World {
 }
 
 fn configs() -> Vec<Config> {
-    let base = Config { rotate_every: Duration::from_secs(10), ..Config::default() };
-    let full = StateTransfer::Full { every: Duration::from_secs(1) };
-    let digest = StateTransfer::Digest { every: Duration::from_secs(1) };
-    vec![
-        base.clone(),
-        Config { state: full, ..base.clone() },
-        Config { state: digest, ..base.clone() },
-        Config { peers: Peers::Uniform, ..base.clone() },
-        Config { peers: Peers::Uniform, state: full, ..base.clone() },
-        Config { peers: Peers::Uniform, dissemination: Dissemination::PushPull, ..base.clone() },
-        Config { dissemination: Dissemination::Tree, ..base },
-    ]
+    let rotate_every = Duration::from_secs(10);
+    Config::of_every_strategy().into_iter().map(|config| Config { rotate_every, ..config }).collect()
 }
 
 #[test]

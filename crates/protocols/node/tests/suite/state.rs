@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use crate::world::{World, put};
-use rumormill_node::{Config, Node, Peers, StateTransfer};
+use crate::world::{World, put, with_peers, with_sync};
+use rumormill_node::{Config, Node, Peers};
 use rumormill_protocol::{
     Command, Dot, Event, MAX_KEY_BYTES, MAX_VALUE_BYTES, NodeId, Protocol, Refusal, Status,
 };
@@ -13,9 +13,7 @@ fn seconds(seconds: u64) -> Duration {
 }
 
 fn configs() -> Vec<Config> {
-    let full = StateTransfer::Full { every: seconds(1) };
-    let configs =
-        |peers| [Config { peers, ..Config::default() }, Config { peers, state: full, ..Config::default() }];
+    let configs = |peers| [with_peers(peers), Config { peers, ..with_sync("full") }];
     [Peers::Sticky, Peers::Uniform].into_iter().flat_map(configs).collect()
 }
 
@@ -63,7 +61,7 @@ fn a_write_that_arrives_with_one_that_it_superseded_is_in_no_conflict() {
 /// everywhere. Each reported conflict is real, and one more write ends it.
 #[test]
 fn halves_that_wrote_the_same_keys_agree_on_their_conflicts_within_10_s() {
-    for config in [Peers::Sticky, Peers::Uniform].map(|peers| Config { peers, ..Config::default() }) {
+    for config in [Peers::Sticky, Peers::Uniform].map(with_peers) {
         let mut world = World::warm(40, &config);
         let (left, right): (Vec<_>, Vec<_>) = (0..40).map(NodeId).partition(|id| id.0 % 2 == 0);
         world.run(seconds(5));
@@ -165,8 +163,7 @@ fn a_node_that_writes_immediately_after_a_restart_keeps_its_earlier_writes() {
 
 #[test]
 fn with_digests_a_restarted_node_writes_when_it_has_its_earlier_writes() {
-    let state = StateTransfer::Digest { every: seconds(1) };
-    let mut world = World::warm(20, &Config { state, ..Config::default() });
+    let mut world = World::warm(20, &with_sync("digest"));
     world.run(seconds(5));
     world.crash(NodeId(7));
     world.run(seconds(3));

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use crate::world::{World, put};
-use rumormill_node::{Body, Config, Dissemination, Peers, Wave};
+use rumormill_node::{Body, Config, Wave};
 use rumormill_protocol::{Cause, Event, NodeId};
 
 const NODES: u32 = 100;
@@ -35,7 +35,7 @@ fn spread(world: &mut World, writes: u32, interval: Duration) -> (Vec<Duration>,
 
 #[test]
 fn along_a_tree_each_node_receives_a_write_once_and_immediately() {
-    let config = Config { dissemination: Dissemination::Tree, ..Config::default() };
+    let config = Config::default();
     let mut world = World::warm(NODES, &config);
     world.run(Duration::from_secs(2));
     let (_, flood) = spread(&mut world, 1, Duration::from_secs(3));
@@ -78,8 +78,7 @@ fn stream(world: &mut World, writes: u32, interval: Duration) -> (Vec<Duration>,
 
 #[test]
 fn writes_that_are_under_way_together_use_one_shallow_tree() {
-    let config =
-        Config { dissemination: Dissemination::Tree, batch_interval: Duration::ZERO, ..Config::default() };
+    let config = Config { batch_interval: Duration::ZERO, ..Config::default() };
     let mut world = World::warm(NODES, &config);
     world.run(Duration::from_secs(2));
     // A hop takes 5 ms, and a write about 45.
@@ -95,7 +94,7 @@ fn writes_that_are_under_way_together_use_one_shallow_tree() {
 #[test]
 fn a_tree_stays_shallow_while_partners_change() {
     let rotate_every = Duration::from_secs(60);
-    let config = Config { dissemination: Dissemination::Tree, rotate_every, ..Config::default() };
+    let config = Config { rotate_every, ..Config::default() };
     let mut world = World::warm(NODES, &config);
     world.run(Duration::from_secs(2));
     // In the end, all links have changed five times.
@@ -110,7 +109,7 @@ fn a_tree_stays_shallow_while_partners_change() {
 
 #[test]
 fn a_tree_that_loses_nodes_repairs_itself() {
-    let config = Config { dissemination: Dissemination::Tree, ..Config::default() };
+    let config = Config::default();
     let mut world = World::warm(NODES, &config);
     world.run(Duration::from_secs(2));
     spread(&mut world, 5, Duration::from_secs(3));
@@ -125,24 +124,9 @@ fn a_tree_that_loses_nodes_repairs_itself() {
 }
 
 #[test]
-fn with_push_pull_each_node_receives_a_write_once() {
-    let config = Config {
-        dissemination: Dissemination::PushPull,
-        peers: Peers::Uniform,
-        fanout: 1,
-        ..Config::default()
-    };
-    let mut world = World::warm(NODES, &config);
-    world.run(Duration::from_secs(2));
-    let (took, copies) = spread(&mut world, 20, Duration::from_secs(4));
-    assert!(copies < 1.01, "{copies}");
-    assert!(took.iter().all(|took| *took < Duration::from_millis(3_500)), "{took:?}");
-}
-
-#[test]
 fn forged_waves_cause_no_storm_and_writes_still_arrive() {
     for epochs in [[0, u64::MAX / 3, u64::MAX / 3 * 2], [5, u64::MAX / 2, u64::MAX]] {
-        let mut world = World::warm(10, &Config { dissemination: Dissemination::Tree, ..Config::default() });
+        let mut world = World::warm(10, &Config::default());
         world.run(Duration::from_secs(5));
         for (to, epoch) in (0..9).map(NodeId).zip(epochs.into_iter().cycle()) {
             world.forge(

@@ -34,7 +34,7 @@ struct Pending {
 
 /// The reason why writes wait for a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Reason {
+pub(crate) enum Reason {
     /// They follow the tree. The peer may lack earlier ones.
     Push,
     /// They go to a random member. If it finds a gap, it has probably missed other rumors too, and sends its digest.

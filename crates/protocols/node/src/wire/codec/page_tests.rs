@@ -8,8 +8,7 @@ use crate::{
     config::Compression,
     membership::MemberState,
     quorum::{Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Proposal, ProposalBody, Votes},
-    replication::Wave,
-    wire::{Body, Digest, Hello, Message, Names, StateChecksum, Update},
+    wire::{Body, Digest, Hello, Message, Names, StateChecksum, Update, Wave},
 };
 
 const PAGE: &str = include_str!("../../../../../../docs/design/wire.md");
@@ -101,7 +100,6 @@ fn the_examples_are_what_is_written() {
         Body::Digest(Digest { first: 2, end: u32::MAX, versions: versions.into() }),
         Body::Delta { complete: true, entries: vec![entry(1)] },
         Body::FullState(vec![entry(1)].into()),
-        Body::Pull { salt: 9, checksum },
         Body::Rumors(vec![entry(9)]),
         Body::Rumors(vec![Entry {
             value: Arc::from([]),

@@ -7,10 +7,10 @@ use rumormill_protocol::{
 use super::{kind, quorum};
 use crate::{
     membership::MemberState,
-    replication::{Wave, store::MAX_CONTEXT},
+    replication::store::MAX_CONTEXT,
     util::limits::{DIGEST_WRITERS, MEMBERS_PER_MESSAGE},
     wire::{
-        Body, Digest, Hello, StateChecksum, Update,
+        Body, Digest, Hello, StateChecksum, Update, Wave,
         names::{DELETES, HAS_CONTEXT, KEY_LENGTH_BITS},
     },
 };
@@ -27,7 +27,6 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
             let checksum = checksum(&mut reader)?;
             Body::Ping { seq, again: number & 1 == 1, checksum, updates: updates(&mut reader)? }
         }
-        kind::PULL => Body::Pull { salt: seq(&mut reader)?, checksum: checksum(&mut reader)? },
         kind::ACK => Body::Ack { seq: seq(&mut reader)?, updates: updates(&mut reader)? },
         kind::PING_REQUEST => Body::PingRequest {
             seq: seq(&mut reader)?,

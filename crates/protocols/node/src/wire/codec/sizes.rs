@@ -267,7 +267,6 @@ mod tests {
                 target: NodeId(target),
                 updates
             }),
-            (any::<u16>(), checksum).prop_map(|(salt, checksum)| Body::Pull { salt, checksum }),
             updates().prop_map(Body::Updates),
             meet.prop_map(Body::Hello),
             (any::<u32>(), states, updates()).prop_map(|(first, dense, updates)| Body::Members {

@@ -19,10 +19,6 @@ impl<S: Sink> Writer<'_, S> {
                 self.put_number(u64::from(*seq));
                 self.put_updates(updates);
             }
-            Body::Pull { salt, checksum } => {
-                self.put_number(u64::from(*salt));
-                self.put_checksum(*checksum);
-            }
             Body::PingRequest { seq, target, updates } => {
                 self.put_number(u64::from(*seq));
                 self.put_name(*target);

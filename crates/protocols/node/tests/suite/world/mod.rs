@@ -7,7 +7,7 @@ use std::{
 };
 
 use rand::RngExt;
-use rumormill_node::{Body, Compression, Config, Message, Names, Node};
+use rumormill_node::{Body, Compression, Config, Message, Names, Node, Peers, SyncStrategy};
 use rumormill_protocol::{
     Cause, Channel, Command, Contact, Dot, Entry, Event, LinkEvent, NodeId, Output, Protocol, Purpose,
     Random, Start, Tag, Time, WarmBoot, Wire, generator, mix, stream,
@@ -375,4 +375,17 @@ pub(crate) fn entry(writer: u32, counter: u64) -> Entry {
 
 pub(crate) fn put(key: &str) -> Command {
     Command::Put { number: 1, key: Arc::from(key), value: Arc::from([1; 64]) }
+}
+
+/// The default settings with this sync strategy.
+pub(crate) fn with_sync(name: &str) -> Config {
+    SyncStrategy::named(name).expect("a strategy").into()
+}
+
+/// The default settings, with the strategy that pushes writes to this kind of peers.
+pub(crate) fn with_peers(peers: Peers) -> Config {
+    match peers {
+        Peers::Sticky => Config::default(),
+        Peers::Uniform => with_sync("rumor"),
+    }
 }

@@ -2,6 +2,8 @@ use std::collections::VecDeque;
 
 use rumormill_protocol::Time;
 
+use crate::node::Context;
+
 /// The number of parts of the time window, with one mark each. The node can stop passing on a write up to one part too early.
 const PARTS: u32 = 32;
 
@@ -31,6 +33,11 @@ impl RumorWindow {
     pub(crate) fn begin(&self, since: Time, end: u64) -> u64 {
         self.marks.iter().find(|(at, _)| *at >= since).map_or(end, |(_, position)| *position)
     }
+}
+
+/// The time this many gossip rounds ago.
+pub(super) fn rounds_ago(cx: &Context, rounds: usize) -> Time {
+    Time(cx.now.nanos().saturating_sub((cx.config.gossip_interval * rounds as u32).as_nanos() as u64))
 }
 
 #[cfg(test)]

@@ -2,7 +2,10 @@ use std::time::Duration;
 
 use rumormill_protocol::{NodeId, Time};
 
-use crate::util::{PeerMap, earliest};
+use crate::{
+    util::{PeerMap, earliest},
+    wire::Wave,
+};
 
 /// The shortest time between two regular waves. A wave takes one small message over each link.
 const WAVE_INTERVAL: Duration = Duration::from_secs(30);
@@ -21,21 +24,6 @@ const ORPHAN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The number of members, from the first one on, that start a wave when it is due.
 pub(crate) const ROOT_CANDIDATES: usize = 8;
-
-/// A message that builds the tree. A member sends it over all its links, and each node passes it on once it has
-/// a parent. A node offers only some of its partners to become its children, and each node takes the first offer.
-/// So the tree has short paths to the root, as in 802.1D, but no node sends a write more than a few times.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Wave {
-    /// Counts the waves. It stays at the greatest number, which only a forged wave reaches.
-    pub epoch: u64,
-    /// The member that started the wave. If two waves have the same epoch, the lower root wins.
-    pub root: NodeId,
-    /// The number of links from the root to the sender.
-    pub distance: u32,
-    /// Whether the sender has room for the receiver as a child.
-    pub offers: bool,
-}
 
 impl Wave {
     const fn is_same(&self, other: &Self) -> bool {

@@ -1,0 +1,128 @@
+//! The interface between the shared replica and a sync strategy.
+
+use std::{fmt::Debug, time::Duration};
+
+use rumormill_protocol::{Dot, NodeId, Time};
+
+use super::{Patience, Replica, request_timeout};
+use crate::{node::Context, wire::Body};
+
+/// Decides when a node sends writes, to whom, and in what form.
+///
+/// The node reports what happens through these hooks, and the strategy reacts by calling the [`Replica`],
+/// which never calls back. Receiving, flow control and answering requests work the same under every strategy.
+#[allow(unused_variables, reason = "most hooks do nothing by default")]
+pub(crate) trait Strategy: Debug + Send {
+    /// The node has started.
+    fn begin(&mut self, cx: &mut Context) {}
+
+    /// When [`handle_timeout`](Self::handle_timeout) is next due for this timer.
+    fn deadline(&self, timer: SyncTimer) -> Option<Time> {
+        None
+    }
+
+    fn handle_timeout(&mut self, replica: &mut Replica, cx: &mut Context) {}
+
+    /// Handles a message that only some strategies send.
+    fn handle_message(&mut self, replica: &mut Replica, cx: &mut Context, from: NodeId, body: &Body) {}
+
+    fn link_changed(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId, change: LinkChange) {}
+
+    /// Whether a live member whose Hello has this state hash needs only recent writes, rather than a comparison of digests.
+    fn needs_recent_only(&mut self, cx: &mut Context, their_state: u64) -> bool {
+        false
+    }
+
+    /// Both ends of a connection have sent a Hello, so the peer's cursor can be placed.
+    fn greeted(&mut self, replica: &mut Replica, cx: &mut Context, greeting: Greeting);
+
+    /// A batch of local or received writes is about to be applied.
+    fn before_writes(&mut self, replica: &Replica, cx: &Context) {}
+
+    /// A new write has entered the log.
+    fn write_logged(&mut self, replica: &Replica, cx: &mut Context) {}
+
+    /// A batch of writes or requests is complete.
+    fn flush(&mut self, replica: &mut Replica, cx: &mut Context) {}
+
+    /// A probe, an ack or a gossip round is leaving for this peer, so writes can share its packet.
+    fn piggyback(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {}
+
+    /// Whether a neighbor lacks enough writes to be worth a packet in this gossip round.
+    fn has_gossip_for(&self, replica: &Replica, cx: &Context, peer: NodeId) -> bool {
+        false
+    }
+
+    /// Ends a gossip round with random members, and returns whether the strategy needs another.
+    fn finish_gossip_round(&mut self) -> bool {
+        false
+    }
+
+    /// Probes keep showing that a peer's state differs. Returns whether to exchange Hellos again.
+    fn state_differs(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) -> bool {
+        false
+    }
+
+    /// Pushed writes up to `last` were dropped, because earlier ones by the same writer are missing.
+    fn push_overtook(&mut self, replica: &mut Replica, cx: &Context, from: NodeId, last: Dot) {}
+
+    /// A message of writes that this node didn't request has been applied.
+    fn push_applied(&mut self, replica: &mut Replica, cx: &mut Context, from: NodeId, outcome: PushOutcome) {
+        if outcome.has_gap {
+            replica.handle_digest_request(cx, from);
+        }
+    }
+
+    /// How long to wait for an announced write. By default values come only on request, so there's no point in waiting.
+    fn patience(&self, replica: &Replica, cx: &Context) -> Patience {
+        Patience { before_request: Duration::ZERO, for_answer: request_timeout(cx) }
+    }
+
+    /// Requests the announced writes that are overdue.
+    fn request_missing(&mut self, replica: &mut Replica, cx: &mut Context) {
+        for (peer, writers) in replica.take_due_requests(cx, self.patience(replica, cx)) {
+            replica.send_want(cx, peer, false, writers);
+        }
+    }
+
+    /// Requested writes have been applied.
+    fn repair_applied(&mut self, replica: &mut Replica, cx: &mut Context) {
+        self.request_missing(replica, cx);
+    }
+
+    /// A peer that requests writes also wants future ones pushed.
+    fn push_requested(&mut self, peer: NodeId) {}
+}
+
+/// A strategy's timers. When several are due at once, a round runs before repair requests, and maintenance after them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SyncTimer {
+    Round,
+    Maintenance,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LinkChange {
+    Up,
+    Down,
+    /// The neighbor has failed or left, although its connection may still be up.
+    PeerGone,
+}
+
+/// The outcome of an exchange of Hellos.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Greeting {
+    pub(crate) peer: NodeId,
+    /// The length of the log when the Hello was sent, if both states were equal then.
+    pub(crate) equal_at: Option<u64>,
+    /// See [`Strategy::needs_recent_only`].
+    pub(crate) recent_only: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PushOutcome {
+    /// Some writes couldn't be applied because earlier ones are missing.
+    pub(crate) has_gap: bool,
+    /// Most of the writes were already known.
+    pub(crate) is_redundant: bool,
+}

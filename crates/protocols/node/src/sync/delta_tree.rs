@@ -1,0 +1,245 @@
+//! Plumtree (Leitão, Pereira and Rodrigues, SRDS 2007): writes are pushed at once over the eager links, which
+//! form a spanning tree, and only announced over the lazy ones. A node requests an announced write that doesn't
+//! arrive, which also repairs the tree, so it receives each value about once.
+
+mod tree;
+mod waves;
+
+use std::time::Duration;
+
+use rumormill_protocol::{Cause, Channel, ClusterShape, Dot, NodeId, Time};
+
+use self::{tree::Tree, waves::settle_time};
+use super::{
+    Cost, Definition, first_write_warm_up,
+    recent::{RumorWindow, rounds_ago},
+};
+use crate::{
+    config::{Config, Peers},
+    node::Context,
+    replication::{
+        Greeting, LinkChange, Patience, PushOutcome, Reason, Reconciliation, Replica, Strategy, SyncTimer,
+        request_timeout, shared_digests,
+    },
+    util::PeerMap,
+    wire::Body,
+};
+
+pub(super) const DEFINITION: Definition = Definition {
+    name: "delta-tree",
+    description: "A node sends each write once, immediately, along a spanning tree.",
+    peers: &[Peers::Sticky],
+    is_periodic: false,
+    reconciliation: Reconciliation::Log,
+    shares_paths: true,
+    warm_up: first_write_warm_up,
+    cost,
+    start: || Box::<DeltaTree>::default(),
+};
+
+/// Fewer announcements than this wait for a probe or an ack instead of getting a packet of their own.
+const ANNOUNCE_BATCH: u64 = 64;
+
+/// One packet and its acknowledgment.
+const PACKETS_PER_WRITE: f64 = 2.0;
+/// Packets per node per batch interval, when every link of the tree carries a batch.
+const PACKETS_PER_BATCH_INTERVAL: f64 = 3.0;
+
+#[derive(Debug, Default)]
+struct DeltaTree {
+    tree: Tree,
+    /// The role of every connection that is up.
+    roles: PeerMap<LinkRole>,
+    recent: RumorWindow,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum LinkRole {
+    /// There is no tree yet, so writes use this link if the peer is a neighbor.
+    Undecided,
+    Eager,
+    Lazy,
+}
+
+impl Strategy for DeltaTree {
+    fn deadline(&self, timer: SyncTimer) -> Option<Time> {
+        match timer {
+            SyncTimer::Round => None,
+            SyncTimer::Maintenance => self.tree.deadline(),
+        }
+    }
+
+    fn handle_timeout(&mut self, replica: &mut Replica, cx: &mut Context) {
+        self.advance_tree(replica, cx);
+    }
+
+    fn handle_message(&mut self, replica: &mut Replica, cx: &mut Context, from: NodeId, body: &Body) {
+        match *body {
+            Body::Wave(wave) => self.handle_wave(replica, cx, from, wave),
+            Body::Graft => self.handle_graft(replica, cx, from),
+            Body::Prune => self.leave_tree(replica, cx, from),
+            _ => {}
+        }
+    }
+
+    fn link_changed(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId, change: LinkChange) {
+        match change {
+            LinkChange::Up => {
+                self.roles.insert(peer, LinkRole::Undecided);
+                self.join_tree(replica, cx, peer);
+            }
+            LinkChange::Down => {
+                self.roles.remove(peer);
+                self.leave_tree(replica, cx, peer);
+            }
+            LinkChange::PeerGone => self.replace_parent(replica, cx, peer),
+        }
+    }
+
+    /// A live member gets older writes through its own place in the tree.
+    fn needs_recent_only(&mut self, _: &mut Context, _their_state: u64) -> bool {
+        true
+    }
+
+    fn greeted(&mut self, replica: &mut Replica, cx: &mut Context, greeting: Greeting) {
+        replica.reset_cursor(cx, greeting, self.recent.begin(recent_since(cx), replica.log_end()));
+    }
+
+    fn before_writes(&mut self, replica: &Replica, cx: &Context) {
+        self.recent.record_position(cx.now, recent_since(cx), replica.log_end());
+    }
+
+    fn write_logged(&mut self, replica: &Replica, cx: &mut Context) {
+        self.start_wave_if_due(replica, cx);
+        cx.schedule_gossip(cx.now);
+    }
+
+    fn flush(&mut self, replica: &mut Replica, cx: &mut Context) {
+        for (peer, role) in self.roles.iter() {
+            if role.is_eager(cx, peer) {
+                self.send_writes(replica, cx, peer);
+            }
+        }
+    }
+
+    fn piggyback(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
+        self.send_writes(replica, cx, peer);
+    }
+
+    fn has_gossip_for(&self, replica: &Replica, cx: &Context, peer: NodeId) -> bool {
+        let behind = replica.lag(cx, peer);
+        behind >= ANNOUNCE_BATCH || behind > 0 && self.role(peer).is_eager(cx, peer)
+    }
+
+    /// The difference may consist of writes that are on their way, so both ends only announce what they have.
+    fn state_differs(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) -> bool {
+        cx.begin_state_repair();
+        for digest in shared_digests(replica.store()) {
+            cx.send(peer, Channel::Stream, Cause::Digest, Body::Versions(digest));
+        }
+        false
+    }
+
+    fn push_overtook(&mut self, replica: &mut Replica, cx: &Context, from: NodeId, last: Dot) {
+        replica.missing.add_overtaken(cx.now, last, from);
+    }
+
+    fn push_applied(&mut self, replica: &mut Replica, cx: &mut Context, from: NodeId, outcome: PushOutcome) {
+        if outcome.is_redundant && self.tree.try_prune(cx.now, settle_time(cx), from) {
+            self.leave_tree(replica, cx, from);
+            self.prune(replica, cx, from);
+        }
+        if outcome.has_gap {
+            self.request_missing(replica, cx);
+        }
+    }
+
+    /// In a congested tree, an announcement overtakes its write. Requesting it would send the value twice and add to
+    /// the congestion, so a node waits twice as long as other announced writes have taken.
+    fn patience(&self, replica: &Replica, cx: &Context) -> Patience {
+        let backlog = 2 * replica.missing.lateness(cx.now);
+        Patience {
+            before_request: tree_crossing_time(cx).max(cx.config.gossip_interval) + backlog,
+            for_answer: request_timeout(cx) + backlog,
+        }
+    }
+
+    fn request_missing(&mut self, replica: &mut Replica, cx: &mut Context) {
+        if replica.catch_up.is_running(cx.now) {
+            // The peer that this node is catching up from probably sends the same writes.
+            return replica.missing.postpone(cx.now + cx.config.gossip_interval);
+        }
+
+        for (peer, writers) in replica.take_due_requests(cx, self.patience(replica, cx)) {
+            // The peer replaces the link that should have brought the writes. Under congestion they are more likely
+            // just late, and another link would add traffic.
+            let eager = !replica.missing.is_congested(cx.now);
+            if eager {
+                self.add_backup(peer);
+            }
+            replica.send_want(cx, peer, eager, writers);
+        }
+    }
+
+    /// The remaining writes may still come along the tree, so their requests wait for the timer.
+    fn repair_applied(&mut self, _: &mut Replica, _: &mut Context) {}
+
+    fn push_requested(&mut self, peer: NodeId) {
+        self.add_backup(peer);
+    }
+}
+
+impl DeltaTree {
+    /// Pushes or announces the writes after a peer's cursor.
+    fn send_writes(&self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
+        let Some(unsent) = replica.unsent(cx, peer) else { return };
+
+        // Nodes that catch up at the same time would otherwise push each other the same old writes.
+        let has_many_old_writes =
+            unsent.end - unsent.start >= ANNOUNCE_BATCH && replica.catch_up.is_before_last(unsent.start);
+        if self.role(peer).is_eager(cx, peer) && !has_many_old_writes {
+            replica.queue_pushes(cx, peer, unsent, Reason::Push);
+        } else {
+            replica.announce_up_to(cx, peer, unsent.end);
+        }
+    }
+
+    fn add_backup(&mut self, peer: NodeId) {
+        self.set_role(peer, LinkRole::Eager);
+        self.tree.add_backup(peer);
+    }
+
+    fn role(&self, peer: NodeId) -> LinkRole {
+        self.roles.get(peer).copied().unwrap_or(LinkRole::Lazy)
+    }
+
+    fn set_role(&mut self, peer: NodeId, role: LinkRole) {
+        if let Some(current) = self.roles.get_mut(peer) {
+            *current = role;
+        }
+    }
+}
+
+impl LinkRole {
+    /// After the first wave any connection may be eager, because one end learns of a change of neighbors before the other.
+    fn is_eager(self, cx: &Context, peer: NodeId) -> bool {
+        self == Self::Eager || self == Self::Undecided && cx.partners.contains(peer)
+    }
+}
+
+fn recent_since(cx: &Context) -> Time {
+    rounds_ago(cx, cx.config.retransmissions(cx.members.count()))
+}
+
+/// About the longest that a write takes along the tree: 2 · log2 N hops of half a round trip each.
+fn tree_crossing_time(cx: &Context) -> Duration {
+    cx.round_trip * cx.members.count().max(1).ilog2()
+}
+
+fn cost(config: &Config, _: &ClusterShape) -> Cost {
+    Cost {
+        packets_per_write: PACKETS_PER_WRITE,
+        write_packets_per_second_max: PACKETS_PER_BATCH_INTERVAL / config.batch_interval.as_secs_f64(),
+        state_exchange: None,
+    }
+}

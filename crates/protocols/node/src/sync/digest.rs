@@ -1,0 +1,62 @@
+//! Scuttlebutt: peers exchange one version per writer and request the values they lack (van Renesse et al.,
+//! "Efficient reconciliation and flow control for anti-entropy protocols", 2008).
+
+use rumormill_protocol::{Cause, ClusterShape, NodeId, StateExchange};
+
+use super::{
+    Cost, Definition,
+    periodic::{self, Offer},
+};
+use crate::{
+    config::{Config, Peers},
+    node::Context,
+    replication::{Reconciliation, Replica, shared_digests},
+    util::limits::DIGEST_WRITERS,
+    wire::Body,
+};
+
+pub(super) const DEFINITION: Definition = Definition {
+    name: "digest",
+    description: "In each round, a node and its peer exchange all versions, then the missing values.",
+    peers: &[Peers::Sticky, Peers::Uniform],
+    is_periodic: true,
+    reconciliation: Reconciliation::Versions,
+    shares_paths: false,
+    warm_up: periodic::push_pull_warm_up,
+    cost,
+    start: periodic::start::<AllVersions>,
+};
+
+/// The approximate size of a version in a digest.
+pub(super) const VERSION_BYTES: usize = 2;
+/// The packets of one exchange cost as much CPU time as this many bytes of full state.
+const EXCHANGE_BYTES: usize = 5_000;
+
+#[derive(Debug, Default)]
+pub(super) struct AllVersions;
+
+impl Offer for AllVersions {
+    fn send(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
+        replica.move_to_end(peer);
+        let bytes = VERSION_BYTES * cx.members.count().min(DIGEST_WRITERS as usize);
+        for digest in shared_digests(replica.store()) {
+            replica.send_counted(cx, peer, Cause::Digest, Body::Versions(digest), bytes);
+        }
+    }
+}
+
+fn cost(config: &Config, cluster: &ClusterShape) -> Cost {
+    let nodes = cluster.nodes;
+    let exchange = StateExchange {
+        name: "digests",
+        interval: config.sync_interval,
+        interval_key: "node.sync_interval",
+        bytes_per_interval: nodes as f64 * (EXCHANGE_BYTES + 2 * nodes * VERSION_BYTES) as f64,
+        calculation: format!(
+            "node.sync is {}, so each of {nodes} nodes exchanges the versions of all with a peer, \
+             2 × {nodes} × {VERSION_BYTES} bytes plus {EXCHANGE_BYTES} for the packets",
+            config.sync
+        ),
+    };
+    Cost { state_exchange: Some(exchange), ..Cost::default() }
+}

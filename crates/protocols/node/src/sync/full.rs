@@ -1,0 +1,56 @@
+//! Full-state anti-entropy in both directions, like memberlist's push/pull.
+
+use rumormill_protocol::{ClusterShape, NodeId, StateExchange};
+
+use super::{
+    Cost, Definition,
+    periodic::{self, Offer},
+};
+use crate::{
+    config::{Config, Peers},
+    node::Context,
+    replication::{Reconciliation, Replica},
+    util::mix2,
+};
+
+pub(super) const DEFINITION: Definition = Definition {
+    name: "full",
+    description: "In each round, a node and its peer send each other their whole state.",
+    peers: &[Peers::Sticky, Peers::Uniform],
+    is_periodic: true,
+    reconciliation: Reconciliation::FullState,
+    shares_paths: false,
+    warm_up: periodic::push_pull_warm_up,
+    cost,
+    start: periodic::start::<FullState>,
+};
+
+/// Bytes of an entry besides its value: key, writer and version.
+const ENTRY_OVERHEAD_BYTES: f64 = 24.0;
+
+#[derive(Debug, Default)]
+pub(super) struct FullState;
+
+impl Offer for FullState {
+    fn send(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
+        let estimate_seed = mix2(cx.now.nanos(), u64::from(peer.0));
+        replica.queue_pages(cx, peer, replica.store().state().pages(estimate_seed));
+    }
+}
+
+fn cost(config: &Config, cluster: &ClusterShape) -> Cost {
+    let nodes = cluster.nodes;
+    let node_bytes = cluster.state_bytes_per_node + cluster.keys_per_node * ENTRY_OVERHEAD_BYTES;
+    let exchange = StateExchange {
+        name: "full state",
+        interval: config.sync_interval,
+        interval_key: "node.sync_interval",
+        bytes_per_interval: 2.0 * (nodes as f64).powi(2) * node_bytes,
+        calculation: format!(
+            "node.sync is {}, so each of {nodes} nodes exchanges the state of all with a peer, \
+             2 × {nodes} × {node_bytes:.0} bytes of keys and values",
+            config.sync
+        ),
+    };
+    Cost { state_exchange: Some(exchange), ..Cost::default() }
+}

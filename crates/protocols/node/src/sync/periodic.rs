@@ -1,0 +1,115 @@
+//! The schedule that all anti-entropy strategies share: once per interval, sync with a random peer.
+
+use std::{fmt::Debug, time::Duration};
+
+use rumormill_protocol::{Cause, Channel, NodeId, Time};
+
+use crate::{
+    config::Config,
+    node::{Context, NodePart},
+    replication::{Greeting, LinkChange, Replica, Strategy, SyncTimer},
+    wire::Body,
+};
+
+/// How often per interval a delayed exchange checks whether it can begin.
+const TRIES_PER_INTERVAL: u32 = 8;
+
+/// What a node sends in an exchange. Each node has one value of this type, which may keep state.
+pub(super) trait Offer: Debug + Default + Send + 'static {
+    /// Whether the peer answers with an offer of its own.
+    const IS_PUSH_PULL: bool = true;
+
+    /// Sends this node's half of an exchange, whichever end began it. The peer is connected and its window has room.
+    fn send(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId);
+}
+
+/// Creates a strategy that sends `O` on this schedule.
+pub(super) fn start<O: Offer>() -> Box<dyn Strategy> {
+    Box::<Periodic<O>>::default()
+}
+
+/// Push-pull triples the informed nodes in each round (Karp et al., "Randomized rumor spreading", 2000).
+pub(super) fn push_pull_warm_up(config: &Config, nodes: usize, _writes_per_second: f64) -> Duration {
+    config.sync_interval * (nodes.ilog(3) + 3)
+}
+
+#[derive(Debug, Default)]
+struct Periodic<O> {
+    offer: O,
+    due_at: Option<Time>,
+    /// The peer of the last exchange that this node began.
+    peer: Option<NodeId>,
+}
+
+impl<O: Offer> Strategy for Periodic<O> {
+    fn begin(&mut self, cx: &mut Context) {
+        self.due_at = Some(cx.now + cx.random_part_of(NodePart::Replication, cx.config.sync_interval));
+    }
+
+    fn deadline(&self, timer: SyncTimer) -> Option<Time> {
+        match timer {
+            SyncTimer::Round => self.due_at,
+            SyncTimer::Maintenance => None,
+        }
+    }
+
+    fn handle_timeout(&mut self, replica: &mut Replica, cx: &mut Context) {
+        let interval = cx.config.sync_interval;
+        let is_under_way =
+            self.peer.is_some_and(|peer| replica.is_sending_to(peer) && !replica.is_stalled(cx, peer));
+        if is_under_way || replica.is_congested(cx) {
+            self.due_at = Some(cx.now + interval / TRIES_PER_INTERVAL);
+            return;
+        }
+
+        self.due_at =
+            self.due_at.map(|due| if due + interval > cx.now { due + interval } else { cx.now + interval });
+        self.peer = cx.random_peer(NodePart::Replication);
+        if let Some(peer) = self.peer {
+            self.begin_exchange(replica, cx, peer);
+        }
+        cx.stall.record_gossip_round();
+    }
+
+    fn handle_message(&mut self, replica: &mut Replica, cx: &mut Context, from: NodeId, body: &Body) {
+        if matches!(body, Body::Exchange) {
+            self.send_offer(replica, cx, from);
+        }
+    }
+
+    fn link_changed(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId, change: LinkChange) {
+        if change == LinkChange::Up {
+            replica.measure_path(cx, peer);
+        }
+    }
+
+    fn greeted(&mut self, replica: &mut Replica, cx: &mut Context, greeting: Greeting) {
+        // A repeated Hello leaves the cursor alone, and an unknown position waits for the next exchange.
+        replica.place_cursor_if_unknown(greeting.peer, greeting.equal_at);
+        if replica.take_owed(greeting.peer) {
+            self.send_offer(replica, cx, greeting.peer);
+        }
+    }
+}
+
+impl<O: Offer> Periodic<O> {
+    fn begin_exchange(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
+        self.send_offer(replica, cx, peer);
+        if O::IS_PUSH_PULL {
+            cx.send(peer, Channel::Stream, Cause::Digest, Body::Exchange);
+        }
+    }
+
+    /// Sends the offer now or after the next Hello, unless earlier ones are still queued.
+    fn send_offer(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
+        if replica.is_sending_to(peer) || replica.is_congested(cx) {
+            return;
+        }
+
+        if cx.links.has_greeted(peer) {
+            self.offer.send(replica, cx, peer);
+        } else {
+            replica.owe_writes(peer);
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Rumor mongering, as in memberlist: a node pushes each new write to random members for a fixed number of
+//! gossip rounds (Demers et al., PODC 1987, section 1.4, "blind" with a counter). Digests repair what that misses.
+
+use rumormill_protocol::{ClusterShape, NodeId, Time};
+
+use super::{
+    Cost, Definition, first_write_warm_up,
+    recent::{RumorWindow, rounds_ago},
+};
+use crate::{
+    config::{Config, Peers},
+    node::Context,
+    replication::{Greeting, Reason, Reconciliation, Replica, Strategy},
+};
+
+pub(super) const DEFINITION: Definition = Definition {
+    name: "rumor",
+    description: "A node pushes each new write to random members for a few gossip rounds.",
+    peers: &[Peers::Uniform],
+    is_periodic: false,
+    reconciliation: Reconciliation::Log,
+    shares_paths: false,
+    warm_up: first_write_warm_up,
+    cost,
+    start: || Box::<Rumor>::default(),
+};
+
+#[derive(Debug, Default)]
+struct Rumor {
+    recent: RumorWindow,
+    /// The gossip rounds left for the latest write.
+    rounds_left: usize,
+}
+
+impl Strategy for Rumor {
+    /// Random peers meet all the time, and usually differ only by writes that are still spreading.
+    fn needs_recent_only(&mut self, cx: &mut Context, their_state: u64) -> bool {
+        their_state == cx.summary.state || !cx.record_state_mismatch()
+    }
+
+    fn greeted(&mut self, replica: &mut Replica, cx: &mut Context, greeting: Greeting) {
+        replica.reset_cursor(cx, greeting, self.recent.begin(recent_since(cx), replica.log_end()));
+        if replica.take_owed(greeting.peer) {
+            push(replica, cx, greeting.peer);
+        }
+    }
+
+    fn before_writes(&mut self, replica: &Replica, cx: &Context) {
+        self.recent.record_position(cx.now, recent_since(cx), replica.log_end());
+    }
+
+    fn write_logged(&mut self, _: &Replica, cx: &mut Context) {
+        self.rounds_left = rounds_per_write(cx);
+        cx.schedule_gossip(cx.now);
+    }
+
+    fn piggyback(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
+        // The peer has the older writes from other nodes.
+        replica.skip_to(peer, self.recent.begin(recent_since(cx), replica.log_end()));
+        push(replica, cx, peer);
+    }
+
+    fn finish_gossip_round(&mut self) -> bool {
+        self.rounds_left = self.rounds_left.saturating_sub(1);
+        self.rounds_left > 0
+    }
+
+    fn state_differs(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) -> bool {
+        replica.doubt(peer, cx.begin_state_repair());
+        true
+    }
+}
+
+/// Sends a peer the writes after its cursor, now or after the next Hello.
+fn push(replica: &mut Replica, cx: &mut Context, peer: NodeId) {
+    if !cx.links.has_greeted(peer) {
+        replica.owe_writes(peer);
+    } else if let Some(unsent) = replica.unsent(cx, peer) {
+        replica.queue_pushes(cx, peer, unsent, Reason::Rumor);
+    }
+}
+
+/// Enough rounds to send a write as often as a membership update.
+fn rounds_per_write(cx: &Context) -> usize {
+    cx.config.retransmissions(cx.members.count()).div_ceil(cx.config.gossip_fanout.max(1))
+}
+
+fn recent_since(cx: &Context) -> Time {
+    rounds_ago(cx, rounds_per_write(cx))
+}
+
+fn cost(config: &Config, _: &ClusterShape) -> Cost {
+    Cost {
+        packets_per_write: Cost::PACKETS_PER_FLOODED_WRITE,
+        write_packets_per_second_max: config.partners as f64 / config.gossip_interval.as_secs_f64(),
+        state_exchange: None,
+    }
+}
