@@ -6,7 +6,7 @@ use std::{
 };
 
 use rumormill_metrics::{RunResult, VariantResult, Verdict};
-use rumormill_scenario::{KeyDifference, Protocols, differences};
+use rumormill_scenario::{Protocols, differences};
 
 use crate::{ComparedCell, Sides, text::list};
 
@@ -118,7 +118,6 @@ impl SettingDifferences {
             .map(|(old, new)| differences(old, new, false, ["in OLD", "in NEW"], protocols))
             .unwrap_or_default();
         let changed = old.changed_settings.as_deref().zip(new.changed_settings.as_deref());
-        let has_other_nodes = all.iter().any(KeyDifference::is_of_nodes);
         let has_other_protocol = all.iter().any(|difference| difference.path == "protocol");
         let count_before = self.of_experiment.len();
         for difference in all {
@@ -127,12 +126,7 @@ impl SettingDifferences {
                 // Each protocol has its own keys.
                 true if has_other_protocol && difference.is_of_nodes() => continue,
                 true => &mut self.of_defaults,
-                // Different node settings need a different warm-up until the traffic is steady.
-                false
-                    if difference.is_of_nodes() || has_other_nodes && difference.path == "phases.warm_up" =>
-                {
-                    &mut self.of_nodes
-                }
+                false if difference.is_of_nodes() => &mut self.of_nodes,
                 false => &mut self.of_experiment,
             };
             lines.push(difference.text);

@@ -13,6 +13,7 @@ use crate::{
     backends::{BackendChoice, Backends, programs},
     clock::{self, ClockRule},
     options::RunOptions,
+    warm_up,
 };
 
 /// The variants that run side by side. The singular names of `run`, such as --protocol, work too.
@@ -108,7 +109,7 @@ impl VariantOptions {
         backends: Backends<'_>,
         registry: &Registry,
     ) -> Result<Vec<Variant>, Error> {
-        let variants = if !self.backends.is_empty() {
+        let mut variants = if !self.backends.is_empty() {
             self.for_backends(scenario, backends, registry)?
         } else if !self.is_empty() {
             self.for_protocols(scenario, backends, registry)?
@@ -119,6 +120,7 @@ impl VariantOptions {
             strategies::variants(sync, scenario, &backends.backend(scenario)?, registry)?
         };
         backends.refuse_stray_options(&variants)?;
+        variants.iter_mut().for_each(warm_up::apply);
         Ok(variants)
     }
 
@@ -160,7 +162,7 @@ impl VariantOptions {
             variants.push(Variant { name, ..variant });
         }
         refuse_duplicates("--programs", variants.iter().map(|variant| variant.name))?;
-        // A program can need a longer warm-up. All variants are measured after the same time.
+        // A program can need a longer warm-up. The other variants then wait as long.
         let warm_up =
             variants.iter().map(|variant| variant.scenario.phases.warm_up).max().unwrap_or_default();
         for variant in &mut variants {

@@ -1,34 +1,28 @@
-//! Lengthens the warm-up of our own node until its traffic with writes is steady.
+//! Chooses a warm-up that suits the sync strategy, unless the scenario sets one.
 
 use std::time::Duration;
 
-use rumormill_harness::Error;
+use rumormill_harness::Variant;
 use rumormill_metrics::Problem;
 use rumormill_node::{Config, NodeSettings};
-use rumormill_scenario::{Matrix, Scenario, ScenarioBuilder};
-
-const KEY: &str = "phases.warm_up";
+use rumormill_scenario::Scenario;
 
 /// The longest warm-up, unless the scenario asks for more.
 const WARM_UP_MAX: Duration = Duration::from_secs(300);
 
-/// The scenarios of a builder. Those without the key `phases.warm_up` get the time that they need.
-pub(crate) fn with_steady_default(builder: ScenarioBuilder) -> Result<Matrix, Error> {
-    let is_given = builder.get(KEY).is_some();
-    let mut matrix = builder.into_matrix()?;
-    for cell in &mut matrix.cells {
-        if !is_given
-            && cell.values.iter().all(|(key, _)| key != KEY)
-            && cell.scenario.node.is::<NodeSettings>()
-        {
-            lengthen(&mut cell.scenario);
-        }
-    }
-    Ok(matrix)
+/// Settles the warm-up of a variant, and warns if even the longest is too short.
+pub(crate) fn apply(variant: &mut Variant) {
+    settle(&mut variant.scenario);
+    variant.warnings.extend(too_short(&variant.scenario));
 }
 
-/// Lengthens the warm-up of a scenario with our own node.
-pub(crate) fn lengthen(scenario: &mut Scenario) {
+/// Lengthens a default warm-up until the traffic of our node is steady, and makes it final.
+pub(crate) fn settle(scenario: &mut Scenario) {
+    let was_fixed = std::mem::replace(&mut scenario.has_fixed_warm_up, true);
+    if was_fixed || !scenario.node.is::<NodeSettings>() {
+        return;
+    }
+
     let mut needed = time_until_steady(scenario);
     let burst_interval = scenario.workload.burst_interval;
     if !burst_interval.is_zero() {
@@ -39,8 +33,7 @@ pub(crate) fn lengthen(scenario: &mut Scenario) {
     *warm_up = needed.min(WARM_UP_MAX).max(*warm_up);
 }
 
-/// The warning if even the longest warm-up is too short for our own node.
-pub(crate) fn too_short(scenario: &Scenario) -> Option<Problem> {
+fn too_short(scenario: &Scenario) -> Option<Problem> {
     let warm_up = scenario.phases.warm_up;
     if warm_up < WARM_UP_MAX || !scenario.node.is::<NodeSettings>() {
         return None;

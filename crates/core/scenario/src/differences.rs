@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use toml::{Table, Value};
 
 use crate::{
-    Protocols, ScenarioBuilder, clock::REMOVED_KEY, epidemic::SPREAD_KEY, error::shortened, keys,
+    Protocols, Scenario, ScenarioBuilder, clock::REMOVED_KEY, epidemic::SPREAD_KEY, error::shortened, keys,
     protocols::PRESET,
 };
 
@@ -92,7 +92,10 @@ fn defaults(table: &Table, protocols: &Protocols) -> Table {
         // The scenario can name a protocol that this program lacks, such as a library. It has no defaults.
         let _ = builder.set_value(key, value.clone());
     }
-    let scenario = builder.finish().map(|scenario| scenario.to_toml()).unwrap_or_default();
+    let scenario = builder
+        .finish()
+        .map(|scenario| Scenario { has_fixed_warm_up: true, ..scenario }.to_toml())
+        .unwrap_or_default();
     let mut defaults: Table = toml::from_str(&scenario).expect("printed by to_toml");
     // The preset is removed because its values are already in the defaults. So it stays in the list of
     // changes.

@@ -26,6 +26,8 @@ pub struct Scenario {
     pub run: RunSettings,
     /// Whether the scenario has the key `clock`. Otherwise a command may choose the clock.
     pub names_clock: bool,
+    /// Whether `phases.warm_up` is final. Otherwise a command may lengthen it to suit the sync strategy.
+    pub has_fixed_warm_up: bool,
     /// Name of the nodes' protocol.
     pub protocol: String,
     /// Set if the scenario is an epidemic instead of a cluster. An epidemic uses only the number of nodes
@@ -257,8 +259,8 @@ choices! {
 settings! {
     /// `[phases]`: the duration of each phase of a run.
     pub struct Phases {
-        /// Time before the measured phase in which nodes already make writes. These writes do not count. Without this key, `run`
-        /// lengthens it until the traffic of our own node is steady.
+        /// Time before the measured phase in which nodes already make writes. These writes do not count. An explicit value is
+        /// used as written. The default is lengthened if the sync strategy needs more time to reach steady traffic.
         warm_up: Duration = Duration::from_secs(5), PAUSE;
         /// How long before the measured phase faults can begin. Their times count from then. At most `warm_up`.
         head_start: Duration = Duration::ZERO, PAUSE;
@@ -305,6 +307,7 @@ impl Scenario {
         let mut scenario = Self {
             name,
             names_clock: explicit.contains_key("clock"),
+            has_fixed_warm_up: value_at(explicit, "phases.warm_up").is_some(),
             epidemic: explicit
                 .contains_key(crate::epidemic::SPREAD_KEY)
                 .then(|| values::declared(Some(explicit))),
@@ -465,7 +468,9 @@ impl Scenario {
         if !self.trace.is_empty() {
             text += &format!("trace = {}\n", trace::to_toml_value(&self.trace));
         }
-        text += &format!("\n[phases]\n{}", lines(&self.phases));
+        text += "\n[phases]\n";
+        let is_written = |line: &&str| self.has_fixed_warm_up || !line.starts_with("warm_up =");
+        text.extend(lines(&self.phases).split_inclusive('\n').filter(is_written));
         text.extend(self.stages.iter().map(WriteStage::to_toml));
         text.extend(self.writes.iter().map(FixedWrites::to_toml));
         for fault in &self.faults {

@@ -12,7 +12,7 @@ use rumormill_metrics::LimitResult;
 use rumormill_node::NodeSettings;
 use rumormill_protocol::{ParseNumberError, parse_number};
 use rumormill_report::{Choice, PAGE, junit::Suite};
-use rumormill_scenario::{MatrixCell, ScenarioBuilder};
+use rumormill_scenario::{MatrixCell, Scenario, ScenarioBuilder};
 use rumormill_sweep::{SweepProgress, announcement};
 
 use crate::{
@@ -111,10 +111,11 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
     let mut tests = Vec::new();
     for cell in &matrix.cells {
         let (builder, notes) = args.with_defaults(builder.clone(), cell)?;
+        // The default warm-up of a load test is only a minimum.
+        let scenario = Scenario { has_fixed_warm_up: cell.scenario.has_fixed_warm_up, ..builder.finish()? };
         if args.options.preview.print {
-            return output::print(&matrix_toml.unwrap_or(builder.into_matrix()?.to_toml())).map(|()| DONE);
+            return output::print(&matrix_toml.unwrap_or(scenario.to_toml())).map(|()| DONE);
         }
-        let scenario = builder.finish()?;
         if let Some(commands) = args.fleet.check_and_preview(&scenario)? {
             return output::print(&commands).map(|()| DONE);
         }

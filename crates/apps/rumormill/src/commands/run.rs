@@ -15,7 +15,6 @@ use crate::{
     sweep,
     terminal::output,
     variants::VariantOptions,
-    warm_up,
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -139,7 +138,7 @@ impl RunArgs {
         let mut builder = self.options.builder(self.protocol.as_slice(), registry)?;
         let clock_rule = if self.options.sync.len() > 1 { ClockRule::Stepped } else { ClockRule::ByMachine };
         let chosen_clock = clock::choose(clock_rule, false, &mut builder, &self.options.backend, registry)?;
-        Ok(Prepared { matrix: warm_up::with_steady_default(builder)?, chosen_clock })
+        Ok(Prepared { matrix: builder.into_matrix()?, chosen_clock })
     }
 
     fn experiment(&self, scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
@@ -148,14 +147,9 @@ impl RunArgs {
             return backends::simulated_experiment(scenario, registry);
         }
         let backends = Backends { options: &self.options.backend, fleet: &self.fleet };
-        if self.options.sync.len() > 1 {
-            let variants =
-                VariantOptions::default().create(&self.options.sync, &scenario, backends, registry)?;
-            return Experiment::new(scenario, variants);
-        }
-        let mut variants = vec![backends.variant(&scenario, registry)?];
-        variants[0].warnings.extend(warm_up::too_short(&scenario));
-        backends.refuse_stray_options(&variants)?;
+        // A single strategy is already part of the scenario.
+        let compared = if self.options.sync.len() > 1 { &self.options.sync[..] } else { &[] };
+        let variants = VariantOptions::default().create(compared, &scenario, backends, registry)?;
         Experiment::new(scenario, variants)
     }
 }

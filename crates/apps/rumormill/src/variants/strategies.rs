@@ -8,15 +8,12 @@ use rumormill_node::{NodeSettings, SyncStrategy};
 use rumormill_protocol::SettingValue;
 use rumormill_scenario::Scenario;
 
-use crate::warm_up;
-
 /// The largest value of `node.sync_interval`.
 const INTERVAL_MAX: Duration = Duration::from_secs(24 * 3_600);
 
 /// Creates a variant of our own node for each strategy.
 ///
 /// If the backend cannot keep up with one periodic variant, all periodic variants get a longer interval.
-/// The warm-up of each variant lasts until its traffic is steady, and at least `phases.warm_up`.
 ///
 /// # Errors
 /// If the scenario has another protocol, or a setting that one of the strategies rejects.
@@ -50,14 +47,11 @@ pub(super) fn variants(
         let interval = reduction
             .map_or(requested_interval, |reduction| Duration::from_micros(reduction.used_interval_us));
         let scenario = with_strategy(scenario, strategy, interval, registry)?;
-        let mut variant = Variant {
+        variants.push(Variant {
             reduction,
             warnings: reduction.into_iter().map(Problem::LongerInterval).collect(),
             ..Variant::new(scenario, factory, Arc::clone(backend))
-        };
-        warm_up::lengthen(&mut variant.scenario);
-        variant.warnings.extend(warm_up::too_short(&variant.scenario));
-        variants.push(variant);
+        });
     }
     Ok(variants)
 }

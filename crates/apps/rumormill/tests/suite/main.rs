@@ -34,6 +34,7 @@ mod reproduce;
 mod scenarios;
 mod support;
 mod sweep;
+mod sync;
 mod untrusted;
 mod watch;
 mod workloads;

@@ -37,9 +37,10 @@ pub(super) fn check(
     let available = Resources::here();
     let mut builder = options.builder(protocols, registry)?;
     clock::choose(ClockRule::ByMachine, true, &mut builder, &options.backend, registry)?;
-    let matrix = warm_up::with_steady_default(builder)?;
+    let mut matrix = builder.into_matrix()?;
     let mut findings = Vec::new();
-    for cell in &matrix.cells {
+    for cell in &mut matrix.cells {
+        warm_up::settle(&mut cell.scenario);
         refuse_epidemic(&cell.scenario, "check")?;
         let factory = registry.named("protocol", &cell.scenario.protocol)?;
         check_processes(capacity.processes, cell.scenario.cluster.nodes)?;

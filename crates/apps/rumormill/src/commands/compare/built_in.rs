@@ -5,10 +5,9 @@ use rumormill_metrics::{Family, Limit};
 use rumormill_report::P99_SAMPLES_MIN;
 use rumormill_scenario::{Scenario, ScenarioBuilder};
 
-/// Each variant lengthens the warm-up until its traffic is steady.
 pub(super) const SCENARIO: &str = "\
 name = \"compare\"
-phases = { warm_up = \"1s\", cool_down = \"1m\" }
+phases.cool_down = \"1m\"
 workload.writes_per_second = 10.0";
 
 /// The range of the length of the first phase. Confidence intervals need several times the convergence time.
