@@ -48,6 +48,8 @@ pub struct Config {
     pub sync: SyncStrategy,
     /// The time between two rounds of a periodic strategy.
     pub sync_interval: Duration,
+    /// The number of peers in each of those rounds.
+    pub fanout: usize,
     /// Whether messages are compressed.
     pub compression: Compression,
     /// Whether the nodes elect a leader.
@@ -87,6 +89,12 @@ impl Config {
     pub fn retransmissions(&self, members: usize) -> usize {
         // The number of decimal digits of n is ⌈log10(n + 1)⌉.
         self.retransmit_mult * (members.max(1).ilog10() as usize + 1)
+    }
+
+    /// The exchanges that a node begins per round in a healthy cluster of this size.
+    pub(crate) fn exchanges_per_round(&self, nodes: usize) -> usize {
+        let peers = if self.is_sticky() { self.partners } else { usize::MAX };
+        self.fanout.min(peers).min(nodes.saturating_sub(1)).max(1)
     }
 
     pub(crate) fn is_sticky(&self) -> bool {

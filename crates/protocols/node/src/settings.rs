@@ -18,6 +18,8 @@ settings! {
         sync: SyncStrategy = SyncStrategy::DEFAULT, SyncStrategy::RANGE, Cluster;
         /// Time between two rounds of a periodic strategy. An exchange that is still under way delays the next one.
         sync_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
+        /// Number of distinct peers per round of a periodic strategy. A node with fewer neighbors syncs with all of them.
+        fanout: usize = 1, Range::whole(1, 64);
         /// Time between two probes by one node. While all partners answer, a node with partners probes in every second period.
         protocol_period: Duration = Duration::from_secs(1), Range::INTERVAL;
         /// How long a probe waits for its answer before other nodes are asked to probe too.
@@ -146,6 +148,7 @@ impl From<&NodeSettings> for Config {
             peers: node.kind_of_peers(),
             sync: node.sync,
             sync_interval: node.sync_interval,
+            fanout: node.fanout,
             compression: node.compression,
             retransmit_mult: node.retransmit_mult,
             election: match node.election {

@@ -38,3 +38,30 @@ fn run_and_compare_simulate_the_same_events() {
         }
     }
 }
+
+fn bandwidth(result: &Value) -> f64 {
+    result["variants"][0]["bandwidth"]["wire_bytes_per_node_per_second"]["mean"].as_f64().expect("a number")
+}
+
+#[test]
+fn full_state_bandwidth_is_proportional_to_the_fanout() {
+    let scenario =
+        "cluster = { nodes = 30, keys_per_node = 8 }\nworkload.writes_per_second = 5\nphases.measure = '10s'";
+    for peers in ["sticky", "uniform"] {
+        let with = |fanout| {
+            bandwidth(&measure(
+                scenario,
+                &format!("run --sync full --set node.peers={peers} --set node.fanout={fanout}"),
+            ))
+        };
+        let ratio = with(3) / with(1);
+        assert!((2.7..3.3).contains(&ratio), "{peers}: {ratio}");
+    }
+}
+
+#[test]
+fn pushing_to_all_other_nodes_takes_one_round() {
+    let scenario = "cluster.nodes = 4\nworkload.writes_per_second = 20\nnode.fanout = 3";
+    let result = measure(scenario, "run --sync delta-push");
+    assert!(count(&result["variants"][0]["convergence"]["t100_us"]["max"]) < 1_020_000);
+}

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use rand::{RngExt, seq::IndexedRandom};
+use rand::RngExt;
 use rumormill_protocol::{Cause, Channel, Event, NodeId, Output, Random, Start, Status, Time, generator};
 
 use crate::{
@@ -241,14 +241,6 @@ impl Context {
     /// The partners that are connected, ascending.
     pub(crate) fn connected_partners(&self) -> Vec<NodeId> {
         self.partners.iter().filter(|peer| self.links.is_up(*peer)).collect()
-    }
-
-    /// A random member, or a random partner with a connection.
-    pub(crate) fn random_peer(&mut self, part: NodePart) -> Option<NodeId> {
-        if self.config.is_sticky() {
-            return self.connected_partners().choose(&mut self.random[part]).copied();
-        }
-        self.random_members(part, 1).pop()
     }
 
     /// The partners of any member, as the rings determine them.

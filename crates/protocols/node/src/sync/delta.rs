@@ -45,8 +45,9 @@ impl Offer for ChangedVersions {
     }
 }
 
-fn cost(config: &Config, _: &ClusterShape) -> Cost {
-    let exchanges_per_second = 1.0 / config.sync_interval.as_secs_f64();
+fn cost(config: &Config, cluster: &ClusterShape) -> Cost {
+    let exchanges_per_second =
+        config.exchanges_per_round(cluster.nodes) as f64 / config.sync_interval.as_secs_f64();
     Cost {
         packets_per_write: Cost::PACKETS_PER_FLOODED_WRITE,
         write_packets_per_second_max: Cost::PACKETS_PER_FLOODED_WRITE * exchanges_per_second,

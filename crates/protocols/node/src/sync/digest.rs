@@ -47,14 +47,15 @@ impl Offer for AllVersions {
 
 fn cost(config: &Config, cluster: &ClusterShape) -> Cost {
     let nodes = cluster.nodes;
+    let exchanges = config.exchanges_per_round(nodes);
     let exchange = StateExchange {
         name: "digests",
         interval: config.sync_interval,
         interval_key: "node.sync_interval",
-        bytes_per_interval: nodes as f64 * (EXCHANGE_BYTES + 2 * nodes * VERSION_BYTES) as f64,
+        bytes_per_interval: (nodes * exchanges) as f64 * (EXCHANGE_BYTES + 2 * nodes * VERSION_BYTES) as f64,
         calculation: format!(
-            "node.sync is {}, so each of {nodes} nodes exchanges the versions of all with a peer, \
-             2 × {nodes} × {VERSION_BYTES} bytes plus {EXCHANGE_BYTES} for the packets",
+            "node.sync is {}, so each of {nodes} nodes exchanges the versions of all with its peers, \
+             {exchanges} × (2 × {nodes} × {VERSION_BYTES} bytes plus {EXCHANGE_BYTES} for the packets)",
             config.sync
         ),
     };

@@ -40,15 +40,16 @@ impl Offer for FullState {
 
 fn cost(config: &Config, cluster: &ClusterShape) -> Cost {
     let nodes = cluster.nodes;
+    let transfers = 2 * config.exchanges_per_round(nodes);
     let node_bytes = cluster.state_bytes_per_node + cluster.keys_per_node * ENTRY_OVERHEAD_BYTES;
     let exchange = StateExchange {
         name: "full state",
         interval: config.sync_interval,
         interval_key: "node.sync_interval",
-        bytes_per_interval: 2.0 * (nodes as f64).powi(2) * node_bytes,
+        bytes_per_interval: transfers as f64 * (nodes as f64).powi(2) * node_bytes,
         calculation: format!(
-            "node.sync is {}, so each of {nodes} nodes exchanges the state of all with a peer, \
-             2 × {nodes} × {node_bytes:.0} bytes of keys and values",
+            "node.sync is {}, so each of {nodes} nodes exchanges the state of all with its peers, \
+             {transfers} × {nodes} × {node_bytes:.0} bytes of keys and values",
             config.sync
         ),
     };

@@ -1,7 +1,8 @@
-//! The schedule that all anti-entropy strategies share: once per interval, sync with a random peer.
+//! The schedule that all anti-entropy strategies share: once per interval, sync with `fanout` random peers.
 
 use std::{fmt::Debug, time::Duration};
 
+use rand::seq::IndexedRandom;
 use rumormill_protocol::{Cause, Channel, NodeId, Time};
 
 use crate::{
@@ -36,39 +37,53 @@ pub(super) fn push_pull_warm_up(config: &Config, nodes: usize, _writes_per_secon
 #[derive(Debug, Default)]
 struct Periodic<O> {
     offer: O,
-    due_at: Option<Time>,
-    /// The peer of the last exchange that this node began.
+    slots: Vec<Slot>,
+}
+
+/// One of the `fanout` exchanges of a round. Each keeps its own time, so that a slow peer doesn't delay the others.
+#[derive(Clone, Copy, Debug)]
+struct Slot {
+    due_at: Time,
+    /// The peer of its last exchange.
     peer: Option<NodeId>,
 }
 
 impl<O: Offer> Strategy for Periodic<O> {
     fn begin(&mut self, cx: &mut Context) {
-        self.due_at = Some(cx.now + cx.random_part_of(NodePart::Replication, cx.config.sync_interval));
+        let due_at = cx.now + cx.random_part_of(NodePart::Replication, cx.config.sync_interval);
+        self.slots = vec![Slot { due_at, peer: None }; cx.config.fanout];
     }
 
     fn deadline(&self, timer: SyncTimer) -> Option<Time> {
         match timer {
-            SyncTimer::Round => self.due_at,
+            SyncTimer::Round => self.slots.iter().map(|slot| slot.due_at).min(),
             SyncTimer::Maintenance => None,
         }
     }
 
     fn handle_timeout(&mut self, replica: &mut Replica, cx: &mut Context) {
         let interval = cx.config.sync_interval;
-        let is_under_way =
-            self.peer.is_some_and(|peer| replica.is_sending_to(peer) && !replica.is_stalled(cx, peer));
-        if is_under_way || replica.is_congested(cx) {
-            self.due_at = Some(cx.now + interval / TRIES_PER_INTERVAL);
-            return;
+        let mut ready = Vec::new();
+        for (index, slot) in self.slots.iter_mut().enumerate().filter(|(_, slot)| slot.due_at <= cx.now) {
+            let is_under_way =
+                slot.peer.is_some_and(|peer| replica.is_sending_to(peer) && !replica.is_stalled(cx, peer));
+            if is_under_way || replica.is_congested(cx) {
+                slot.due_at = cx.now + interval / TRIES_PER_INTERVAL;
+            } else {
+                let on_schedule = slot.due_at + interval;
+                slot.due_at = if on_schedule > cx.now { on_schedule } else { cx.now + interval };
+                slot.peer = None;
+                ready.push(index);
+            }
         }
 
-        self.due_at =
-            self.due_at.map(|due| if due + interval > cx.now { due + interval } else { cx.now + interval });
-        self.peer = cx.random_peer(NodePart::Replication);
-        if let Some(peer) = self.peer {
-            self.begin_exchange(replica, cx, peer);
+        for index in ready {
+            self.slots[index].peer = self.random_free_peer(cx);
+            if let Some(peer) = self.slots[index].peer {
+                self.begin_exchange(replica, cx, peer);
+            }
+            cx.stall.record_gossip_round();
         }
-        cx.stall.record_gossip_round();
     }
 
     fn handle_message(&mut self, replica: &mut Replica, cx: &mut Context, from: NodeId, body: &Body) {
@@ -93,6 +108,20 @@ impl<O: Offer> Strategy for Periodic<O> {
 }
 
 impl<O: Offer> Periodic<O> {
+    /// Draws a connected neighbor, or any member if peers are uniform, that no slot is using.
+    fn random_free_peer(&self, cx: &mut Context) -> Option<NodeId> {
+        let taken: Vec<NodeId> = self.slots.iter().filter_map(|slot| slot.peer).collect();
+        if cx.config.is_sticky() {
+            let mut neighbors = cx.connected_partners();
+            neighbors.retain(|peer| !taken.contains(peer));
+            neighbors.choose(&mut cx.random[NodePart::Replication]).copied()
+        } else {
+            cx.random_members(NodePart::Replication, taken.len() + 1)
+                .into_iter()
+                .find(|peer| !taken.contains(peer))
+        }
+    }
+
     fn begin_exchange(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
         self.send_offer(replica, cx, peer);
         if O::IS_PUSH_PULL {
