@@ -20,6 +20,8 @@ pub use machine::{
 pub const FEW_FAILURES: u64 = 20;
 /// Share of refused writes above which there is a warning.
 const REFUSED_WARNING_SHARE: f64 = 0.01;
+/// A periodic strategy that completes less than this fraction of its rounds is behind schedule.
+const COMPLETED_SYNC_SHARE_MIN: f64 = 0.9;
 /// Share of handshakes in all bytes above which there is a warning.
 const HANDSHAKES_WARNING_SHARE: f64 = 0.5;
 /// Number of messages about members that fill a packet of 1,400 B. If more wait on average, no packet has
@@ -65,6 +67,8 @@ pub struct Conditions {
     pub bandwidth_drift: Option<Drift>,
     /// The cause of most handshakes. `None` if faults other than crashes, or joins, cause new connections.
     pub handshakes: Option<Handshaking>,
+    /// The fraction of scheduled sync rounds that took place, if the strategy is periodic.
+    pub completed_sync_share: Option<f64>,
     /// Whether a node that missed a write never gets it.
     pub may_lose_writes: bool,
     /// Set if the probe timeout is shorter than the round trip, and this disturbed the failure detection.
@@ -310,6 +314,9 @@ fn judge_traffic(verdict: &mut Verdict, variant: &VariantResult, conditions: &Co
         && kernel_bytes.abs_diff(node_bytes) as f64 > node_bytes as f64 * KERNEL_WARNING_SHARE
     {
         verdict.add(Problem::KernelDisagrees { node_bytes, kernel_bytes });
+    }
+    if let Some(share) = conditions.completed_sync_share.filter(|share| *share < COMPLETED_SYNC_SHARE_MIN) {
+        verdict.add(Problem::SyncBehind { share });
     }
     // During a stall, nodes send nothing.
     let stalled = conditions.real_time.as_ref().is_some_and(|real_time| real_time.stall.is_some());

@@ -49,6 +49,8 @@ pub enum Problem {
     SettingsWithoutEffect { settings: Vec<String> },
     /// The machine could not carry the requested interval of full state.
     LongerInterval(Reduction),
+    /// Busy links let a periodic strategy complete only this share of its scheduled rounds.
+    SyncBehind { share: f64 },
     /// The traffic of writes needs a longer warm-up to become steady.
     ShortWarmUp { warm_up: Duration, needed: Duration },
     /// The traffic still changed by this share between two windows when the warm-up began.

@@ -77,6 +77,14 @@ impl<'a> Traffic<'a> {
         self.counters_by_node.iter().map(|traffic_counters| traffic_counters.messages[cause.index()]).sum()
     }
 
+    /// The fraction of scheduled syncs that nodes sent in the measured phase. `None` if none was scheduled.
+    pub(crate) fn completed_sync_share(&self) -> Option<f64> {
+        let total = |counter| self.counters_by_node.iter().map(|node| node.counter(counter)).sum::<u64>();
+        let sent = total(Counter::SyncsSent);
+        let scheduled = sent + total(Counter::SyncsSkipped);
+        (scheduled > 0).then(|| sent as f64 / scheduled as f64)
+    }
+
     pub(crate) fn transport(&self) -> TransportCounts {
         let before = &self.before.snapshot;
         let after = &self.after.snapshot;

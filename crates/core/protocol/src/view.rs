@@ -69,11 +69,15 @@ pub trait View {
 pub enum Counter {
     /// Writes that the node has received, including those that it already had.
     WritesReceived,
+    /// Periodic syncs that the node has sent. Each direction of an exchange counts once.
+    SyncsSent,
+    /// Periodic syncs that the node left out because its links to reachable peers were still busy.
+    SyncsSkipped,
 }
 
 impl Counter {
     /// All counters, in the order of the declaration.
-    pub const ALL: [Self; 1] = [Self::WritesReceived];
+    pub const ALL: [Self; 3] = [Self::WritesReceived, Self::SyncsSent, Self::SyncsSkipped];
 }
 
 /// The queues of messages that one node gossips.

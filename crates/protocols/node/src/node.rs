@@ -266,7 +266,7 @@ impl View for Node {
     fn counter(&self, counter: Counter) -> u64 {
         match counter {
             Counter::WritesReceived => self.replication.replica.received(),
-            _ => 0,
+            _ => self.replication.strategy.counter(counter),
         }
     }
 }

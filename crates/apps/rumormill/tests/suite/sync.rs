@@ -3,7 +3,7 @@
 use rumormill_node::SyncStrategy;
 use serde_json::Value;
 
-use crate::support::{count, output};
+use crate::support::{codes, count, output};
 
 /// The result of a simulated command with this scenario file, or `None` if the input is rejected.
 fn try_measure(scenario: &str, command: &str) -> Option<Value> {
@@ -64,4 +64,28 @@ fn pushing_to_all_other_nodes_takes_one_round() {
     let scenario = "cluster.nodes = 4\nworkload.writes_per_second = 20\nnode.fanout = 3";
     let result = measure(scenario, "run --sync delta-push");
     assert!(count(&result["variants"][0]["convergence"]["t100_us"]["max"]) < 1_020_000);
+}
+
+#[test]
+fn a_strategy_is_behind_exactly_when_its_link_cannot_carry_it() {
+    // Each node sends 10 × 20 kB twice per second, which is 3.2 Mbit/s.
+    let scenario =
+        "cluster = { nodes = 10, keys_per_node = 20, value_bytes = 1000 }\nworkload.writes_per_second = 2";
+    for (rate, is_full_behind) in [("200kbit", true), ("2mbit", true), ("50mbit", false)] {
+        let result = measure(scenario, &format!("compare --sync full,delta --set network.rate={rate}"));
+        let behind = [0, 1].map(|row| codes(&result["variants"][row]).contains(&"sync-behind"));
+        assert_eq!(behind, [is_full_behind, false], "{rate}");
+    }
+}
+
+#[test]
+fn rounds_with_unreachable_peers_do_not_count_as_skipped() {
+    for fault in ["kind = 'crash'", "kind = 'partition', for = '8s'", "kind = 'pause', for = '6s'"] {
+        let scenario = format!(
+            "cluster = {{ nodes = 20, keys_per_node = 10, value_bytes = 1000 }}
+            phases.measure = '12s'
+            fault = [{{ at = '1s', nodes = '40%', {fault} }}]"
+        );
+        assert!(!codes(&measure(&scenario, "run --sync full")).contains(&"sync-behind"), "{fault}");
+    }
 }

@@ -30,6 +30,7 @@ fn examples() -> Vec<Problem> {
             asked_bytes_per_second: 1.2e9,
             fitting_bytes_per_second: 50e6,
         }),
+        SyncBehind { share: 0.25 },
         ShortWarmUp { warm_up: Duration::from_secs(30), needed: Duration::from_secs(90) },
         UnsteadyTraffic { change: 0.3 },
         Drift(crate::Drift::State { from_bytes: 1_000.0, to_bytes: 450.0 }),

@@ -69,6 +69,10 @@ impl fmt::Display for Problem {
                  Use --clock stepped, fewer nodes, or --force to try the requested interval.",
                 duration_us(reduction.used_interval_us), duration_us(reduction.asked_interval_us),
                 bytes_per_second(reduction.asked_bytes_per_second), bytes_per_second(reduction.fitting_bytes_per_second)),
+            Self::SyncBehind { share } => write!(out,
+                "Only {} of the scheduled sync rounds took place because the links were still busy, so the bandwidth \
+                 understates what this strategy needs. Raise node.sync_interval or network.rate.",
+                percent(*share)),
             Self::ShortWarmUp { warm_up, needed } => write!(out,
                 "The warm-up lasted {}, but the traffic of writes needs {} to become steady. So the metrics can be too low. Set \
                  phases.warm_up to that time, or use --on sim.",

@@ -69,6 +69,7 @@ impl Recorder<'_> {
             state_drift: drift::of_state(traffic, &self.truth, variant.convergence.writes),
             bandwidth_drift: drift::of_bandwidth(traffic, variant.convergence.writes),
             handshakes: handshake_cause(traffic, &variant.transport, variant.detection.failures),
+            completed_sync_share: traffic.completed_sync_share(),
             may_lose_writes: scenario.node.traits.may_lose_writes,
             probe_timeout_too_short: probe_timeout_too_short(traffic, variant.detection.false_suspicions),
             learning: self.learning(ending),

@@ -31,6 +31,9 @@ const BATCH_BURST: u32 = 4;
 /// A receipt that is this late shows a long queue. An even later one shows a broken path.
 const LATE_RECEIPT: Range<Duration> = Duration::from_millis(750)..Duration::from_secs(10);
 
+/// A peer counts as reachable for this long after a receipt, plus two round trips.
+const REACHABLE_AFTER_RECEIPT: Duration = Duration::from_secs(1);
+
 /// The values that wait for one peer, and the limits for them.
 #[derive(Debug, Default)]
 pub(super) struct Outbox {
@@ -41,6 +44,7 @@ pub(super) struct Outbox {
     batches: TokenBucket,
     /// The time of the last batch. Messages of the same moment share its packets, so they need no token.
     batch_at: Option<Time>,
+    last_receipt_at: Option<Time>,
 }
 
 impl Outbox {
@@ -147,6 +151,16 @@ impl Replica {
         late.nth(1).is_some()
     }
 
+    /// Whether a wait for this peer's window, or for late receipts, is due to a link that is slow but still delivers.
+    pub(crate) fn waits_for_reachable_peer(&self, cx: &Context, awaited: Option<NodeId>) -> bool {
+        let recently = REACHABLE_AFTER_RECEIPT + 2 * cx.round_trip;
+        self.outboxes.iter().any(|(peer, outbox)| {
+            let is_blocking = awaited == Some(peer) && !outbox.window.is_open()
+                || LATE_RECEIPT.contains(&outbox.window.lateness(cx.now));
+            is_blocking && outbox.last_receipt_at.is_some_and(|at| cx.now.since(at) < recently)
+        })
+    }
+
     /// The link with a peer has become lazy. The peer gets the writes that waited for it over other links,
     /// so this node only announces them. Its own writes still leave, because no other node may have them.
     pub(crate) fn announce_backlog(&mut self, cx: &mut Context, to: NodeId) {
@@ -171,6 +185,7 @@ impl Replica {
     pub(crate) fn handle_receipt(&mut self, cx: &mut Context, from: NodeId, arrived_at_us: u32) {
         let is_busy = self.outboxes.iter().any(|(_, outbox)| outbox.window.is_busy());
         if let Some(outbox) = self.outboxes.get_mut(from) {
+            outbox.last_receipt_at = Some(cx.now);
             outbox.window.handle_receipt(cx.now, arrived_at_us, is_busy);
             self.send_backlog(cx, from);
         }

@@ -2,7 +2,7 @@
 
 use std::{fmt::Debug, time::Duration};
 
-use rumormill_protocol::{Dot, NodeId, Time};
+use rumormill_protocol::{Counter, Dot, NodeId, Time};
 
 use super::{Patience, Replica, request_timeout};
 use crate::{node::Context, wire::Body};
@@ -92,6 +92,11 @@ pub(crate) trait Strategy: Debug + Send {
 
     /// A peer that requests writes also wants future ones pushed.
     fn push_requested(&mut self, peer: NodeId) {}
+
+    /// The value of a counter that the strategy keeps.
+    fn counter(&self, counter: Counter) -> u64 {
+        0
+    }
 }
 
 /// A strategy's timers. When several are due at once, a round runs before repair requests, and maintenance after them.

@@ -3,7 +3,7 @@
 use std::{fmt::Debug, time::Duration};
 
 use rand::seq::IndexedRandom;
-use rumormill_protocol::{Cause, Channel, NodeId, Time};
+use rumormill_protocol::{Cause, Channel, Counter, NodeId, Time};
 
 use crate::{
     config::Config,
@@ -38,6 +38,10 @@ pub(super) fn push_pull_warm_up(config: &Config, nodes: usize, _writes_per_secon
 struct Periodic<O> {
     offer: O,
     slots: Vec<Slot>,
+    offers_sent: u64,
+    offers_skipped: u64,
+    /// How often a busy link has postponed an exchange. [`TRIES_PER_INTERVAL`] of these cost a whole one.
+    postponements: u64,
 }
 
 /// One of the `fanout` exchanges of a round. Each keeps its own time, so that a slow peer doesn't delay the others.
@@ -69,6 +73,7 @@ impl<O: Offer> Strategy for Periodic<O> {
                 slot.peer.is_some_and(|peer| replica.is_sending_to(peer) && !replica.is_stalled(cx, peer));
             if is_under_way || replica.is_congested(cx) {
                 slot.due_at = cx.now + interval / TRIES_PER_INTERVAL;
+                self.postponements += u64::from(replica.waits_for_reachable_peer(cx, slot.peer));
             } else {
                 let on_schedule = slot.due_at + interval;
                 slot.due_at = if on_schedule > cx.now { on_schedule } else { cx.now + interval };
@@ -105,6 +110,17 @@ impl<O: Offer> Strategy for Periodic<O> {
             self.send_offer(replica, cx, greeting.peer);
         }
     }
+
+    fn counter(&self, counter: Counter) -> u64 {
+        let offers_per_exchange = if O::IS_PUSH_PULL { 2 } else { 1 };
+        match counter {
+            Counter::SyncsSent => self.offers_sent,
+            Counter::SyncsSkipped => {
+                self.offers_skipped + offers_per_exchange * self.postponements / u64::from(TRIES_PER_INTERVAL)
+            }
+            _ => 0,
+        }
+    }
 }
 
 impl<O: Offer> Periodic<O> {
@@ -132,10 +148,12 @@ impl<O: Offer> Periodic<O> {
     /// Sends the offer now or after the next Hello, unless earlier ones are still queued.
     fn send_offer(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
         if replica.is_sending_to(peer) || replica.is_congested(cx) {
+            self.offers_skipped += u64::from(replica.waits_for_reachable_peer(cx, Some(peer)));
             return;
         }
 
         if cx.links.has_greeted(peer) {
+            self.offers_sent += 1;
             self.offer.send(replica, cx, peer);
         } else {
             replica.owe_writes(peer);
