@@ -6,7 +6,8 @@ use rumormill_protocol::{
     AnySpec, ClusterShape, Configs, Footprint, LinkConfig, MakeNode, NodeSetup, Transport, Unsupported,
 };
 use rumormill_scenario::{
-    BackendKind, Boot, FaultKind, Fidelity, PlannedFault, Protocols, RUMORMILL, Scenario, without_effect,
+    BackendKind, Boot, FaultKind, Fidelity, PlannedFault, ProtocolSettings, Protocols, RUMORMILL, Scenario,
+    without_effect,
 };
 
 use crate::Error;
@@ -87,15 +88,14 @@ impl NodeFactory {
 
     /// Keys that the user set but that do not affect this protocol.
     pub(crate) fn settings_without_effect(&self, scenario: &Scenario, protocols: &Protocols) -> Vec<String> {
-        let original = setup(scenario, scenario.run.on);
-        let mut keys = without_effect(scenario, protocols, |node| {
-            let other = NodeSetup {
-                values: node.values().to_vec(),
-                texts: node.texts(),
-                cluster: original.cluster.clone(),
-            };
-            self.spec.is_same(&original, &other)
-        });
+        let cluster = shape(scenario, scenario.run.on);
+        let setup = |node: &ProtocolSettings| NodeSetup {
+            values: node.values().to_vec(),
+            texts: node.texts(),
+            cluster: cluster.clone(),
+        };
+        let mut keys =
+            without_effect(scenario, protocols, |one, other| self.spec.is_same(&setup(one), &setup(other)));
         let has_own_sockets = matches!(self.spec.transport(), Transport::Sockets | Transport::Tcp);
         if scenario.run.fidelity == Fidelity::Quic && has_own_sockets {
             keys.push("fidelity".to_owned());

@@ -99,7 +99,7 @@ impl Variant {
     pub fn settings_without_effect(&self, registry: &Registry) -> Vec<String> {
         match &self.factory {
             Some(factory) => factory.settings_without_effect(&self.scenario, registry.protocols()),
-            None => without_effect(&self.scenario, registry.protocols(), |_| false),
+            None => without_effect(&self.scenario, registry.protocols(), |_, _| false),
         }
     }
 

@@ -8,12 +8,12 @@ use crate::{
     protocols::PRESET, settings::SIMULATED_LATENCY, values, workload::named,
 };
 
-/// The keys that the scenario changes without effect. `behaves_the_same` compares the behaviour of nodes with
-/// other settings to that of the scenario's nodes.
+/// The keys that the scenario changes without effect. `behave_the_same` tells whether nodes with two sets of
+/// settings are indistinguishable.
 pub fn without_effect(
     scenario: &Scenario,
     protocols: &Protocols,
-    behaves_the_same: impl Fn(&ProtocolSettings) -> bool,
+    behave_the_same: impl Fn(&ProtocolSettings, &ProtocolSettings) -> bool,
 ) -> Vec<String> {
     let mut idle = changed_without_effect("", &scenario.run, scenario);
     idle.extend(changed_without_effect("cluster", &scenario.cluster, scenario));
@@ -22,26 +22,20 @@ pub fn without_effect(
     if replaces_preset(protocol, explicit) {
         idle.push(format!("node.{PRESET}"));
     }
-    for setting in protocol.settings {
-        let default = (setting.default)();
-        if explicit.get(setting.name).is_none_or(|value| values::read(&setting.range, value) == Some(default))
-        {
-            continue;
+    for name in explicit.keys() {
+        // A group inherits the keys that it doesn't set.
+        let heirs = scenario.groups.iter().filter(|group| !group.set.contains_key(name));
+        let mut users = heirs.map(|group| &group.node).chain([&scenario.node]);
+        if users.all(|node| is_ignored(protocol, node, name, &behave_the_same)) {
+            idle.push(join("node", name));
         }
-        // Tries all names, because two of them may have the same meaning.
-        let values = match setting.range {
-            Range::OneOf(names) => names.iter().map(|(name, _)| Value::from(*name)).collect(),
-            _ => vec![values::to_toml_value(default)],
-        };
-        // The node settings with another value for this setting.
-        let mut others = Vec::new();
-        for value in values {
-            let mut other = explicit.clone();
-            other.insert(setting.name.to_owned(), value);
-            others.extend(protocol.settings(&other));
-        }
-        if !others.is_empty() && others.iter().all(&behaves_the_same) {
-            idle.push(format!("node.{}", setting.name));
+    }
+    for group in &scenario.groups {
+        for name in group.set.keys() {
+            let key = join("group.node", name);
+            if is_ignored(protocol, &group.node, name, &behave_the_same) && !idle.contains(&key) {
+                idle.push(key);
+            }
         }
     }
     idle.extend(changed_without_effect("network", &scenario.network, scenario));
@@ -53,6 +47,41 @@ pub fn without_effect(
         idle.push("group.connections".to_owned());
     }
     idle
+}
+
+/// Whether an explicit node setting differs from its default and from the preset, yet changes nothing.
+fn is_ignored(
+    protocol: &DeclaredProtocol,
+    node: &ProtocolSettings,
+    name: &str,
+    behave_the_same: impl Fn(&ProtocolSettings, &ProtocolSettings) -> bool,
+) -> bool {
+    let Some(setting) = protocol.settings.iter().find(|setting| setting.name == name) else {
+        // In a comparison, the key may belong to another protocol.
+        return protocol.takes(name).is_none();
+    };
+
+    let default = (setting.default)();
+    let value = values::read(&setting.range, &node.explicit[name]);
+    let preset = protocol.presets.iter().find(|preset| Some(preset.name) == node.preset);
+    let is_from_preset =
+        preset.zip(value).is_some_and(|(preset, value)| preset.values.contains(&(setting.name, value)));
+    if value == Some(default) || is_from_preset {
+        return false;
+    }
+
+    // Try every name, because two of them may mean the same.
+    let alternatives = match setting.range {
+        Range::OneOf(names) => names.iter().map(|(name, _)| Value::from(*name)).collect(),
+        _ => vec![values::to_toml_value(default)],
+    };
+    let mut others = Vec::new();
+    for alternative in alternatives {
+        let mut other = node.explicit.clone();
+        other.insert(name.to_owned(), alternative);
+        others.extend(protocol.settings(&other));
+    }
+    !others.is_empty() && others.iter().all(|other| behave_the_same(node, other))
 }
 
 /// Whether `[node]` replaces all values of its preset. A printed scenario has all settings, so another preset does not
@@ -161,7 +190,7 @@ mod tests {
     fn idle_in(builder: ScenarioBuilder) -> Vec<String> {
         let scenario = builder.finish().expect("a valid scenario");
         let period = |settings: &ProtocolSettings| settings.read::<NodeSettings>().protocol_period;
-        without_effect(&scenario, &testing::protocols(), |other| period(other) == period(&scenario.node))
+        without_effect(&scenario, &testing::protocols(), |one, other| period(one) == period(other))
     }
 
     #[test]

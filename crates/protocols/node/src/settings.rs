@@ -7,7 +7,7 @@ use rumormill_protocol::{
     settings,
 };
 
-use crate::{Compression, Config, ElectionMode, Lifeguard, Peers, SyncStrategy};
+use crate::{Compression, Config, ElectionMode, Lifeguard, Peers, SyncStrategy, sync::SyncSetting};
 
 const MULTIPLIER: Range = Range::number(1.0, 100.0);
 
@@ -125,6 +125,15 @@ impl NodeSettings {
 
 impl From<&NodeSettings> for Config {
     fn from(node: &NodeSettings) -> Self {
+        // A setting that nothing reads keeps its default, which is how a run can tell that it has no effect.
+        let defaults = NodeSettings::default();
+        let is_sticky = node.kind_of_peers() == Peers::Sticky;
+        let if_sticky = if is_sticky { node } else { &defaults };
+        let if_read =
+            |setting| if node.sync.definition().settings.contains(&setting) { node } else { &defaults };
+        // Among uniform peers, membership updates are gossiped under any strategy.
+        let if_gossiped = |setting| if is_sticky { if_read(setting) } else { node };
+
         Self {
             protocol_period: node.protocol_period,
             probe_timeout: node.probe_timeout,
@@ -139,18 +148,18 @@ impl From<&NodeSettings> for Config {
                 LifeguardMode::Buddy => Lifeguard { buddy: true, ..Lifeguard::OFF },
             },
             gossip_interval: node.gossip_interval,
-            gossip_fanout: node.gossip_fanout,
-            partners: node.partners,
-            rotate_every: node.rotate_every,
+            gossip_fanout: if_gossiped(SyncSetting::GossipFanout).gossip_fanout,
+            partners: if_sticky.partners,
+            rotate_every: if_sticky.rotate_every,
             expire_after: node.expire_after,
-            children: node.children,
-            batch_interval: node.batch_interval,
+            children: if_read(SyncSetting::Children).children,
+            batch_interval: if_read(SyncSetting::BatchInterval).batch_interval,
             peers: node.kind_of_peers(),
             sync: node.sync,
-            sync_interval: node.sync_interval,
-            fanout: node.fanout,
+            sync_interval: if_read(SyncSetting::SyncInterval).sync_interval,
+            fanout: if_read(SyncSetting::Fanout).fanout,
             compression: node.compression,
-            retransmit_mult: node.retransmit_mult,
+            retransmit_mult: if_gossiped(SyncSetting::RetransmitMult).retransmit_mult,
             election: match node.election {
                 Election::Off => ElectionMode::Off,
                 Election::Majority => ElectionMode::Majority { lease: node.election_lease },

@@ -42,6 +42,8 @@ pub(crate) struct Definition {
     pub(crate) peers: &'static [Peers],
     /// Whether writes leave only in rounds, once per `node.sync_interval`.
     pub(crate) is_periodic: bool,
+    /// The optional settings that it reads. A scenario that changes any other gets a warning.
+    pub(crate) settings: &'static [SyncSetting],
     reconciliation: Reconciliation,
     /// Whether all writes take the same path, so that their latencies aren't independent samples.
     pub(crate) shares_paths: bool,
@@ -50,6 +52,17 @@ pub(crate) struct Definition {
     pub(crate) cost: fn(&Config, &ClusterShape) -> Cost,
     /// Creates the state of one node.
     start: fn() -> Box<dyn Strategy>,
+}
+
+/// A `node.*` key that only some strategies read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SyncSetting {
+    SyncInterval,
+    Fanout,
+    GossipFanout,
+    RetransmitMult,
+    BatchInterval,
+    Children,
 }
 
 /// A rough estimate of a strategy's traffic, used only to decide whether a cluster fits on a machine.

@@ -1,6 +1,6 @@
 //! Sync strategies behave the same in every command, and their settings either work or are reported.
 
-use rumormill_node::SyncStrategy;
+use rumormill_node::{Config, Peers, SyncStrategy};
 use serde_json::Value;
 
 use crate::support::{codes, count, output};
@@ -87,5 +87,68 @@ fn rounds_with_unreachable_peers_do_not_count_as_skipped() {
             fault = [{{ at = '1s', nodes = '40%', {fault} }}]"
         );
         assert!(!codes(&measure(&scenario, "run --sync full")).contains(&"sync-behind"), "{fault}");
+    }
+}
+
+#[test]
+fn every_sync_setting_changes_the_events_or_is_reported_or_rejected() {
+    // Bursts fill batches and announcements, and the faults make nodes reconnect and compare what they know.
+    const SCENARIO: &str = "
+        cluster = { nodes = 14, keys_per_node = 4 }
+        zones = [{ name = 'a', nodes = '50%' }, { name = 'b', nodes = '50%' }]
+        network = { latency = '5ms', jitter = '3ms' }
+        workload = { values = 'json', writes_per_second = 150, proposals_per_second = 1 }
+        phases = { warm_up = '1s', measure = '12s', cool_down = '2s' }
+        fault = [{ at = '0s', kind = 'crash', nodes = 1 }, { at = '2s', kind = 'join_storm', nodes = 2 }]";
+    const CHANGES: [&str; 11] = [
+        "sync_interval=700ms",
+        "fanout=2",
+        "gossip_interval=90ms",
+        "gossip_fanout=1",
+        "retransmit_mult=1",
+        "batch_interval=70ms",
+        "children=2",
+        "partners=4",
+        "rotate_every=3s",
+        "zone_aware=true",
+        "compression=none",
+    ];
+
+    let configs = Config::of_every_strategy();
+    for config in &configs {
+        let (peers, other_peers) =
+            if config.peers == Peers::Sticky { ("sticky", "uniform") } else { ("uniform", "sticky") };
+        let has_choice = configs.iter().filter(|other| other.sync == config.sync).count() > 1;
+        let run = format!("run --sync {}", config.sync);
+        let scenario =
+            if has_choice { format!("{SCENARIO}\nnode.peers = '{peers}'") } else { SCENARIO.to_owned() };
+        let unchanged = measure(&scenario, &run);
+
+        for change in CHANGES.into_iter().chain([format!("peers={other_peers}").as_str()]) {
+            let case = format!("{run} --set node.{change}");
+            let changed = try_measure(&scenario, &case);
+            assert_eq!(changed.is_none(), change.starts_with("peers") && !has_choice, "{case}");
+            let Some(changed) = changed else { continue };
+
+            let has_effect = event_hash(&changed["variants"][0]) != event_hash(&unchanged["variants"][0]);
+            let is_reported = codes(&changed).contains(&"settings-without-effect");
+            assert_ne!(has_effect, is_reported, "{case} with {peers} peers");
+        }
+    }
+}
+
+#[test]
+fn a_comparison_reports_only_settings_that_affect_no_row() {
+    let is_reported = |setting: &str, rows: &str| {
+        let result = measure(
+            &format!("cluster.nodes = 5\nphases.measure = '2s'\n{setting}"),
+            &format!("compare {rows}"),
+        );
+        codes(&result).contains(&"settings-without-effect")
+    };
+    for setting in ["node.fanout = 2", "group = [{ nodes = 2, node.fanout = 2 }]"] {
+        assert!(!is_reported(setting, "--sync full,delta-tree"), "{setting}");
+        assert!(is_reported(setting, "--sync rumor,delta-tree"), "{setting}");
+        assert!(is_reported(setting, "--protocols rumormill,central"), "{setting}");
     }
 }

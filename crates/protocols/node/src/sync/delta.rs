@@ -19,6 +19,7 @@ pub(super) const DEFINITION: Definition = Definition {
     description: "In each round, a node and its peer exchange changed versions, then the missing values.",
     peers: &[Peers::Sticky],
     is_periodic: true,
+    settings: periodic::SETTINGS,
     reconciliation: Reconciliation::Log,
     shares_paths: false,
     warm_up: periodic::push_pull_warm_up,

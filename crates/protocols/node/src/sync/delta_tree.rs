@@ -11,7 +11,7 @@ use rumormill_protocol::{Cause, Channel, ClusterShape, Dot, NodeId, Time};
 
 use self::{tree::Tree, waves::settle_time};
 use super::{
-    Cost, Definition, first_write_warm_up,
+    Cost, Definition, SyncSetting, first_write_warm_up,
     recent::{RumorWindow, rounds_ago},
 };
 use crate::{
@@ -30,6 +30,12 @@ pub(super) const DEFINITION: Definition = Definition {
     description: "A node sends each write once, immediately, along a spanning tree.",
     peers: &[Peers::Sticky],
     is_periodic: false,
+    settings: &[
+        SyncSetting::GossipFanout,
+        SyncSetting::RetransmitMult,
+        SyncSetting::BatchInterval,
+        SyncSetting::Children,
+    ],
     reconciliation: Reconciliation::Log,
     shares_paths: true,
     warm_up: first_write_warm_up,

@@ -20,6 +20,7 @@ pub(super) const DEFINITION: Definition = Definition {
     description: "In each round, a node and its peer exchange all versions, then the missing values.",
     peers: &[Peers::Sticky, Peers::Uniform],
     is_periodic: true,
+    settings: periodic::SETTINGS,
     reconciliation: Reconciliation::Versions,
     shares_paths: false,
     warm_up: periodic::push_pull_warm_up,

@@ -18,6 +18,7 @@ pub(super) const DEFINITION: Definition = Definition {
     description: "In each round, a node and its peer send each other their whole state.",
     peers: &[Peers::Sticky, Peers::Uniform],
     is_periodic: true,
+    settings: periodic::SETTINGS,
     reconciliation: Reconciliation::FullState,
     shares_paths: false,
     warm_up: periodic::push_pull_warm_up,

@@ -5,12 +5,16 @@ use std::{fmt::Debug, time::Duration};
 use rand::seq::IndexedRandom;
 use rumormill_protocol::{Cause, Channel, Counter, NodeId, Time};
 
+use super::SyncSetting;
 use crate::{
     config::Config,
     node::{Context, NodePart},
     replication::{Greeting, LinkChange, Replica, Strategy, SyncTimer},
     wire::Body,
 };
+
+/// The settings that this schedule reads.
+pub(super) const SETTINGS: &[SyncSetting] = &[SyncSetting::SyncInterval, SyncSetting::Fanout];
 
 /// How often per interval a delayed exchange checks whether it can begin.
 const TRIES_PER_INTERVAL: u32 = 8;

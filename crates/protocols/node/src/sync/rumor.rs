@@ -4,7 +4,7 @@
 use rumormill_protocol::{ClusterShape, NodeId, Time};
 
 use super::{
-    Cost, Definition, first_write_warm_up,
+    Cost, Definition, SyncSetting, first_write_warm_up,
     recent::{RumorWindow, rounds_ago},
 };
 use crate::{
@@ -18,6 +18,7 @@ pub(super) const DEFINITION: Definition = Definition {
     description: "A node pushes each new write to random members for a few gossip rounds.",
     peers: &[Peers::Uniform],
     is_periodic: false,
+    settings: &[SyncSetting::GossipFanout, SyncSetting::RetransmitMult, SyncSetting::BatchInterval],
     reconciliation: Reconciliation::Log,
     shares_paths: false,
     warm_up: first_write_warm_up,
