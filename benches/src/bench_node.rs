@@ -1,9 +1,11 @@
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use rumormill_node::{Body, Compression, Config, Hello, Message, Names, Node};
-use rumormill_protocol::{Command, Entry, Event, LinkEvent, NodeId, Output, Protocol, Start, Time, WarmBoot};
+use rumormill_protocol::{
+    Command, Entry, Event, LinkEvent, NodeId, Output, Protocol, Start, Time, WarmBoot, Wire,
+};
 
-use crate::messages::{contact, random_entry};
+use crate::messages::{contact, json_state, random_entry};
 
 /// After this time the node is connected to all partners and has exchanged its state with them.
 const SETTLED_AFTER: Duration = Duration::from_secs(60);
@@ -19,6 +21,8 @@ pub(crate) struct BenchNode {
     answers: VecDeque<(NodeId, Answer)>,
     applied_writes: usize,
     last_probe: Option<(NodeId, Body)>,
+    /// Set if messages are encoded and decoded, as on a real connection.
+    wire_buffer: Option<Vec<u8>>,
 }
 
 #[derive(Debug)]
@@ -32,12 +36,29 @@ impl BenchNode {
     /// explained at [`Config`].
     pub(crate) fn warm(members: u32, rotate_every: Duration) -> Self {
         let entries: Vec<Entry> = (0..members).map(|writer| random_entry(writer, 1)).collect();
+        Self::start(Config { rotate_every, ..Config::default() }, members, entries)
+    }
+
+    /// Like [`warm`](Self::warm) with JSON values, but the node also pays for encoding what it sends, and for
+    /// decoding the state or the versions that its peers send in return.
+    pub(crate) fn syncing(config: Config, members: u32) -> Self {
+        let mut entries = json_state(members);
+        entries.retain(|entry| entry.dot.counter == 1);
+        Self { wire_buffer: Some(Vec::new()), ..Self::start(config, members, entries) }
+    }
+
+    fn start(config: Config, members: u32, entries: Vec<Entry>) -> Self {
         let warm = Arc::new(WarmBoot::new((0..members).map(contact).collect(), entries));
-        let config = Config { rotate_every, ..Config::default() };
         let start = Start { me: NodeId(0), address: contact(0).address, generation: 0, seed: 1 };
         let node = Node::new(&Arc::new(config), &start, Time::ZERO);
-        let mut bench_node =
-            Self { node, now: Time::ZERO, answers: VecDeque::new(), applied_writes: 0, last_probe: None };
+        let mut bench_node = Self {
+            node,
+            now: Time::ZERO,
+            answers: VecDeque::new(),
+            applied_writes: 0,
+            last_probe: None,
+            wire_buffer: None,
+        };
         bench_node.node.handle_command(Time::ZERO, Command::Warm(warm));
         bench_node.run_for(SETTLED_AFTER);
         bench_node
@@ -100,6 +121,9 @@ impl BenchNode {
         loop {
             while let Some(output) = self.node.poll_output() {
                 sent += usize::from(matches!(output, Output::Send { .. }));
+                if let Output::Send { to, message, .. } = &output {
+                    self.transmit(*to, message);
+                }
                 self.answer(output);
             }
             match self.answers.pop_front() {
@@ -110,6 +134,18 @@ impl BenchNode {
                 }
                 None => return sent,
             }
+        }
+    }
+
+    /// Encodes a message. The peer has the same state, so its half of an exchange is the same bytes.
+    fn transmit(&mut self, to: NodeId, message: &Message) {
+        let Some(bytes) = &mut self.wire_buffer else { return };
+        bytes.clear();
+        message.encode(bytes);
+
+        if matches!(message.body, Body::FullState(_) | Body::Versions(_) | Body::Changes(_)) {
+            let reply = Message::decode(bytes).expect("the node reads its own messages");
+            self.answers.push_back((to, Answer::Message(reply.body)));
         }
     }
 
@@ -127,6 +163,11 @@ impl BenchNode {
                 Body::Hello(hello) if !hello.answer => {
                     self.answers
                         .push_back((to, Answer::Message(Body::Hello(Hello { answer: true, ..hello }))));
+                }
+                // The node is the root of the tree. Peers accept its offers, and the rest find other parents.
+                Body::Wave(wave) => {
+                    let reply = if wave.offers { Body::Graft } else { Body::Prune };
+                    self.answers.push_back((to, Answer::Message(reply)));
                 }
                 Body::AskReceipt => {
                     let arrived_at_us = (self.now.nanos() / 1_000) as u32;

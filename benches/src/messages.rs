@@ -99,7 +99,7 @@ pub(crate) const fn message(body: Body, compression: Compression) -> Message {
 }
 
 /// The initial state of a run with this number of nodes.
-fn json_state(nodes: u32) -> Vec<Entry> {
+pub(crate) fn json_state(nodes: u32) -> Vec<Entry> {
     let settings: [&str; 4] = [
         &format!("cluster.nodes={nodes}"),
         &format!("cluster.keys_per_node={KEYS_PER_NODE}"),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rumormill_node::{Body, Config, Digest};
+use rumormill_node::{Body, Config, Digest, SyncStrategy};
 use rumormill_protocol::NodeId;
 
 use crate::{
@@ -16,7 +16,7 @@ const NEVER: Duration = Duration::from_secs(1_000_000_000);
 
 /// The benchmarks of this suite.
 pub fn all() -> Vec<Benchmark> {
-    vec![
+    let mut benchmarks = vec![
         Benchmark::new("probe/send", send_probe),
         Benchmark::new("probe/answer", answer_probe),
         Benchmark::new("members/rotate a partner", rotate_partner),
@@ -27,7 +27,33 @@ pub fn all() -> Vec<Benchmark> {
         Benchmark::new("delta/merge 100", merge_delta),
         Benchmark::new("digest/create", create_digest),
         Benchmark::new("digest/compare", compare_digest),
-    ]
+    ];
+    for strategy in SyncStrategy::COMPARED {
+        let benchmark = Benchmark::new(format!("sync/{strategy}"), move || sync_for_a_second(strategy));
+        benchmarks.push(if strategy.sends_full_state() { benchmark.counted_once() } else { benchmark });
+    }
+    benchmarks
+}
+
+/// One second of a node with its own copy of the state: it applies ten writes and spreads them. Under a periodic
+/// strategy it begins one exchange and answers another, with peers that need no values.
+fn sync_for_a_second(strategy: SyncStrategy) -> impl FnMut() {
+    const WRITES: u32 = 10;
+    let mut node = BenchNode::syncing(Config { rotate_every: NEVER, ..Config::from(strategy) }, MEMBERS);
+    let mut entries = messages::writes(WRITES, Values::Json);
+    move || {
+        let (partner, _) = node.last_probe();
+        let applied_before = node.applied_writes();
+        let mut sent = node.receive(partner, Body::Exchange);
+        for entry in &mut entries {
+            entry.dot.counter += 1;
+            sent += node.receive(partner, Body::Delta { complete: false, entries: vec![entry.clone()] });
+            sent += node.run_for(Duration::from_secs(1) / WRITES);
+        }
+
+        assert_eq!(node.applied_writes() - applied_before, entries.len(), "all writes are new");
+        assert!(sent > 0, "the node syncs");
+    }
 }
 
 /// An idle node sends one probe in two protocol periods.
@@ -66,7 +92,7 @@ fn receive(body: Body) -> impl FnMut() -> usize {
     move || node.receive(partner, body.clone())
 }
 
-/// The node writes values, and sends them to all partners.
+/// The node writes values, and pushes them along the tree.
 fn write() -> impl FnMut() {
     let (mut node, _) = node_and_partner();
     let entries = messages::writes(10, Values::Json);
