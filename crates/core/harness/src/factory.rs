@@ -126,6 +126,7 @@ fn shape(scenario: &Scenario, backend: BackendKind) -> ClusterShape {
         keys_per_node: data.keys as f64 / scenario.nodes_ever() as f64,
         state_bytes_per_node: data.bytes as f64 / scenario.nodes_ever() as f64,
         writes_per_second: scenario.peak_writes_per_second(),
+        has_proposals: scenario.workload.proposals_per_second > 0.0,
         has_virtual_time: backend.has_virtual_time(),
         backend: backend.to_string(),
     }

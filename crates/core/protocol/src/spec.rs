@@ -57,6 +57,8 @@ pub struct ClusterShape {
     pub state_bytes_per_node: f64,
     /// Random writes per second in the whole cluster.
     pub writes_per_second: f64,
+    /// Whether nodes propose values to agree on.
+    pub has_proposals: bool,
     /// Whether the nodes are simulated.
     pub has_virtual_time: bool,
     /// The name of the backend for error messages, such as `local`.

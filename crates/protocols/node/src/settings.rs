@@ -33,7 +33,7 @@ settings! {
         suspicion_max_mult: f64 = 6.0, MULTIPLIER;
         /// Parts of Lifeguard (arXiv 1707.00788) in use.
         lifeguard: LifeguardMode = LifeguardMode::All, LifeguardMode::RANGE;
-        /// Time between two rounds of gossip, while there is news.
+        /// Time between two rounds of gossip, while there is news. Periodic strategies use `sync_interval` instead.
         gossip_interval: Duration = Duration::from_millis(200), Range::INTERVAL;
         /// Number of peers per gossip round. These rounds carry rumors, membership updates among uniform peers,
         /// and the announcements of a busy tree.
@@ -147,7 +147,7 @@ impl From<&NodeSettings> for Config {
                 LifeguardMode::Suspicion => Lifeguard { suspicion: true, ..Lifeguard::OFF },
                 LifeguardMode::Buddy => Lifeguard { buddy: true, ..Lifeguard::OFF },
             },
-            gossip_interval: node.gossip_interval,
+            gossip_interval: if_gossiped(SyncSetting::GossipInterval).gossip_interval,
             gossip_fanout: if_gossiped(SyncSetting::GossipFanout).gossip_fanout,
             partners: if_sticky.partners,
             rotate_every: if_sticky.rotate_every,

@@ -59,6 +59,7 @@ pub(crate) struct Definition {
 pub(crate) enum SyncSetting {
     SyncInterval,
     Fanout,
+    GossipInterval,
     GossipFanout,
     RetransmitMult,
     BatchInterval,

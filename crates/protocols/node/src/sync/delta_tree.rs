@@ -31,6 +31,7 @@ pub(super) const DEFINITION: Definition = Definition {
     peers: &[Peers::Sticky],
     is_periodic: false,
     settings: &[
+        SyncSetting::GossipInterval,
         SyncSetting::GossipFanout,
         SyncSetting::RetransmitMult,
         SyncSetting::BatchInterval,
