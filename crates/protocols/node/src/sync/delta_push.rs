@@ -1,5 +1,6 @@
 //! Delta-state replication without back-propagation or redundant state: "BP+RR" in Enes et al., "Efficient
-//! synchronization of state-based CRDTs" (ICDE 2019).
+//! synchronization of state-based CRDTs" (ICDE 2019). Unlike theirs, it also skips a value that the peer has
+//! sent in the meantime, so each value crosses a link about once.
 
 use std::time::Duration;
 
@@ -18,7 +19,7 @@ use crate::{
 
 pub(super) const DEFINITION: Definition = Definition {
     name: "delta-push",
-    description: "In each round, a node sends its peer the values that have not crossed their link yet.",
+    description: "In each round, a node pushes the values that have not crossed the link yet, one way.",
     warm_up,
     start: periodic::start::<NewValues>,
     ..delta::DEFINITION
