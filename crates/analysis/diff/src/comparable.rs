@@ -5,8 +5,9 @@ use std::{
     fmt,
 };
 
-use rumormill_metrics::{RunResult, VariantResult, Verdict};
-use rumormill_scenario::{Protocols, differences};
+use rumormill_metrics::{ReplicationResult, RunResult, VariantResult, Verdict};
+use rumormill_protocol::units;
+use rumormill_scenario::{KeyDifference, Protocols, differences};
 
 use crate::{ComparedCell, Sides, text::list};
 
@@ -114,12 +115,31 @@ impl SettingDifferences {
     /// Adds the differences of two runs.
     fn add(&mut self, old: &RunResult, new: &RunResult, protocols: &Protocols) {
         let texts = old.scenario_toml.as_ref().zip(new.scenario_toml.as_ref());
-        let all = texts
+        let mut all = texts
             .map(|(old, new)| differences(old, new, false, ["in OLD", "in NEW"], protocols))
             .unwrap_or_default();
         let changed = old.changed_settings.as_deref().zip(new.changed_settings.as_deref());
         let has_other_protocol = all.iter().any(|difference| difference.path == "protocol");
         let count_before = self.of_experiment.len();
+
+        // Each variant has its own strategy and warm-up, whatever the common scenario says.
+        let paired = paired_replication(old, new);
+        let has_same_strategies = paired.iter().all(|sides| sides.old.strategy == sides.new.strategy);
+        if !paired.is_empty() {
+            all.retain(|difference| {
+                difference.path != "phases.warm_up"
+                    && !(difference.path == "node.sync" && has_same_strategies)
+            });
+        }
+        // Other node settings may need another warm-up.
+        if has_same_strategies
+            && !all.iter().any(KeyDifference::is_of_nodes)
+            && let Some(sides) = paired.iter().find(|sides| sides.old.warm_up_us != sides.new.warm_up_us)
+        {
+            let [old, new] = [sides.old, sides.new].map(|side| units::duration_us(side.warm_up_us));
+            self.of_experiment.push(format!("phases.warm_up is {old} in OLD and {new} in NEW"));
+        }
+
         for difference in all {
             let is_default = changed.is_some_and(|(old, new)| difference.is_changed_default([old, new]));
             let lines = match is_default {
@@ -136,6 +156,15 @@ impl SettingDifferences {
             self.of_experiment.extend(run_differences(old, new));
         }
     }
+}
+
+/// The sync strategies of the variants that both runs have.
+fn paired_replication<'a>(old: &'a RunResult, new: &'a RunResult) -> Vec<Sides<&'a ReplicationResult>> {
+    let pair = |variant: &'a VariantResult| {
+        let other = new.variants.iter().find(|other| other.name == variant.name)?;
+        Some(Sides { old: variant.replication.as_ref()?, new: other.replication.as_ref()? })
+    };
+    old.variants.iter().filter_map(pair).collect()
 }
 
 /// Checks that all runs of both results are valid.

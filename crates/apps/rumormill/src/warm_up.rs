@@ -51,5 +51,7 @@ fn time_until_steady(scenario: &Scenario) -> Duration {
     {
         return Duration::ZERO;
     }
-    Config::from(&scenario.node.read::<NodeSettings>()).warm_up(scenario.cluster.nodes, writes_per_second)
+    let settings = scenario.groups.iter().map(|group| &group.node).chain([&scenario.node]);
+    let configs = settings.map(|node| Config::from(&node.read::<NodeSettings>()));
+    configs.map(|config| config.warm_up(scenario.cluster.nodes, writes_per_second)).max().unwrap_or_default()
 }
