@@ -27,7 +27,7 @@ pub(crate) fn answer(variant: &Variant, stepper: &Stepper, command: &str) -> Var
     notes.extend(
         stepper.invalid_reasons.iter().map(|reason| format!("A kept step is not valid. {}", reason.text)),
     );
-    notes.extend(stepper.value_warnings.iter().map(|warning| warning.text.clone()));
+    notes.extend(stepper.setup_warnings.iter().map(|warning| warning.text.clone()));
     notes.extend(variant.warnings.iter().map(ToString::to_string));
     notes.extend(variant.scenario.node.traits.leaves_out.map(str::to_owned));
     let has_edge =

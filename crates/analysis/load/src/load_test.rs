@@ -172,6 +172,8 @@ impl LoadTest {
         let backends: Vec<_> =
             self.experiment.variants.iter().map(|variant| (variant.backend.name(), None)).collect();
         let environment = environment();
+        let mut notes = self.notes.clone();
+        notes.extend(self.experiment.no_effect_warning(registry).map(|warning| warning.to_string()));
         LoadResult {
             conditions: Conditions::new(
                 &self.experiment.scenario_toml(),
@@ -186,7 +188,7 @@ impl LoadTest {
             write_bytes: workload.write_bytes as u64,
             limits: self.limits.iter().map(Limit::to_string).collect(),
             changed_settings,
-            notes: self.notes.clone(),
+            notes,
             finished: true,
             variants: Vec::new(),
             environment,

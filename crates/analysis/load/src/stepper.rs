@@ -42,7 +42,7 @@ pub(crate) struct Stepper {
     /// The reasons why kept steps are invalid, such as an incomplete boot.
     pub(crate) invalid_reasons: Vec<Remark>,
     /// The warnings of the last kept step about its values.
-    pub(crate) value_warnings: Vec<Remark>,
+    pub(crate) setup_warnings: Vec<Remark>,
     /// The shortcuts of real nodes in the step with the most of them.
     pub(crate) shortcuts: Vec<Shortcut>,
     /// The reason of each broken step that the harness has spoiled.
@@ -75,7 +75,7 @@ impl Stepper {
             probes: Vec::new(),
             boots: Vec::new(),
             invalid_reasons: Vec::new(),
-            value_warnings: Vec::new(),
+            setup_warnings: Vec::new(),
             shortcuts: Vec::new(),
             spoiled_reasons: Vec::new(),
         }
@@ -118,14 +118,16 @@ impl Stepper {
         })
     }
 
-    /// Keeps the warnings about values and the reasons of an invalid result, if the last step is kept.
+    /// Keeps the warnings about the setup and the reasons of an invalid result, if the last step is kept.
+    /// Until one is, the warnings come from the last step, because they may explain why it failed.
     pub(crate) fn note_verdict(&mut self, result: &VariantResult) {
-        if !self.probes.is_empty() || !self.steps.last().is_some_and(|step| step.kept) {
+        let is_kept = self.steps.last().is_some_and(|step| step.kept);
+        if !self.probes.is_empty() || !is_kept && self.steps.iter().any(|step| step.kept) {
             return;
         }
-        self.value_warnings =
-            result.verdict.warnings.iter().filter(|warning| warning.is_about_values()).cloned().collect();
-        if result.verdict.status != VerdictStatus::Invalid {
+        self.setup_warnings =
+            result.verdict.warnings.iter().filter(|warning| warning.is_about_setup()).cloned().collect();
+        if !is_kept || result.verdict.status != VerdictStatus::Invalid {
             return;
         }
         for reason in &result.verdict.reasons {

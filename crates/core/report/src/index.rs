@@ -1,8 +1,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rumormill_metrics::{
-    Family, Level, Limit, LimitResult, Metric, ReplicationResult, RunResult, VariantResult, VerdictStatus,
-    metrics,
+    Family, Level, Limit, LimitResult, Metric, Remark, ReplicationResult, RunResult, VariantResult,
+    VerdictStatus, metrics,
 };
 use rumormill_protocol::Unit;
 use rumormill_scenario::Clock;
@@ -51,6 +51,9 @@ pub struct IndexEntry {
     pub has_default_settings: bool,
     /// Verdict of the run. `None` until it has finished.
     pub verdict: Option<VerdictStatus>,
+    /// The warnings that the run measured something other than what was asked for.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub setup_warnings: Vec<Remark>,
     /// The variants of the run. Empty until it has finished.
     pub variants: Vec<VariantOutline>,
 }
@@ -187,6 +190,27 @@ impl Index {
             .collect()
     }
 
+    /// One line per code of the runs' setup warnings, with the text from the first run that has it.
+    pub(crate) fn warning_lines(&self) -> Vec<String> {
+        let mut lines = BTreeMap::new();
+        for run in &self.runs {
+            for Remark { code, text } in &run.setup_warnings {
+                lines.entry(code).or_insert_with(|| {
+                    let has_it =
+                        |run: &&IndexEntry| run.setup_warnings.iter().any(|warning| warning.code == *code);
+                    let count = self.runs.iter().filter(has_it).count();
+                    let example = if run.cell.is_empty() {
+                        String::new()
+                    } else {
+                        format!(", first with {}", run.cell)
+                    };
+                    format!("Warning ({code}) in {count} of {} runs{example}: {text}", self.runs.len())
+                });
+            }
+        }
+        lines.into_values().collect()
+    }
+
     /// The metrics of at least this level. Epidemics and clusters have different metrics.
     pub(crate) fn metrics(&self, least: Level) -> impl Iterator<Item = &'static Metric> {
         let is_epidemic = self.is_epidemic();
@@ -211,6 +235,7 @@ impl IndexEntry {
             seed,
             has_default_settings: false,
             verdict: None,
+            setup_warnings: Vec::new(),
             variants: Vec::new(),
         }
     }
@@ -224,6 +249,8 @@ impl IndexEntry {
             .as_ref()
             .is_some_and(|changed| !changed.iter().any(|setting| setting.starts_with("node.")));
         self.verdict = Some(result.verdict.status);
+        self.setup_warnings =
+            result.verdict.warnings.iter().filter(|warning| warning.is_about_setup()).cloned().collect();
         self.variants = result.variants.iter().map(|variant| outline(variant, &listed)).collect();
     }
 

@@ -21,6 +21,7 @@ pub fn matrix(index: &Index, merged: &MergedHistograms, detail: Detail) -> Strin
     let has_all_rows = (short.is_empty() || detail == Detail::Full) && study.rows().next().is_some();
     let all_rows = has_all_rows.then(|| table::table(&study).render() + &lines(&table::legend(&study)));
     let mut text = index_header(index).around(&blocks([short].into_iter().chain(all_rows)));
+    text.extend(index.warning_lines().iter().map(|warning| lines(warning)));
     text.extend(index.omissions().into_iter().map(lines));
     let histograms = (detail == Detail::Full || !study.has_variants()).then(|| merged.text());
     blocks([text, checklist(&study).text()].into_iter().chain(histograms))

@@ -3,7 +3,7 @@
 use rumormill_node::{Config, Peers, SyncStrategy};
 use serde_json::Value;
 
-use crate::support::{codes, count, output};
+use crate::support::{codes, command, count, output, words};
 
 /// The result of a simulated command with this scenario file, or `None` if the input is rejected.
 fn try_measure(scenario: &str, command: &str) -> Option<Value> {
@@ -151,4 +151,38 @@ fn a_comparison_reports_only_settings_that_affect_no_row() {
         assert!(is_reported(setting, "--sync rumor,delta-tree"), "{setting}");
         assert!(is_reported(setting, "--protocols rumormill,central"), "{setting}");
     }
+}
+
+#[test]
+fn sweeps_repetitions_and_load_tests_show_both_warnings() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let options = "--on sim -q -n 6 -d 8s --sync full --state-size 20kB --set network.rate=500kbit --set node.children=5";
+    for line in ["run --rate 1,2", "compare --repetitions 2", "load --rate 1 --max-rate 1"] {
+        let printed = output(home.path(), &format!("{line} {options}")).stdout;
+        let text = String::from_utf8_lossy(&printed).split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(
+            text.contains("scheduled sync rounds") && text.contains("node.children has no effect"),
+            "{line}: {text}"
+        );
+    }
+}
+
+#[test]
+fn diff_compares_the_strategy_and_warm_up_that_were_used() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let run = |line: &str, code| words(&mut command(home.path(), line), code);
+    // Ten nodes need log3(10) + 3 = 5 rounds.
+    for (name, options) in [
+        ("auto", "full,delta"),
+        ("same", "delta,full --set phases.warm_up=10s"),
+        ("short", "full,delta --set phases.warm_up=5s"),
+    ] {
+        run(
+            &format!("run --on sim -q -n 10 -d 8s --set node.sync_interval=2s --out {name} --sync {options}"),
+            0,
+        );
+    }
+
+    assert!(!run("diff auto same", 0).contains("in OLD"));
+    assert!(run("diff auto short", 4).contains("phases.warm_up"));
 }

@@ -139,7 +139,7 @@ impl Experiment {
     }
 
     /// The warning about settings without an effect. `None` if there are none, and for an epidemic.
-    fn no_effect_warning(&self, registry: &Registry) -> Option<Problem> {
+    pub fn no_effect_warning(&self, registry: &Registry) -> Option<Problem> {
         if self.scenario.epidemic.is_some() {
             return None;
         }

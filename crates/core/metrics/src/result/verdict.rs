@@ -38,9 +38,14 @@ pub struct Remark {
 }
 
 impl Remark {
-    /// Whether the nodes got other values than the user may expect.
-    pub fn is_about_values(&self) -> bool {
-        let problems = [Problem::RepeatedValues { repeats: 0, values: 0 }, Problem::ReplacedValues];
+    /// Whether the run measured something other than what was asked for: other values, settings or sync rounds.
+    pub fn is_about_setup(&self) -> bool {
+        let problems = [
+            Problem::RepeatedValues { repeats: 0, values: 0 },
+            Problem::ReplacedValues,
+            Problem::SettingsWithoutEffect { settings: Vec::new() },
+            Problem::SyncBehind { share: 0.0 },
+        ];
         problems.iter().any(|problem| problem.code() == self.code)
     }
 

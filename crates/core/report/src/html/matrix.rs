@@ -31,6 +31,7 @@ pub(crate) fn write(index: &Index, merged: &MergedHistograms, own_table: Option<
     let others = others.filter(|chart: &Chart| !shown.contains(&chart.title));
     let body = html! {
         (verdict(index))
+        (omissions(index.warning_lines().iter().map(String::as_str).collect()))
         (omissions(index.omissions()))
         (checklist(&limits::checklist(&study)))
         (large_charts(&main))
