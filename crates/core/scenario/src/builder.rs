@@ -12,7 +12,9 @@ use crate::{
     clock::REMOVED_KEY,
     epidemic, fault, keys, lists, location,
     matrix::{self, Axis},
-    preset, regions, rules, stages,
+    preset,
+    protocols::PRESET,
+    regions, rules, stages,
     table::TextFile,
     topology, trace,
     workload::{named, sizes},
@@ -340,12 +342,25 @@ impl ScenarioBuilder {
         names
     }
 
-    /// Rejects settings that none of the scenario's protocols has.
+    /// Rejects settings and presets that none of the scenario's protocols has.
     fn refuse_foreign(&self, scenario: &Scenario) -> Result<(), ScenarioError> {
         let single_protocol = std::slice::from_ref(&scenario.protocol);
         let names =
             if self.compared_protocols.is_empty() { single_protocol } else { &self.compared_protocols };
         let protocols = names.iter().map(|name| self.protocols.find(name)).collect::<Result<Vec<_>, _>>()?;
+        let presets: Vec<_> = protocols.iter().filter_map(|protocol| protocol.takes(PRESET)).collect();
+        let tables = scenario.groups.iter().map(|group| &group.set).chain([&scenario.node.explicit]);
+        for value in tables.filter_map(|table| table.get(PRESET)) {
+            if !presets.is_empty() && presets.iter().all(|presets| presets.accept(value).is_none()) {
+                let wanted = presets[0].expected_text();
+                return Err(ScenarioError::Unfit {
+                    key: format!("node.{PRESET}"),
+                    found: value.to_string(),
+                    wanted,
+                });
+            }
+        }
+
         if protocols.iter().any(|protocol| protocol.kind == NodeKind::Library) {
             return Ok(());
         }

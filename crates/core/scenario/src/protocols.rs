@@ -227,13 +227,13 @@ impl DeclaredProtocol {
         self.settings.iter().find(|setting| setting.name == name).map(Taken::Setting)
     }
 
-    /// The settings of this protocol with the values in `[node]`. Keys of other protocols are ignored.
+    /// The settings of this protocol with the values in `[node]`. Keys and presets of other protocols are ignored.
     ///
     /// # Errors
     /// If two settings contradict each other, or a value is allowed only for another protocol.
     pub fn settings(&self, node: &Table) -> Result<ProtocolSettings, ScenarioError> {
         let explicit = node.clone();
-        for (name, value) in &explicit {
+        for (name, value) in explicit.iter().filter(|(name, _)| *name != PRESET) {
             if let Some(taken) = self.takes(name)
                 && taken.accept(value).is_none()
             {

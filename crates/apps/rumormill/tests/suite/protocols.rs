@@ -107,6 +107,20 @@ fn a_setting_without_effect_causes_a_warning() {
 }
 
 #[test]
+fn a_preset_applies_to_the_compared_protocols_that_have_it() {
+    let hashes = |preset: &str| {
+        let line = format!(
+            "compare --preset idle -n 5 -d 5s --protocols rumormill,memberlist --set node.preset={preset}"
+        );
+        let rows = variants(&line.split(' ').collect::<Vec<_>>());
+        [0, 1].map(|row| rows[row]["event_hash"].clone())
+    };
+    let ([ours, memberlist], [ours_beside_consul, consul]) = (hashes("lan"), hashes("consul"));
+    assert_eq!(ours, ours_beside_consul);
+    assert_ne!(memberlist, consul);
+}
+
+#[test]
 fn a_setting_that_no_protocol_has_is_refused() {
     let out = tempfile::tempdir().expect("a temporary directory");
     let refused = |protocols: &str| {
