@@ -188,6 +188,10 @@ pub(crate) fn nearest(path: &str, protocols: &Protocols) -> String {
     if last(path) == "duration" && !TABLE_LISTS.contains(&table(path)) {
         return "phases.measure".to_owned();
     }
+    // Older scenario files chose the sync strategy with these keys.
+    if matches!(path, "node.state" | "node.dissemination") {
+        return "node.sync".to_owned();
+    }
     let mut nearest = (f64::MIN, String::new());
     for key in paths(protocols) {
         let mut similarity = similarity(last(path), last(&key));
