@@ -28,7 +28,7 @@ def measure(variant, lag_ms, loss):
     """Returns the result of one variant."""
     with tempfile.TemporaryDirectory() as home:
         settings = ["--set", "fault=[]", "--set", "phases.cool_down=0s", "--set", f"network.loss={loss}"]
-        command = [PROGRAM, "compare", "--preset", "compare", "--workload", "services", "--clock", "real", "--quiet", "--nodes", "50", "--seconds", "30", *settings, "--variants", variant, "--out", home]
+        command = [PROGRAM, "compare", "--preset", "compare", "--workload", "services", "--clock", "real", "--quiet", "--nodes", "50", "--seconds", "30", *settings, "--sync", variant, "--out", home]
         run = subprocess.Popen(command, stdout=subprocess.DEVNULL)
         try:
             while lag_ms and run.poll() is None:

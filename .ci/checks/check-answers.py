@@ -20,8 +20,8 @@ import sys
 import tempfile
 
 PROGRAM = pathlib.Path(__file__).resolve().parents[2] / os.environ.get("RUMORMILL", "target/release/rumormill")
-NOUNS = {"full state": "full", "digests": "digest", "deltas": "delta", "deltas along a tree": "delta-tree", "pushed deltas": "delta-push"}
-NAME = "(" + "|".join(sorted([*NOUNS, *NOUNS.values(), "rumormill", "foca", "memberlist", "cassandra"], key=len, reverse=True)) + ")"
+STRATEGIES = ["full", "digest", "delta", "delta-tree", "delta-push", "rumor"]
+NAME = "(" + "|".join(sorted([*STRATEGIES, "foca", "memberlist", "cassandra"], key=len, reverse=True)) + ")"
 LISTS = {
     "cluster.nodes": [4, 6, 9, 14, 20, 30],
     "workload.writes_per_second": [1, 3, 10, 30, 100, 300],
@@ -61,7 +61,7 @@ class Study:
         return tuple(float(row[key]) for key in self.keys)
 
     def line(self, name, metric="bandwidth"):
-        variant = NOUNS.get(name.lower(), name) if name else self.rows[0]["variant"]
+        variant = name or self.rows[0]["variant"]
         return [float(row[metric]) for row in self.rows if row["variant"] == variant]
 
     def positions(self):
@@ -94,14 +94,14 @@ class Study:
                    for i in range(len(at) - 1))
 
 
-@rule(rf"{NAME} needs? (?:about the same bandwidth as|([\d.]+) times the bandwidth of) {NAME}(?:.*?(Convergence is about the same))?")
+@rule(rf"{NAME} needs (?:about the same bandwidth as|([\d.]+) times the bandwidth of) {NAME}(?:.*?(Convergence is about the same))?")
 def ratio(study, more, times, less, same_time):
     found = study.line(more)[0] / study.line(less)[0]
     times_agree = not same_time or spread(study.line(more, "convergence") + study.line(less, "convergence")) <= SAME_TIME
     return times_agree and (abs(found / float(times) - 1) < 0.006 if times else 1 <= found <= SAME_BYTES)
 
 
-@rule(rf"{NAME} needs? the fewest bytes, but (?:skips? [\d.]+ % of the deliveries)?(?: and )?(?:converges? later than {NAME})?")
+@rule(rf"{NAME} needs the fewest bytes, but (?:skips [\d.]+ % of the deliveries)?(?: and )?(?:converges later than {NAME})?")
 def price(study, name, faster):
     is_later = not faster or study.line(name, "convergence") > study.line(faster, "convergence")
     return is_later and study.line(name)[0] == min(float(row["bandwidth"]) for row in study.rows)
@@ -125,7 +125,7 @@ def crossing(study, lower, higher, place):
     return study.changes_side(lower, higher, 1, place)
 
 
-@rule(r"(Above|Below) about \D*([\d,]*\d(?:\.\d+)?)\D*, deltas save less than half")
+@rule(r"(Above|Below) about \D*([\d,]*\d(?:\.\d+)?)\D*, delta saves less than half")
 def half(study, side, place):
     return study.changes_side("full", "delta", 2, place) if side == "Above" else study.changes_side("delta", "full", 0.5, place)
 
@@ -137,7 +137,7 @@ def cheapest(study, sentence):
     return said == collections.Counter(study.winners().values())
 
 
-@rule(r"Deltas save at least (\d+) %")
+@rule(r"Compared with full, delta saves at least (\d+) %")
 def saving(study, percent):
     return int(100 * min(1 - delta / full for full, delta in zip(study.line("full"), study.line("delta")))) == int(percent)
 
@@ -179,14 +179,14 @@ def commands(seed):
         return f" --set {key}={','.join(map(str, dice.sample(LISTS[key], dice.randint(2, most))))}"
 
     study = f"{common} --repetitions {dice.choice([1, 1, 3])} -o study"
-    variants = "--variants " + ",".join(dice.sample(list(NOUNS.values()), dice.randint(2, 4)))
+    variants = "--sync " + ",".join(dice.sample(STRATEGIES, dice.randint(2, 4)))
     first, second = dice.sample(list(LISTS), 2)
-    change = dice.choice(["node.compression=none", "node.state=digest", "protocol=foca", "cluster.nodes=23", "workload.writes_per_second=7", "name=b"])
+    change = dice.choice(["node.compression=none", "node.sync=digest", "protocol=foca", "cluster.nodes=23", "workload.writes_per_second=7", "name=b"])
     return dice.choice([
         [f"compare {study} {variants}"],
         [f"compare {study} --protocols {','.join(dice.sample(['rumormill', 'foca', 'memberlist', 'cassandra'], 2))}"],
         [f"compare {study} {variants}{values(first)}"],
-        [f"compare {study} --variants full,delta,delta-tree{values('workload.writes_per_second')}"],
+        [f"compare {study} --sync full,delta,delta-tree{values('workload.writes_per_second')}"],
         [f"run {study}{values(first)}"],
         [f"compare {study} {variants}{values(first, 3)}{values(second, 2)}"],
         [f"run {study}{values('node.partners')} --require convergence<={dice.randint(3, 7)}ms"],

@@ -3,7 +3,7 @@
 
     .ci/checks/check-content.py [--from SEED] [--count N] [--jobs J] [--keep DIR]
 
-A scenario has 3 to 50 nodes and one of the four variants of `compare`. It combines overload, large values, crashes, restarts, churn, partitions
+A scenario has 3 to 50 nodes and one of the four sync strategies of `compare`. It combines overload, large values, crashes, restarts, churn, partitions
 and loss, and ends with a quiet time. Then all live nodes must have equal values, and no key may be lost. "Not checked" is a failure.
 
 A seed always gives the same scenario, until this file changes. RUMORMILL names the program [target/release/rumormill]. Exit code 1 means
@@ -24,7 +24,7 @@ from scenario_file import toml
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
-VARIANTS = [{"state": "full"}, {"state": "digest"}, {"dissemination": "periodic"}, {}]
+STRATEGIES = ["full", "digest", "delta", "delta-tree"]
 BUSY_SECONDS = 20
 # The longest fault ends 110 s after the start.
 QUIET_SECONDS = 220
@@ -56,8 +56,8 @@ def main():
 
 def scenario(seed):
     chance = random.Random(seed)
-    variant = VARIANTS[seed % len(VARIANTS)]
-    state_bytes_max = FULL_STATE_BYTES_MAX if variant.get("state") == "full" else STATE_BYTES_MAX
+    strategy = STRATEGIES[seed % len(STRATEGIES)]
+    state_bytes_max = FULL_STATE_BYTES_MAX if strategy == "full" else STATE_BYTES_MAX
     nodes = chance.choice([3, 4, 5, 7, 10, 10, 14, 20, 30, 50])
     value_bytes = chance.choice([size for size in (16, 128, 2_000, 20_000, 20_000, 60_000) if 2 * nodes * size <= state_bytes_max])
     keys = min(chance.choice([2, 8, 8, 64, 200]), max(2, state_bytes_max // (nodes * (value_bytes + 50))))
@@ -78,7 +78,7 @@ def scenario(seed):
         ],
         "fault": faults(chance, nodes),
         "cluster": {"nodes": nodes, "keys_per_node": keys},
-        "node": variant,
+        "node": {"sync": strategy},
         "network": network,
         "workload": workload,
         "phases": {"warm_up": "1s", "cool_down": "5m"},

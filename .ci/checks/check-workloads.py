@@ -25,8 +25,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
 WORKLOADS = sorted(path.stem for path in (ROOT / "scenarios/workloads").glob("*.toml"))
 # The protocols, each with its options. The first ones keep a state.
-WITH_STATE = ["", "--set node.state=full", "--set node.state=digest", "--set node.dissemination=periodic",
-              "--protocol all-to-all", "--protocol central"]
+WITH_STATE = ["", "--sync full", "--sync digest", "--sync delta", "--protocol all-to-all", "--protocol central"]
 WITHOUT_STATE = ["--protocol memberlist", "--protocol cassandra", "--protocol foca"]
 # Smaller relative differences do not count.
 STATE_TOLERANCE = 0.05
@@ -94,7 +93,7 @@ def check_random(seed, values):
 
 def check_state(variant, load, seconds, seed):
     stated = variant["workload"]["state_bytes_per_node"]
-    witness = measure("run", f"{load} --set node.state=full --set node.compression=none --set node.full_interval=200ms", seconds, seed)[0]
+    witness = measure("run", f"{load} --sync full --set node.compression=none --set node.sync_interval=200ms", seconds, seed)[0]
     # Each node sends the state of all nodes in ten exchanges per second, so the copies of other nodes are recent.
     sent = witness["bandwidth"]["by_cause_bytes_per_node_per_second"]["full-state"] / witness["nodes"] / 10
     keys = 1 + int(option(load, "cluster.keys_per_node") or 8) + int(option(load, "workload.hot_keys") or 0)

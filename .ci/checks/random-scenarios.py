@@ -48,11 +48,13 @@ PROGRAM = os.environ.get("RUMORMILL", str(ROOT / "target/release/rumormill"))
 # The limit of CPU time for one run. Other load on the machine does not count.
 LIMIT_SECONDS = 300
 
+# The default strategy is drawn twice as often as the others.
+STRATEGIES = ["full", "digest", "delta", "delta-push", "delta-tree", "delta-tree", "rumor"]
 NODE = {
     "protocol_period": (0.5, ["200ms", "500ms", "1s", "2s"]),
-    "dissemination": (0.4, ["auto", "push", "pull", "push-pull", "periodic", "periodic-push"]),
     "partners": (0.3, [4, 8, 12]),
-    "fanout": (0.3, [1, 2, 3, 5]),
+    "fanout": (0.3, [1, 2, 3]),
+    "gossip_fanout": (0.3, [1, 2, 3, 5]),
     "indirect_probes": (0.3, [0, 1, 3]),
     "lifeguard": (0.3, ["off", "probe", "suspicion", "buddy", "all"]),
     "gossip_interval": (0.3, ["50ms", "200ms", "1s"]),
@@ -142,6 +144,14 @@ def fault_kinds():
     return kinds
 
 
+def sync_settings(chance):
+    """A sync strategy, and the kind of peers if the strategy supports both."""
+    settings = {"sync": chance.choice(STRATEGIES)}
+    if settings["sync"] in ("full", "digest"):
+        settings["peers"] = chance.choice(["auto", "sticky", "uniform"])
+    return settings
+
+
 def fault(chance, kinds, keys):
     kind = chance.choice(kinds)
     one = {"at": f"{chance.randint(0, 25)}s", "kind": kind, "nodes": chance.choice([1, 2, "10%", "30%"])}
@@ -212,11 +222,7 @@ def scenario(seed):
             "boot": chance.choice(["warm", "warm", "join"]),
             "keys_per_node": chance.choice([1, 8] if lasts_long else [1, 8, 100]),
         },
-        "node": {
-            "state": chance.choice(["delta", "delta", "delta", "full", "digest"]),
-            "peers": chance.choice(["auto", "auto", "sticky", "uniform"]),
-            **drawn(chance, NODE),
-        },
+        "node": sync_settings(chance) | drawn(chance, NODE),
         "network": drawn(chance, NETWORK),
         "workload": workload,
         "phases": {"warm_up": "5s", "measure": "330s" if lasts_long else "30s", "cool_down": "5m"},
