@@ -17,10 +17,10 @@ macro_rules! kept {
     };
 }
 
-/// The kept cells of the experiment on state: number of the directory, cluster size, compression and state.
+/// The kept cells of the experiment on state: number of the directory, cluster size, compression and strategy.
 macro_rules! state {
-    ($number:literal, $nodes:literal, $compression:literal, $state:literal) => {
-        kept!(concat!("state/", $number, "-nodes=", $nodes, "-compression=", $compression, "-state=", $state))
+    ($number:literal, $nodes:literal, $compression:literal, $sync:literal) => {
+        kept!(concat!("state/", $number, "-nodes=", $nodes, "-compression=", $compression, "-sync=", $sync))
     };
 }
 
@@ -54,7 +54,7 @@ fn is_shown(table: &str) {
 #[test]
 fn the_readme_shows_the_output_of_a_kept_result() {
     let shown = comparison(&result(kept!("compare-10000")), &[], Detail::Main);
-    let block = README.split("```").find(|block| block.starts_with("\nFull state needs "));
+    let block = README.split("```").find(|block| block.starts_with("\nfull needs "));
     for line in block.expect("README has the output of a command").lines() {
         assert!(
             shown.lines().any(|other| other == line),
@@ -86,9 +86,9 @@ fn the_table_of_state_transfer_equals_the_kept_results() {
         (
             "deltas",
             [
-                state!("002", "100", "zstd", "delta"),
-                state!("008", "1000", "zstd", "delta"),
-                state!("014", "10000", "zstd", "delta"),
+                state!("002", "100", "zstd", "delta-tree"),
+                state!("008", "1000", "zstd", "delta-tree"),
+                state!("014", "10000", "zstd", "delta-tree"),
             ],
         ),
         (
