@@ -367,7 +367,7 @@ fn every_result_starts_with_its_answer() {
         convergence: all nodes have a write, p50.
         detection: all know of a death, p50.
         ±: 95 % confidence interval, estimated from one run.
-        Convergence is 2.00 s with full state and 800 ms with deltas.
+        Convergence is 2.00 s with full and 800 ms with delta.
         Verdict: valid warning full, delta: 1 connections were closed because too much data waited for the peer.
         Send less state, or send it less often.
         Each node sends 310 B/s.
@@ -387,7 +387,7 @@ fn a_comparison_names_the_protocols_that_lose_writes_or_miss_dead_nodes() {
     (cheap.convergence.unconverged_writes, cheap.detection.undetected) = (30, 1);
     let said = answer(vec![one, cheap]).replace(". ", ".\n") + "\n";
     expect![[r#"
-        Deltas need 6.45 times the bandwidth of foca: 2.00 kB/s against 310 B/s per node.
+        delta needs 6.45 times the bandwidth of foca: 2.00 kB/s against 310 B/s per node.
         real nodes, real time on 2 cores of Some CPU bandwidth ratio convergence detection delta 2.00 kB/s 6.45 800 ms 1.40 s foca 310 B/s 1.00 800 ms 1.40 s bandwidth: sent per node.
         ratio: to the cheapest variant.
         convergence: all nodes have a write, p50.
