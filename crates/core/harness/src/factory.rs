@@ -100,6 +100,9 @@ impl NodeFactory {
         if scenario.run.fidelity == Fidelity::Quic && has_own_sockets {
             keys.push("fidelity".to_owned());
         }
+        if scenario.network.duplicate > 0.0 && matches!(self.spec.transport(), Transport::Tcp) {
+            keys.push("network.duplicate".to_owned());
+        }
         keys
     }
 }
