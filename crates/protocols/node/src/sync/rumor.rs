@@ -18,12 +18,7 @@ pub(super) const DEFINITION: Definition = Definition {
     description: "A node pushes each new write to random members for a few gossip rounds.",
     peers: &[Peers::Uniform],
     is_periodic: false,
-    settings: &[
-        SyncSetting::GossipInterval,
-        SyncSetting::GossipFanout,
-        SyncSetting::RetransmitMult,
-        SyncSetting::BatchInterval,
-    ],
+    settings: &[SyncSetting::GossipInterval, SyncSetting::GossipFanout, SyncSetting::RetransmitMult],
     reconciliation: Reconciliation::Log,
     shares_paths: false,
     warm_up: first_write_warm_up,
