@@ -145,7 +145,7 @@ mod tests {
         assert_eq!(used_interval(&reduction), Duration::from_secs(42));
         let sentence = refusal(&exchange(&digests(10_000)), &reduction);
         assert!(
-            sentence.contains("the versions of all with a peer, 2 × 10000 × 2 bytes plus 5000 for"),
+            sentence.contains("the versions of all with its peers, 1 × (2 × 10000 × 2 bytes plus 5000 for"),
             "{sentence}"
         );
     }

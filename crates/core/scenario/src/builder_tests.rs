@@ -85,9 +85,10 @@ fn the_list_of_keys_equals_the_keys_of_a_printed_scenario() {
     let is_own_node_key = |key: &String| !key.starts_with("node.") || paths.contains(key);
     known.retain(is_own_node_key);
     // A topology or a table of regions is printed as its zones, and a named workload or a size of the state as other keys.
-    // The keys of pairs are those of [network]. One run has no matrix.
+    // The keys of pairs are those of [network]. One run has no matrix, and a default warm-up is omitted.
     let is_left_out = |key: &String| {
-        ["topology", "matrix", regions::KEY, "workload.name", "cluster.state_bytes"].contains(&key.as_str())
+        ["topology", "matrix", regions::KEY, "workload.name", "cluster.state_bytes", "phases.warm_up"]
+            .contains(&key.as_str())
             || ["network.between.", "group."].iter().any(|table| key.starts_with(table))
     };
     known.retain(|key| !is_left_out(key));

@@ -408,7 +408,7 @@ mod tests {
         for text in [
             "seed = 7",
             "repetitions = 3",
-            "[matrix]\npeers = [\"sticky\", \"uniform\"]\n[matrix.network]\nloss = [0, 0.1]",
+            "node.sync = \"full\"\n[matrix]\npeers = [\"sticky\", \"uniform\"]\n[matrix.network]\nloss = [0, 0.1]",
             "[node]\nfanout = 2\n[matrix]\n\"node.preset\" = [\"lan\", \"memberlist-lan\"]",
             "[matrix]\n\"node.protocol_period\" = [\"2s\", \"200ms\"]",
             "[node]\nprobe_timeout = \"100ms\"\n[matrix]\n\"node.protocol_period\" = [\"200ms\", \"2s\"]",
@@ -425,10 +425,11 @@ mod tests {
     #[test]
     fn a_comparison_keeps_the_settings_of_all_its_protocols() {
         let mut builder = testing::builder();
-        builder.compare(&["rumormill", "consul"].map(str::to_owned)).expect("two protocols");
+        builder.compare(&["rumormill", "memberlist"].map(str::to_owned)).expect("two protocols");
         builder.set("node.probe_interval=5s").expect("a setting of memberlist");
+        builder.set("node.preset=consul").expect("a preset of memberlist");
         let text = builder.into_matrix().expect("a valid scenario").to_toml();
-        assert!(text.contains("probe_interval = \"5s\"") && text.contains("tags = \"consul\""), "{text}");
+        assert!(text.contains("probe_interval = \"5s\"") && text.contains("preset = \"consul\""), "{text}");
     }
 
     #[test]

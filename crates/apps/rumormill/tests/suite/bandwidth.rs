@@ -62,10 +62,10 @@ fn a_central_node_receives_what_all_others_send() {
 }
 
 #[test]
-fn a_run_has_the_name_of_its_protocol_and_shows_three_histograms() {
+fn a_run_has_the_name_of_its_strategy_or_protocol_and_shows_three_histograms() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    for name in ["rumormill", "memberlist"] {
-        let (text, variant, _) = run(home.path(), &format!("--preset compare --protocol {name}"));
+    for (protocol, name) in [("rumormill", "delta-tree"), ("memberlist", "memberlist")] {
+        let (text, variant, _) = run(home.path(), &format!("--preset compare --protocol {protocol}"));
         assert_eq!(variant["name"], name);
         for (title, file) in
             [("Bandwidth", "bandwidth"), ("Convergence", "convergence"), ("Detection", "detection")]

@@ -25,7 +25,10 @@ fn stepped_nodes_agree_with_simulated_packets() {
     let home = tempfile::tempdir().expect("a temporary directory");
     for network in ["", "--set network.latency=2500us", "--topology three-zones", "--set network.rate=1mbit"]
     {
-        let both = variants(home.path(), &format!("compare --backends sim-quic,local --nodes 20 {network}"));
+        let both = variants(
+            home.path(),
+            &format!("compare --backends sim-quic,local --nodes 20 --set phases.warm_up=1s {network}"),
+        );
         assert_eq!((&both[0]["clock"], &both[1]["clock"]), (&Value::Null, &"stepped".into()));
         for metric in [BANDWIDTH, CONVERGENCE, "/detection/all_dead_us/p50"] {
             assert!(difference(&both, metric) < 0.02, "{network}: {metric}");

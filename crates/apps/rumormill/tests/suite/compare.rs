@@ -210,7 +210,7 @@ fn repetitions_keep_the_ratio_and_merge_their_histograms() {
         assert!(output.status.success(), "{command}: {}", String::from_utf8_lossy(&output.stderr));
         let read =
             |name: &str| fs::read_to_string(home.path().join("all").join(name)).expect("the file exists");
-        assert!(read("summary.txt").contains("times the bandwidth of deltas (±"), "{command}");
+        assert!(read("summary.txt").contains("times the bandwidth of delta (±"), "{command}");
         assert!(read("summary.txt").contains("convergence, delta"), "{command}");
         assert!(read("histograms/delta.convergence.hgrm").ends_with(" 300]\n"), "{command}");
     }

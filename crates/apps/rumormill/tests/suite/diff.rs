@@ -219,7 +219,7 @@ fn larger_deltas_are_a_bandwidth_regression() {
         let named =
             |metric: &str| verdict.lines().any(|line| line.contains("bandwidth: ") && line.contains(metric));
         assert!(
-            named("rumormill: Bandwidth (sent per node), mean: +") && named("rumormill: Sent for delta: +"),
+            named("delta-tree: Bandwidth (sent per node), mean: +") && named("delta-tree: Sent for delta: +"),
             "{text}"
         );
         assert!(!verdict.contains("convergence"), "nothing else became worse: {verdict}");
@@ -312,7 +312,7 @@ fn two_settings_of_one_result_are_compared() {
     assert!(code == 0 && text.contains("metrics are compared exactly"), "{text}");
     for fanout in [2, 3] {
         let cell = format!(
-            "node.compression=zstd,none, node.gossip_fanout={fanout}, rumormill: Bandwidth (sent per node), mean: "
+            "node.compression=zstd,none, node.gossip_fanout={fanout}, digest: Bandwidth (sent per node), mean: "
         );
         assert!(text.contains(&cell) && !text.contains("REGRESSION"), "{text}");
     }
@@ -322,7 +322,7 @@ fn two_settings_of_one_result_are_compared() {
     let (code, text) = diff(home, "cells cells --require bandwidth-node-p50<=+0%");
     assert_eq!(code, 0, "{text}");
     let (code, text) = diff(home, "cells --across compression=none,zstd");
-    assert!(code == 0 && text.contains("% less"), "{text}");
+    assert!(code == 0 && text.contains(" less ("), "{text}");
     let (code, text) = diff(home, "cells --across node.gossip_fanout=2,9");
     assert!(code == 2 && text.contains("no finished run has node.gossip_fanout=9"), "{text}");
     for line in [

@@ -117,7 +117,7 @@ fn a_comparison_is_short_and_has_colours_only_on_request() {
         command(home.path(), "compare --on sim -d 5s -n 5").env("CLICOLOR_FORCE", "1").env_remove("NO_COLOR"),
         0,
     );
-    assert!(text.starts_with("\u{1b}[1mFull state needs "), "{text}");
+    assert!(text.starts_with("\u{1b}[1mfull needs "), "{text}");
 }
 
 #[test]

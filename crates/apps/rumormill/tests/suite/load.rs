@@ -128,7 +128,7 @@ fn faults_happen_only_in_the_long_step_and_the_scenario_of_the_boot_repeats_them
     for step in steps(&variant) {
         let repeated = json(&output(
             home.path(),
-            &format!("run out/rumormill-boot-{}.toml --json --quiet", step["boot"]),
+            &format!("run out/delta-tree-boot-{}.toml --json --quiet", step["boot"]),
         ));
         assert_eq!(step["long"], repeated["variants"][0]["faults"][0].is_object(), "{step:#}");
     }

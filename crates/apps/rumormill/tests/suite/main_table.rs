@@ -100,7 +100,7 @@ fn repetitions_have_a_narrow_table_without_empty_rows() {
     assert!(table.contains("bandwidth: sent per node"), "{text}");
     assert!(!table.contains('–') && !table.contains("Cost") && !table.contains("missing"), "{text}");
     assert!(table.lines().all(|line| line.chars().count() <= 100), "{text}");
-    assert_eq!(table.matches("rumormill").count(), 1, "{text}");
+    assert_eq!(table.matches("delta-tree").count(), 1, "{text}");
 }
 
 #[test]

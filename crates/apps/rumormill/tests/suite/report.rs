@@ -187,17 +187,17 @@ fn report_regenerates_the_files_of_a_run() {
             "report.html",
             "result.json",
             "result.md",
-            "rumormill.bandwidth.hgrm",
-            "rumormill.convergence.hgrm",
-            "rumormill.delivery.hgrm",
-            "rumormill.hlog",
+            "rumor.bandwidth.hgrm",
+            "rumor.convergence.hgrm",
+            "rumor.delivery.hgrm",
+            "rumor.hlog",
             "scenario.toml",
             "series.csv",
             "summary.csv",
             "writes.csv"
         ]
     );
-    for name in ["report.html", "result.md", "metrics.prom", "histograms/rumormill.convergence.hgrm"] {
+    for name in ["report.html", "result.md", "metrics.prom", "histograms/rumor.convergence.hgrm"] {
         fs::remove_file(home.path().join("r").join(name)).expect("it is there");
     }
     let (code, printed) = rumormill(home.path(), &["report", "r"]);

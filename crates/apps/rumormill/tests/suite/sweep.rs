@@ -73,7 +73,7 @@ fn each_cell_has_its_own_results_and_repetitions_alternate() {
         );
     }
     let summary = fs::read_to_string(home.join("out/summary.txt")).expect("there is a summary");
-    assert!(summary.contains("nodes  sync  ") && summary.contains(" runs are valid"), "{summary}");
+    assert!(summary.contains("nodes    sync  ") && summary.contains(" runs are valid"), "{summary}");
 
     check_the_summary_files(home, runs);
 
@@ -226,7 +226,9 @@ fn an_exceeded_limit_causes_exit_code_1() {
     let twice = "run --preset idle --nodes 5 --seconds 2 --on sim --quiet --repetitions 2 --out twice";
     let sentences = code_of(twice, "bandwidth <= 10 B/s").1;
     assert!(
-        ["r01, rumormill: bandwidth", "r02, rumormill: bandwidth"].iter().all(|run| sentences.contains(run)),
+        ["r01, delta-tree: bandwidth", "r02, delta-tree: bandwidth"]
+            .iter()
+            .all(|run| sentences.contains(run)),
         "{sentences}"
     );
 }

@@ -29,7 +29,7 @@ fn an_untrusted_result_cannot_reach_files_outside_its_directory() {
     fs::rename(path("twice/r02/histograms"), path("mine")).expect("it was saved");
     symlink(path("mine"), path("twice/r02/histograms")).expect("writable");
     printed("run --on sim -n 5 -d 2s --out twice --overwrite");
-    assert!(path("mine/rumormill.hlog").exists());
+    assert!(path("mine/delta-tree.hlog").exists());
     for (name, line) in [
         ("report.html", "report foreign"),
         ("series.csv", "report foreign"),

@@ -80,8 +80,16 @@ fn a_path_between_zones_is_a_link_of_its_own() {
 fn an_overloaded_cpu_is_full_and_drops_the_same_packets_with_any_number_of_shards() {
     let faults = r#"fault=[{kind="pause", at="1s", for="1s", nodes=[3]}, {kind="restart", at="2s", for="500ms", nodes=[4]}]"#;
     for transport in TRANSPORTS {
-        let more =
-            ["cluster.cpu_per_packet=20ms", "network.down=1mbit", "workload.writes_per_second=100", faults];
+        let mut more = vec![
+            "cluster.cpu_per_packet=20ms",
+            "network.down=1mbit",
+            "workload.writes_per_second=100",
+            faults,
+        ];
+        if transport.contains(&"protocol=cassandra") {
+            // Cassandra batches a second of writes, so only large ones need many packets.
+            more.push("workload.write_bytes=2000");
+        }
         let variant = measure(transport, &more);
         let utilization = variant.utilization;
         assert!(utilization.cpu.is_some_and(|cpu| cpu.share > 0.9), "{transport:?}: {utilization:?}");

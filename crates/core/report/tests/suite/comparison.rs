@@ -260,7 +260,7 @@ fn a_busy_machine_keeps_the_bytes_and_marks_the_times() {
     ]));
     assert!(text.starts_with("full needs 42.1 times"), "{text}");
     assert!(on_one_line(&text).contains("the times are not valid"), "{text}");
-    assert_eq!(row(&text, "full"), ["84.2 kB/s", "42.1", "800 ms !", "1.40 s !"]);
+    assert_eq!(row(&text, "full  "), ["84.2 kB/s", "42.1", "800 ms !", "1.40 s !"]);
     assert_eq!(text.matches("cores were busy").count(), 1, "{text}");
 }
 

@@ -57,7 +57,7 @@ fn a_write_that_arrives_with_one_that_it_superseded_is_in_no_conflict() {
     }
 }
 
-/// Two halves are cut off for a minute and write the same keys. 10 s after the cut, the last writes of both sides are in conflict
+/// Two halves are cut off for 75 s and write the same keys. 10 s after the cut, the last writes of both sides are in conflict
 /// everywhere. Each reported conflict is real, and one more write ends it.
 #[test]
 fn halves_that_wrote_the_same_keys_agree_on_their_conflicts_within_10_s() {
@@ -73,7 +73,8 @@ fn halves_that_wrote_the_same_keys_agree_on_their_conflicts_within_10_s() {
         for round in 0..12 {
             world.command(NodeId(2 * (round % 5)), put("@a"));
             world.command(NodeId(2 * (round % 3) + 1), if round == 11 { delete("@a") } else { put("@a") });
-            world.run(seconds(5));
+            // The first writes have to wait until each half has repaired its tree.
+            world.run(seconds(if round == 0 { 20 } else { 5 }));
         }
         assert_eq!(conflicts(&world), BTreeSet::new(), "each side wrote in turn: {config:?}");
         let last = wrote(&world, before).split_off(22);
@@ -138,11 +139,16 @@ fn a_node_that_writes_immediately_after_a_restart_keeps_its_earlier_writes() {
         for others_know in [true, false] {
             let mut world = World::warm(20, &config);
             world.run(seconds(5));
+            if !others_know {
+                // The tree would send the writes at once.
+                world.cut(&[NodeId(7)], &(0..20).map(NodeId).collect::<Vec<_>>());
+            }
             world.command(NodeId(7), put("old"));
             world.command(NodeId(7), put("@shared"));
             world.run(if others_know { seconds(10) } else { Duration::ZERO });
             world.crash(NodeId(7));
             world.run(seconds(3));
+            world.heal();
             world.restart(NodeId(7), 1, NodeId(2));
             for key in ["new", "k1"] {
                 world.command(NodeId(7), put(key));
