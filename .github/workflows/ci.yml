@@ -19,11 +19,14 @@ jobs:
           - steps: tests real-run
           - steps: instructions benchmarks
           - steps: slow-tests laws guides
-          - steps: programs libraries league
+          - steps: programs libraries
           - steps: report watch prometheus
           - steps: hosts slurm
           # Parts of these report that they did not run: without cgroup v1, without the feature iroh, or on a busy machine.
           - steps: results action kubernetes
+            require: none
+          # The league reports entries that have not been measured yet.
+          - steps: league
             require: none
     runs-on: ubuntu-latest
     timeout-minutes: 40
@@ -35,7 +38,7 @@ jobs:
       - run: |
           rustup toolchain install 1.95 --profile minimal --component rustfmt --component clippy
           rustup default 1.95
-      - if: contains(matrix.steps, 'libraries')
+      - if: contains(matrix.steps, 'libraries') || matrix.steps == 'league'
         uses: actions/setup-go@v5
         with:
           # The hashes of the league need this version.
