@@ -44,11 +44,13 @@ pub(crate) struct Definition {
     pub(crate) is_periodic: bool,
     /// The optional settings that it reads. A scenario that changes any other gets a warning.
     pub(crate) settings: &'static [SyncSetting],
+    /// `Log` supports every kind of offer, while the others save its bookkeeping.
     reconciliation: Reconciliation,
     /// Whether all writes take the same path, so that their latencies aren't independent samples.
     pub(crate) shares_paths: bool,
     /// The time from the first write until traffic is steady, given the cluster size and the writes per second.
     warm_up: fn(&Config, usize, f64) -> Duration,
+    /// A strategy that sends full state or digests must report their average bytes per `node.sync_interval` here.
     pub(crate) cost: fn(&Config, &ClusterShape) -> Cost,
     /// Creates the state of one node.
     start: fn() -> Box<dyn Strategy>,

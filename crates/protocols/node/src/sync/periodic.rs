@@ -25,6 +25,8 @@ pub(super) trait Offer: Debug + Default + Send + 'static {
     const IS_PUSH_PULL: bool = true;
 
     /// Sends this node's half of an exchange, whichever end began it. The peer is connected and its window has room.
+    ///
+    /// This runs about twice per round and unit of fanout, so use `cx.now` to tell rounds apart.
     fn send(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId);
 }
 
