@@ -43,7 +43,9 @@ impl BenchNode {
     /// decoding the state or the versions that its peers send in return.
     pub(crate) fn syncing(config: Config, members: u32) -> Self {
         let mut entries = json_state(members);
-        entries.retain(|entry| entry.dot.counter == 1);
+        entries.dedup_by_key(|entry| entry.dot.writer);
+        assert_eq!(entries.len(), members as usize, "every member has one value");
+
         Self { wire_buffer: Some(Vec::new()), ..Self::start(config, members, entries) }
     }
 
@@ -113,6 +115,11 @@ impl BenchNode {
     /// The writes of other members that the node has applied since its start.
     pub(crate) const fn applied_writes(&self) -> usize {
         self.applied_writes
+    }
+
+    /// The counter of the last write that the node has from this member.
+    pub(crate) fn version(&self, writer: NodeId) -> u64 {
+        self.node.view().version(writer)
     }
 
     /// Processes the node's outputs and delivers the answers, until both queues are empty.

@@ -46,7 +46,7 @@ fn sync_for_a_second(strategy: SyncStrategy) -> impl FnMut() {
         let applied_before = node.applied_writes();
         let mut sent = node.receive(partner, Body::Exchange);
         for entry in &mut entries {
-            entry.dot.counter += 1;
+            entry.dot.counter = node.version(entry.dot.writer) + 1;
             sent += node.receive(partner, Body::Delta { complete: false, entries: vec![entry.clone()] });
             sent += node.run_for(Duration::from_secs(1) / WRITES);
         }
