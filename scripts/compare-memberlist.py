@@ -22,7 +22,7 @@ import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 KEPT = ROOT / "bench-results/memberlist"
-SIMULATED = ["--on", "sim", "--shards", "1"]
+SIMULATED = ["--on", "sim", "--threads", "1"]
 SERF_MODEL = ["--protocol", "memberlist", "--set", "node.preset=serf", "--on", "sim"]
 BINARY = os.environ.get("RUMORMILL", str(ROOT / "target/release/rumormill"))
 
@@ -70,7 +70,7 @@ def agents(seeds):
 
 
 def lifeguard(seeds):
-    """False deaths if 32 of 128 members are blocked, in the Go library and in the simulation."""
+    """False positives if 32 of 128 members are blocked, in the Go library and in the simulation."""
     configs = {"swim": (1, 1), "probe": (1, 8), "suspicion": (6, 1), "all": (6, 8)}
     columns = ["side", "config", "blocked", "duration_ms", "interval_ms", "fp", "fp_healthy"]
     for seed in seeds:
@@ -83,7 +83,7 @@ def lifeguard(seeds):
                 settings = [f"node.suspicion_max_timeout_mult={suspicion}", f"node.awareness_max_multiplier={awareness}", fault]
                 options = [word for setting in settings for word in ("--set", setting)]
                 detection = measure(KEPT / "lifeguard.toml", seed, *SIMULATED, *options)["detection"]
-                deaths = (detection["false_deaths_of_healthy"], detection["false_deaths_of_healthy_at_healthy"])
+                deaths = (detection["false_positives_of_healthy"], detection["false_positives_of_healthy_at_healthy"])
                 yield dict(zip(columns, ["simulated", config, 32, duration, 1, *deaths]))
                 yield dict(zip(columns, ["go", *run_go(config, duration)]))
 
@@ -111,8 +111,8 @@ def storm(seeds):
                 "config": config,
                 "seed": seed,
                 "false_suspicions": detection["false_suspicions"],
-                "fp": detection["false_deaths_of_healthy"],
-                "fp_healthy": detection["false_deaths_of_healthy_at_healthy"],
+                "fp": detection["false_positives_of_healthy"],
+                "fp_healthy": detection["false_positives_of_healthy_at_healthy"],
                 "bytes_per_second": round(variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"], 1),
             }
 

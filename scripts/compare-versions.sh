@@ -65,7 +65,7 @@ copy_recipe() {
 judge() {
     local diff=("$rumormill" diff "$out/old" "$out/new") limit
     while read -r limit; do
-        [[ -z $limit ]] || diff+=("--require=$limit")
+        [[ -z $limit ]] || diff+=("--threshold=$limit")
     done <<<"${REQUIRE:-}"
     [[ -z ${ONLY:-} ]] || diff+=("--only=$ONLY")
     "${diff[@]}" --markdown | tee "$out/comment.md"

@@ -47,7 +47,7 @@ def heavier(result):
 
 def simulate(program, options, seed, out):
     """Simulates all repetitions on one core, and returns the files of their results."""
-    line = [program, "run", *options.split(), "--on", "sim", "--shards", "1", "--seed", str(seed), "--quiet"]
+    line = [program, "run", *options.split(), "--on", "sim", "--threads", "1", "--seed", str(seed), "--quiet"]
     subprocess.run([*line, "--repetitions", str(REPETITIONS), "--out", out], check=True, stdout=subprocess.DEVNULL)
     runs = json.loads((out / "index.json").read_text())["runs"]
     return [out / run["directory"] / "result.json" for run in runs]

@@ -54,7 +54,7 @@ def run(options, config, blocked, duration, interval):
     )
     command = [
         options.binary, "run", str(ROOT / "scenarios/lifeguard.toml"), "--on", "sim",
-        "--shards", "1", "--json", "--quiet", "--seed", str(options.seed),
+        "--threads", "1", "--json", "--quiet", "--seed", str(options.seed),
         # All connections exist before the first block, because the members in the paper need none.
         "--set", "phases.warm_up=300s", "--set", f"node.lifeguard={config}", "--set", fault,
     ]  # fmt: skip
@@ -65,7 +65,7 @@ def run(options, config, blocked, duration, interval):
     layers = bandwidth["layers_bytes_per_node_per_second"]
     return {
         "config": config, "blocked": blocked, "duration_ms": duration, "interval_ms": interval,
-        "fp": detection["false_deaths_of_healthy"], "fp_healthy": detection["false_deaths_of_healthy_at_healthy"],
+        "fp": detection["false_positives_of_healthy"], "fp_healthy": detection["false_positives_of_healthy_at_healthy"],
         "messages": round(bandwidth["messages_per_node_per_second"] * node_seconds),
         "udp_bytes": round(layers["quic"] * node_seconds),
         "payload_bytes": round(layers["payload"] * node_seconds),

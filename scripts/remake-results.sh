@@ -72,7 +72,7 @@ sizes_and_rates() {
     [[ -z $quick ]] || { nodes=10,20 && chart=$scratch/chart.svg; }
     run compare --on sim --nodes "$nodes" --rate 0.1,1,10,100
     keep index.json scenario.toml summary.txt summary.csv
-    "$RUMORMILL" report "$scratch/run" --picture "$chart" --metric bandwidth \
+    "$RUMORMILL" report "$scratch/run" --plot "$chart" --metric bandwidth \
         --title 'Full state grows with the nodes, and deltas with the writes' >/dev/null
 }
 
@@ -141,7 +141,7 @@ real_load() {
     while read -r name rates options; do
         [[ -z $quick ]] || rates=--max-rate=10
         # shellcheck disable=SC2086
-        run load --nodes 20 --set workload.write_bytes=256 --require 'convergence-p99 <= 5s' --duration 10s "$rates" $options
+        run load --nodes 20 --set workload.write_bytes=256 --threshold 'convergence-p99 <= 5s' --duration 10s "$rates" $options
         directory=$results/$name
         [[ -n $quick ]] || mkdir -p "$directory"
         keep load.json

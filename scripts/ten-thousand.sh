@@ -37,7 +37,7 @@ print(f"  {variant['bandwidth']['wire_bytes_per_node_per_second']['mean']:.0f} B
       f"{variant['transport']['kernel_drops']} dropped by the kernel")
 if detection["failures"]:
     print(f"  {detection['failures']} failures, dead to all p50 {detection['all_dead_us']['p50'] / 1e6:.2f} s, "
-          f"undetected {detection['undetected']}, false deaths {detection['false_deaths']}")
+          f"undetected {detection['undetected']}, false positives {detection['false_positives']}")
 for reason in variant["verdict"]["reasons"]:
     print(f"  reason: {reason['text']}")
 PYTHON

@@ -1,16 +1,16 @@
-"""Compares the answers of `run` about one result: its first sentences, its table, `--require` and `explain`."""
+"""Compares the answers of `run` about one result: its first sentences, its table, `--threshold` and `explain`."""
 
 import re
 
 DEAD = r"were declared dead|was declared dead|considered dead at the end"
 # A count that should be 0, the label of its row, the sentences that say that it is not 0, and those that say that it is.
 COUNTS = [
-    ("false-dead", "False deaths of live nodes", DEAD, None),
+    ("false-positives", "False positives of live nodes", DEAD, None),
     ("unnoticed", "Dead nodes that some node missed", r"missed .* dead nodes?", r"All nodes know that a node is dead"),
     ("missing", "Writes that some node lacked at the end", r"lacked .* writes?", r"writes? reach(es)? all nodes"),
 ]
 # The options that make `run` check these counts.
-LIMITS = [part for name, *_ in COUNTS for part in ("--require", f"{name} <= 0")]
+LIMITS = [part for name, *_ in COUNTS for part in ("--threshold", f"{name} <= 0")]
 # A sentence about an event that happened, and the row with its time.
 TIMES = [
     (r"The cluster had healed (.*?) after the fault", "Recovery after the end of a fault"),
@@ -34,7 +34,7 @@ def contradictions(variant, printed, explained):
         if count is None:
             continue
         if bool(is_broken) != (count > 0):
-            found.append(f"{label}: {count} in the table, but --require says otherwise")
+            found.append(f"{label}: {count} in the table, but --threshold says otherwise")
         if count > 0 and not re.search(bad, words):
             found.append(f"{label}: {count} in the table, but no sentence says it: {words}")
         if count == 0 and re.search(bad, words) or count > 0 and good and re.search(good, words):
@@ -43,7 +43,7 @@ def contradictions(variant, printed, explained):
             found.append(f"{label}: {count} in the table, but explain says that {NOTHING}")
     deaths = number(row(table, COUNTS[0][1]))
     if deaths and (stated := stated_deaths(words)) not in (None, deaths):
-        found.append(f"{deaths} false deaths in the table, but {stated} in the sentence: {words}")
+        found.append(f"{deaths} false positives in the table, but {stated} in the sentence: {words}")
     for sentence, label in TIMES:
         time, cell = re.search(sentence, words), row(table, label)
         # With few cases, the sentence has the slowest one, and the row has the median.

@@ -189,7 +189,7 @@ def commands(seed):
         [f"compare {study} --sync full,delta,delta-tree{values('workload.writes_per_second')}"],
         [f"run {study}{values(first)}"],
         [f"compare {study} {variants}{values(first, 3)}{values(second, 2)}"],
-        [f"run {study}{values('node.partners')} --require convergence<={dice.randint(3, 7)}ms"],
+        [f"run {study}{values('node.partners')} --threshold convergence<={dice.randint(3, 7)}ms"],
         [f"run {common} -o old", f"run {common} -o new --set {change}", "diff old new -o study"],
     ])
 

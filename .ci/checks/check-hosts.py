@@ -196,11 +196,11 @@ def partition(args):
     expect(code == 3 and any(reason["code"] == "network-loss" for reason in reasons), f"exit code {code}, {reasons}")
     detection, membership = variant["detection"], variant["membership"]
     side = HOSTS // 2 * NODES_PER_HOST
-    print(f"{detection['false_deaths']} of {2 * side} nodes were declared dead; at the end {membership}")
+    print(f"{detection['false_positives']} of {2 * side} nodes were declared dead; at the end {membership}")
     expect(membership["observers"] == 2 * side, f"some nodes are gone: {membership}")
     # Without further reasons, the machine was fast enough.
     if len(reasons) == 1:
-        expect(detection["false_deaths"] >= 2 * side, f"not every node was declared dead: {detection}")
+        expect(detection["false_positives"] >= 2 * side, f"not every node was declared dead: {detection}")
         expect(membership["wrongly_gone_pairs"] == 2 * side * side, f"some nodes do not consider the other side dead: {membership}")
         expect(membership["alive_pairs"] == 2 * side * side, f"some nodes do not consider their own side alive: {membership}")
     # If only one side declares the other one dead, there are at most side² such pairs.
@@ -312,7 +312,7 @@ def unprepared(args):
     expect(run.measured()["convergence"]["writes"] > 0, "there were no writes")
     copies = sum("copying this program" in line for line in run.stderr_lines)
     expect(copies == 1 and len(list(pathlib.Path().glob("cache-*/rumormill-agent/*/*"))) == HOSTS, f"{copies} variants copied the program")
-    run = Run(args, ["load", "--rate", "20", "--max-rate", "20", "--duration", "3s", "--require", "convergence-p50 <= 1m", *small], out="load")
+    run = Run(args, ["load", "--rate", "20", "--max-rate", "20", "--duration", "3s", "--threshold", "convergence-p50 <= 1m", *small], out="load")
     code, _ = run.ended()
     expect(code in (0, 1), f"exit code {code}: {run.stderr_lines[-3:]}")
     steps = json.loads(pathlib.Path("load/load.json").read_text(encoding="utf-8"))["variants"][0]["steps"]

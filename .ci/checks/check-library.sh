@@ -56,7 +56,7 @@ repeatable() {
 # crash NODES COMMAND OUT: runs a library, and checks that all nodes notice the crash, and nothing else.
 crash() {
     timeout 60 "$rumormill" run --preset crash --nodes "$1" --library "$2" --quiet --out "$3" \
-        --require 'unnoticed <= 0' --require 'false-dead <= 0' >/dev/null
+        --threshold 'unnoticed <= 0' --threshold 'false-positives <= 0' >/dev/null
 }
 
 # js-libp2p's gossipsub does not notice crashes, so `check --library` tries it.

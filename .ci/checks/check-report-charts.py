@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that rsvg-convert, CairoSVG and Chromium draw charts of `rumormill report --picture` in the same way.
+"""Checks that rsvg-convert, CairoSVG and Chromium draw charts of `rumormill report --plot` in the same way.
 
 usage: check-report-charts.py FILE.svg...
 

@@ -28,7 +28,7 @@ main() {
     printf '%s\n' 'name = "many"' 'repetitions = 2' '[workload]' 'writes_per_second = 4.0' '[phases]' 'measure = "5s"' \
         '[network]' 'latency = "5ms"' '[matrix]' 'nodes = [10, 40, 120]' '"network.loss" = [0.0, 0.1]' >"$home/many.toml"
     run run "$home/many.toml" --on sim --out "$home/many"
-    run compare --on sim --nodes 20 --seconds 12 --repetitions 3 --require 'convergence <= 10s' --out "$home/seeds"
+    run compare --on sim --nodes 20 --seconds 12 --repetitions 3 --threshold 'convergence <= 10s' --out "$home/seeds"
     run compare --on sim --nodes 10,30,100 --seconds 12 --out "$home/curve"
     run compare --on sim --nodes 5,10,20 --rate 1,10,100 --seconds 12 --out "$home/map"
     run load --on sim --nodes 3,5,10 --seconds 10 --set network.rate=500kbit --out "$home/load"
@@ -78,11 +78,11 @@ PYTHON
 
     local charts=()
     for run in compare faults epidemic many map; do
-        "$rumormill" report "$home/$run" --picture "$home/$run.svg" >/dev/null
+        "$rumormill" report "$home/$run" --plot "$home/$run.svg" >/dev/null
         charts+=("$home/$run.svg")
     done
     for chart in bandwidth convergence detection; do
-        "$rumormill" report "$home/compare" --picture "$home/$chart.svg" --chart "$chart" >/dev/null
+        "$rumormill" report "$home/compare" --plot "$home/$chart.svg" --chart "$chart" >/dev/null
         charts+=("$home/$chart.svg")
     done
     "$python" .ci/checks/check-report-charts.py "${charts[@]}"

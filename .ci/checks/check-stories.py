@@ -42,7 +42,7 @@ FALSE_MAX = 0.02
 PROTOCOLS = [("memberlist", "consul"), ("memberlist", None), ("foca", None), ("cassandra", None), ("central", None), ("all-to-all", None),
              ("rumormill", None)]
 FAULTS = ["partition", "partition", "partition", "pause", "block", "crash", "restart", "leave", "loss", "slow"]
-DEATHS = {"false-death", "death-by-fault", "death-by-partition"}
+DEATHS = {"false-positive", "death-by-fault", "death-by-partition"}
 ENDS_LIFE = {"crash", "restart", "leave"}
 # The scenarios have no means to test the proofs of these anomalies.
 NOT_TESTABLE = {"slowest-write", "restart-missing"}
@@ -122,7 +122,7 @@ def run(settings, home, name):
     """Runs a scenario, and returns the directory of its result. `None` if it is refused, such as a fault of less than 1 ms."""
     file, out = home / f"{name}.toml", home / name
     file.write_text(to_toml(settings))
-    command = [PROGRAM, "run", file, "--quiet", "--overwrite", "--shards", "1", "--out", out]
+    command = [PROGRAM, "run", file, "--quiet", "--overwrite", "--threads", "1", "--out", out]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode == 2:
         return None

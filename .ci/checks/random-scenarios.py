@@ -16,10 +16,10 @@ The rules are:
 - every proposed value is settled, and no slot has two values;
 - the reported conflicts on shared keys are exactly the concurrent writes, and there were never two leaders;
 - no healthy node declared a healthy node dead, if a protocol period is at least three round trips. If packets are lost, this needs
-  indirect probes and suspicions that wait for confirmations (plain SWIM has false deaths then);
+  indirect probes and suspicions that wait for confirmations (plain SWIM has false positives then);
 - every scheduled write was made, refused, or reported as never made;
 - no metric is negative, the bytes by cause add up to the wire bytes, and each layer contains the one before;
-- the first sentences, the table, `--require` and `explain` do not contradict each other (.ci/checks/answers.py);
+- the first sentences, the table, `--threshold` and `explain` do not contradict each other (.ci/checks/answers.py);
 - in one of four scenarios: the run is the same on two shards;
 - without faults and loss, no message was dropped. If a protocol period is at least three round trips, the probes suspected nobody.
 
@@ -315,7 +315,7 @@ def wrong(scenario, variant):
     node = scenario["node"]
     confirms = node.get("lifeguard", "all") in ("all", "suspicion") and node.get("indirect_probes") != 0
     if leaves_time_for_probes(scenario) and (confirms or "loss" not in scenario["network"]):
-        counts["healthy nodes declared dead by healthy nodes"] = variant["detection"]["false_deaths_of_healthy_at_healthy"]
+        counts["healthy nodes declared dead by healthy nodes"] = variant["detection"]["false_positives_of_healthy_at_healthy"]
     if conflicts := variant.get("conflicts"):
         counts |= {key: conflicts[key] for key in ("missed_pairs", "invented_pairs")}
     kinds = {fault["kind"] for fault in scenario["fault"]}
@@ -344,7 +344,7 @@ def check(seed, home):
     has_packets = seed % 3 == 0 or any(fault["kind"] == "filter" for fault in one["fault"])
     fidelity = ["--fidelity", "quic"] if one.get("protocol") == "rumormill" and has_packets else []
     try:
-        measured = run(folder, "--shards", "1", *fidelity)
+        measured = run(folder, "--threads", "1", *fidelity)
         if measured is None:
             return None
         variant, printed = measured
@@ -355,7 +355,7 @@ def check(seed, home):
         found = wrong(one, variant) + answers.contradictions(variant, printed, explained)
         if seed % 4:
             return found
-        again, _ = run(folder, "--shards", "2", *fidelity)
+        again, _ = run(folder, "--threads", "2", *fidelity)
         found += [f"{key} differs on two shards" for key in SAME if again.get(key) != variant.get(key)]
         return found
     except RuntimeError as error:

@@ -59,13 +59,12 @@ fn simulator(criterion: &mut Criterion<CpuTime>) {
         group.sampling_mode(SamplingMode::Flat).sample_size(10);
         for preset in PRESETS {
             let experiment = experiment(&registry, settings, preset);
-            let (_, records) =
-                experiment.measure_variants(&registry, &mut Silent).expect("the scenario is valid");
-            let seconds = records[0].spans.last().map_or(0.0, |last| last.run_seconds);
+            let (_, record) = experiment.measure(0, &registry, &mut Silent).expect("the scenario is valid");
+            let seconds = record.spans.last().map_or(0.0, |last| last.run_seconds);
             let nodes = experiment.scenario.cluster.nodes as f64;
             group.throughput(Throughput::Elements((nodes * seconds) as u64));
             group.bench_function(preset, |bencher| {
-                bencher.iter(|| experiment.measure_variants(&registry, &mut Silent).expect("it ran before"));
+                bencher.iter(|| experiment.measure(0, &registry, &mut Silent).expect("it ran before"));
             });
         }
     }
@@ -75,7 +74,7 @@ fn simulator(criterion: &mut Criterion<CpuTime>) {
 fn experiment(registry: &Registry, settings: &[&str], preset: &str) -> Experiment {
     let scenario = scenario(preset, &[settings, &["cluster.nodes=500"]].concat());
     let experiment = rumormill_sim::simulated(scenario, registry).expect("the protocol can run it");
-    experiment.on_one_thread().expect("simulated nodes need no other thread")
+    Experiment { variants: vec![experiment.variants[0].on_one_thread()], ..experiment }
 }
 
 criterion_group!(name = benches; config = Criterion::default().with_measurement(CpuTime); targets = simulator);

@@ -10,8 +10,8 @@ from .entries import DEFAULT
 # By the name of the picture: the scenario, the metrics of both axes, and the title.
 PICTURES = {
     "crash": ("crash", "bandwidth", "detection", "Detection of a crash against idle bandwidth"),
-    "pauses-several": ("pauses", "false-dead-several", "detection", "Detection against false deaths that several nodes believed at one time"),
-    "pauses": ("pauses", "false-dead", "detection", "All false deaths, also the brief opinions of a node that wakes from a pause"),
+    "pauses-several": ("pauses", "false-positives-several", "detection", "Detection against false positives that several nodes believed at one time"),
+    "pauses": ("pauses", "false-positives", "detection", "All false positives, also the brief opinions of a node that wakes from a pause"),
     **{name: (name, "bandwidth", "convergence", f"Convergence against bandwidth: {name}") for name in scenarios.WORKLOADS},
 }
 # A setting has an open mark unless these metrics are 0.
@@ -24,7 +24,7 @@ def draw(picture, entries):
     with tempfile.TemporaryDirectory() as home:
         pathlib.Path(home, "index.json").write_text(json.dumps(study(scenario, entries)))
         file = pathlib.Path(home, "picture.svg")
-        programs.output(picture, [programs.rumormill(), "report", home, "--picture", file, "--x", x, "--y", y, "--title", title])
+        programs.output(picture, [programs.rumormill(), "report", home, "--plot", file, "--x", x, "--y", y, "--title", title])
         return file.read_text()
 
 

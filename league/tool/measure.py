@@ -113,7 +113,7 @@ def read_load_test(_cell, directory):
             "sustained": step["offered_per_second"],
             "convergence-p99": (step["convergence_p99"] or {"us": 0})["us"],
             "bandwidth": round(step["bandwidth_bytes_per_second"], 4),
-            "skipped": round(step["skipped_share"] or 0, 4),
+            "skipped": round(step["superseded_share"] or 0, 4),
         }
         for step in variant["steps"]
     ]

@@ -15,25 +15,25 @@ METRICS = {
     "convergence": ("convergence.t100_us.p50", "us"),
     "delivery-p99": ("convergence.pairs_us.p99", "us"),
     "missing": ("convergence.unconverged_writes", ""),
-    "skipped": ("throughput.skipped_share", "%"),
+    "skipped": ("throughput.superseded_share", "%"),
     "detection": ("detection.all_dead_us.p50", "us"),
     "detection-one-p99": ("detection.pairs_us.p99", "us"),
     "unnoticed": ("detection.undetected", ""),
-    "false-dead": ("detection.false_deaths", ""),
-    "false-dead-several": ("detection.false_deaths_by_several", ""),
+    "false-positives": ("detection.false_positives", ""),
+    "false-positives-several": ("detection.false_positives_by_several", ""),
 }
 
 WORKLOADS = ["services", "config", "blocks"]
 # These scenarios run with each setting of a grid.
 CHARTS = {
-    "crash": ["bandwidth", "detection", "unnoticed", "false-dead"],
-    "pauses": ["detection", "false-dead", "false-dead-several"],
-    **dict.fromkeys(WORKLOADS, ["bandwidth", "convergence", "delivery-p99", "missing", "skipped", "false-dead"]),
+    "crash": ["bandwidth", "detection", "unnoticed", "false-positives"],
+    "pauses": ["detection", "false-positives", "false-positives-several"],
+    **dict.fromkeys(WORKLOADS, ["bandwidth", "convergence", "delivery-p99", "missing", "skipped", "false-positives"]),
 }
 # These run with the default settings. A load test has metrics of its own.
 TABLES = {
     LOAD_TEST: [],
-    "mass-crash": ["detection", "detection-one-p99", "unnoticed", "false-dead"],
+    "mass-crash": ["detection", "detection-one-p99", "unnoticed", "false-positives"],
     "zones": ["bandwidth-across", "convergence", "missing"],
     "thousand": ["bandwidth", "detection"],
 }

@@ -1,7 +1,6 @@
 //! `diff --across KEY=A,B`: compares two settings within one result.
 
 use anyhow::{bail, ensure};
-use rumormill_metrics::Verdict;
 
 use crate::{ComparedCell, Sides};
 
@@ -43,9 +42,11 @@ fn side(
 ) -> anyhow::Result<Vec<ComparedCell>> {
     let mut side = Vec::new();
     for cell in cells {
-        side.extend(match key {
-            VARIANT => variant(cell, value),
-            _ => setting(cell, key, value).map(|index| rename_cell(cell, index, both_values)),
+        side.extend(match cell.point.find(key, value) {
+            Some(key) => Some(without_key(cell, key, both_values)),
+            // Sync strategies are variants rather than sweep points.
+            None if [VARIANT, "node.sync", "sync"].contains(&key) => variant(cell, value),
+            None => None,
         });
     }
     ensure!(!side.is_empty(), "no finished run has {key}={value}; available are {}", choices(cells));
@@ -57,39 +58,20 @@ fn variant(cell: &ComparedCell, name: &str) -> Option<ComparedCell> {
     let mut runs = cell.runs.clone();
     for run in &mut runs {
         run.variants.retain(|variant| variant.name == name);
-        run.verdict = Verdict::from_variants(&run.variants);
     }
     runs.retain(|run| !run.variants.is_empty());
-    (!runs.is_empty()).then(|| ComparedCell { name: cell.name.clone(), runs })
+    (!runs.is_empty()).then(|| ComparedCell { runs, ..cell.clone() })
 }
 
-/// The keys and values in a cell's name.
-fn pairs(cell: &ComparedCell) -> impl Iterator<Item = (&str, &str)> {
-    cell.name.split(", ").filter_map(|pair| pair.split_once('='))
-}
-
-/// The position of this key and value in a cell's name. `key` can be a whole path or only its last part, such
-/// as `partners`. Numbers are compared by value.
-fn setting(cell: &ComparedCell, key: &str, value: &str) -> Option<usize> {
-    pairs(cell).position(|(path, actual)| {
-        let is_key = path == key || path.rsplit('.').next() == Some(key);
-        is_key
-            && (actual == value
-                || parse_number(actual).is_some_and(|actual| Some(actual) == parse_number(value)))
-    })
-}
-
-fn parse_number(text: &str) -> Option<f64> {
-    text.parse().ok()
-}
-
-/// A copy of the cell whose name contains both values instead of its own.
-fn rename_cell(cell: &ComparedCell, index: usize, values: &str) -> ComparedCell {
-    let mut name = Vec::new();
-    for (at, (key, own)) in pairs(cell).enumerate() {
-        name.push(format!("{key}={}", if at == index { values } else { own }));
-    }
-    ComparedCell { name: name.join(", "), runs: cell.runs.clone() }
+/// A copy of the cell whose point lacks the compared key, and whose name has both of its values.
+fn without_key(cell: &ComparedCell, compared: &str, values: &str) -> ComparedCell {
+    let name: Vec<_> = cell
+        .point
+        .pairs()
+        .map(|(key, own)| format!("{key}={}", if key == compared { values } else { &own }))
+        .collect();
+    let point = cell.point.pairs().filter(|(key, _)| *key != compared).collect();
+    ComparedCell { name: name.join(", "), point, ..cell.clone() }
 }
 
 /// The name of the only variant, if each run has exactly that one.
@@ -101,10 +83,10 @@ fn only_variant(cells: &[ComparedCell]) -> Option<String> {
 
 /// Lists all keys and values that `--across` accepts.
 fn choices(cells: &[ComparedCell]) -> String {
-    let mut all = Vec::<(&str, Vec<&str>)>::new();
+    let mut all = Vec::<(&str, Vec<String>)>::new();
     let variants = cells.iter().flat_map(|cell| &cell.runs).flat_map(|run| &run.variants);
-    let variants = variants.map(|variant| (VARIANT, variant.name.as_str()));
-    for (key, value) in cells.iter().flat_map(pairs).chain(variants) {
+    let variants = variants.map(|variant| (VARIANT, variant.name.clone()));
+    for (key, value) in cells.iter().flat_map(|cell| cell.point.pairs()).chain(variants) {
         match all.iter_mut().find(|(other, _)| *other == key) {
             Some((_, values)) if values.contains(&value) => {}
             Some((_, values)) => values.push(value),

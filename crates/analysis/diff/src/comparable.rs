@@ -1,23 +1,32 @@
 //! Checks whether two results can be compared.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
-use rumormill_metrics::{ReplicationResult, RunResult, VariantResult, Verdict};
+use rumormill_metrics::{EpidemicRun, ReplicationResult, RunResult, VariantResult, Verdict};
 use rumormill_protocol::units;
+use rumormill_report::{
+    Layout, Status,
+    layout::{Block, Fact},
+    summary::is_secret,
+};
 use rumormill_scenario::{KeyDifference, Protocols, differences};
 
-use crate::{ComparedCell, Sides, text::list};
+use crate::{ComparedCell, Sides};
 
 /// Some results are not valid, so they are not compared. Has one line per result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NotValid(pub Vec<String>);
 
-impl fmt::Display for NotValid {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(&list("Not valid", &self.0))
+impl NotValid {
+    /// The reasons, followed by the status.
+    pub fn layout(&self) -> Layout {
+        let reasons = self.0.iter().map(|reason| Fact::new("not compared", reason)).collect();
+        Layout {
+            title: "diff".to_owned(),
+            blocks: vec![Block::Facts(reasons)],
+            status: Status::Invalid,
+            ..Layout::default()
+        }
     }
 }
 
@@ -37,11 +46,8 @@ pub(crate) fn pair(sides: &mut Sides<Vec<ComparedCell>>, protocols: &Protocols) 
     let mut found = SettingDifferences::default();
     if let ([only], many) | (many, [only]) = (&mut sides.old[..], &mut sides.new[..]) {
         // The most similar cell becomes the partner.
-        let text = |cell: &ComparedCell| {
-            cell.runs.first().and_then(|run| run.scenario_toml.clone()).unwrap_or_default()
-        };
         many.sort_by_cached_key(|cell| {
-            differences(&text(only), &text(cell), false, [""; 2], protocols).len()
+            differences(only.scenario_toml(), cell.scenario_toml(), false, [""; 2], protocols).len()
         });
     }
     let cells = sides.as_ref().map(|cells| cells.iter().map(|cell| cell.name.clone()).collect());
@@ -50,14 +56,8 @@ pub(crate) fn pair(sides: &mut Sides<Vec<ComparedCell>>, protocols: &Protocols) 
     sides.new.retain_mut(|cell| rename(&mut cell.name, &cells.new));
     for old in &mut sides.old {
         let Some(new) = sides.new.iter_mut().find(|new| new.name == old.name) else { continue };
-        let names = Sides { old: &*old, new: &*new }.map(|cell| {
-            cell.runs
-                .iter()
-                .take(1)
-                .flat_map(|run| &run.variants)
-                .map(|variant| variant.name.clone())
-                .collect()
-        });
+        let names =
+            Sides { old: &*old, new: &*new }.map(|cell| cell.variant_names().map(str::to_owned).collect());
         let variants = Partners::new(&names, "variant", &mut found.of_nodes);
         for (cell, names) in [(&mut *old, &variants.old), (&mut *new, &variants.new)] {
             cell.runs
@@ -66,6 +66,12 @@ pub(crate) fn pair(sides: &mut Sides<Vec<ComparedCell>>, protocols: &Protocols) 
         }
         if let Some((old, new)) = old.runs.first().zip(new.runs.first()) {
             found.add(old, new, protocols);
+        } else if old.epidemic.is_some() && new.epidemic.is_some() {
+            let all =
+                differences(old.scenario_toml(), new.scenario_toml(), false, ["in OLD", "in NEW"], protocols);
+            found.of_experiment.extend(all.into_iter().map(|difference| difference.text));
+        } else {
+            found.of_experiment.push("only one side is an epidemic".to_owned());
         }
     }
     for lines in [&mut found.of_nodes, &mut found.of_experiment, &mut found.of_defaults] {
@@ -131,6 +137,9 @@ impl SettingDifferences {
                     && !(difference.path == "node.sync" && has_same_strategies)
             });
         }
+        if has_other_protocol {
+            all.retain(|difference| difference.path != "phases.warm_up");
+        }
         // Other node settings may need another warm-up.
         if has_same_strategies
             && !all.iter().any(KeyDifference::is_of_nodes)
@@ -149,7 +158,7 @@ impl SettingDifferences {
                 false if difference.is_of_nodes() => &mut self.of_nodes,
                 false => &mut self.of_experiment,
             };
-            lines.push(difference.text);
+            lines.push(if is_secret(&difference.path) { difference.path } else { difference.text });
         }
         // List the differences between the results only if the scenarios show none. That keeps the list short.
         if self.of_experiment.len() == count_before {
@@ -172,11 +181,17 @@ pub(crate) fn check_verdicts(old: &[ComparedCell], new: &[ComparedCell]) -> Resu
     let mut lines = Vec::new();
     for (side, cells) in [("OLD", old), ("NEW", new)] {
         for cell in cells {
-            for (index, run) in cell.runs.iter().enumerate() {
-                let Verdict { status, reasons, .. } = &run.verdict;
+            let seeds = cell.runs.iter().enumerate();
+            let clusters = seeds.flat_map(|(index, run)| {
+                run.variants.iter().map(move |variant| (index, variant.name.as_str(), &variant.verdict))
+            });
+            let epidemic = cell.epidemic.iter().map(|run| (0, EpidemicRun::VARIANT, &run.verdict));
+
+            for (index, variant, Verdict { status, reasons, .. }) in clusters.chain(epidemic) {
                 if !status.is_valid() {
-                    let why = reasons.first().map_or("", |reason| &reason.text);
-                    lines.push(format!("{side}{} is {status}: {why}", run_name(cell, index)));
+                    let why: String =
+                        reasons.iter().map(|reason| format!(" {}: {}", reason.code, reason.text)).collect();
+                    lines.push(format!("{side} {variant}{} is {status}.{why}", run_name(cell, index)));
                 }
             }
         }

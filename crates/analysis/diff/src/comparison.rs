@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_metrics::{Limit, Metric, statistics::Interval};
+use rumormill_metrics::{Metric, Threshold, statistics::Interval};
+use rumormill_report::summary::{Report, Status, ThresholdResult};
 use rumormill_scenario::Protocols;
 use serde::Serialize;
 
 use crate::{
-    ComparedCell, ComparedMetric, Diff, NotValid, SettingDifferences, Sides, comparable, limits, regression,
+    ComparedCell, ComparedMetric, Diff, NotValid, SettingDifferences, Sides, comparable, regression, report,
+    thresholds,
 };
 
 /// The significance test assumes equal noise on both sides. Above this ratio between the values, the confidence
@@ -20,10 +22,16 @@ pub struct Criteria {
     /// The smallest change that counts, relative to the old value. The default is 0 for simulations with the same
     /// messages, and 0.05 otherwise.
     pub min_effect: Option<f64>,
-    /// The limits of `--require`. With a limit, only the limited metrics and the main ones count.
-    pub limits: Vec<Limit>,
+    /// With thresholds, only their metrics and the main ones count.
+    pub thresholds: Vec<Threshold>,
     /// The metrics that count instead of the main ones.
     pub only: Vec<Metric>,
+}
+
+impl Criteria {
+    const fn is_explicit(&self) -> bool {
+        !self.thresholds.is_empty() || !self.only.is_empty()
+    }
 }
 
 /// The answer of a comparison.
@@ -32,12 +40,27 @@ pub struct Criteria {
 pub enum Conclusion {
     /// No metric that counts became worse.
     NoRegression,
-    /// A metric became worse, or a limit is not kept.
+    /// A metric became worse, or a threshold failed.
     Regression,
-    /// Two settings were compared without limits. Only the user can weigh a better metric against a worse one.
+    /// Two settings were compared without thresholds. Only the user can weigh a better metric against a worse one.
     NotJudged,
     /// The results differ in the cluster, the network or the workload.
     NotComparable,
+}
+
+impl Conclusion {
+    pub(crate) fn from_thresholds(results: &[ThresholdResult]) -> Self {
+        if results.iter().all(|result| result.passed) { Self::NoRegression } else { Self::Regression }
+    }
+
+    pub(crate) const fn status(self, has_thresholds: bool) -> Status {
+        match self {
+            Self::NoRegression if has_thresholds => Status::Pass,
+            Self::NoRegression | Self::NotJudged => Status::Ok,
+            Self::Regression => Status::Fail,
+            Self::NotComparable => Status::Invalid,
+        }
+    }
 }
 
 /// Two results of `run` or `compare`, with their differences and the answer.
@@ -47,12 +70,15 @@ pub struct Comparison {
     pub conclusion: Conclusion,
     /// All metrics of both sides.
     pub diff: Diff,
-    /// A sentence for each limit that is not kept. `None` if the user chose neither limits nor metrics.
-    pub broken_limits: Option<Vec<String>>,
+    /// The user's thresholds, followed by a failed one for each regression that counts.
+    pub thresholds: Vec<ThresholdResult>,
+    /// The conclusion as a status.
+    pub status: Status,
     /// The differences between the scenarios.
     pub settings: SettingDifferences,
     /// The runs, in pairs of cells and variants.
     pub sides: Sides<Vec<ComparedCell>>,
+    pub(crate) both_sides: Report,
 }
 
 impl Comparison {
@@ -67,13 +93,12 @@ impl Comparison {
     ) -> Result<Self, NotValid> {
         let mut comparison = Self::new(sides.clone(), criteria, protocols)?;
         if !comparison.settings.of_experiment.is_empty() {
-            comparison.conclusion = Conclusion::NotComparable;
-            comparison.broken_limits = None;
+            comparison.withhold_judgment(Conclusion::NotComparable);
         }
         Ok(comparison)
     }
 
-    /// Compares two settings of one experiment, which come from [`split`](crate::split). Only limits and chosen
+    /// Compares two settings of one experiment, which come from [`split`](crate::split). Only thresholds and chosen
     /// metrics judge them.
     ///
     /// # Errors
@@ -84,10 +109,16 @@ impl Comparison {
         protocols: &Protocols,
     ) -> Result<Self, NotValid> {
         let mut comparison = Self::new(sides.clone(), criteria, protocols)?;
-        if comparison.broken_limits.is_none() {
-            comparison.conclusion = Conclusion::NotJudged;
+        if !criteria.is_explicit() {
+            comparison.withhold_judgment(Conclusion::NotJudged);
         }
         Ok(comparison)
+    }
+
+    fn withhold_judgment(&mut self, conclusion: Conclusion) {
+        self.conclusion = conclusion;
+        self.status = conclusion.status(false);
+        self.thresholds.clear();
     }
 
     fn new(
@@ -116,13 +147,12 @@ impl Comparison {
         {
             row.noise = own_noise(row, &sides).or(row.noise);
         }
-        let broken_limits = limits::broken(criteria, &diff, &sides);
-        let is_worse = match &broken_limits {
-            Some(broken) => !broken.is_empty(),
-            None => diff.regressions().next().is_some(),
-        };
-        let conclusion = if is_worse { Conclusion::Regression } else { Conclusion::NoRegression };
-        Ok(Self { conclusion, diff, broken_limits, settings, sides })
+
+        let both_sides = report::collect(&sides);
+        let thresholds = thresholds::judge(criteria, &diff, &sides, &both_sides.summary);
+        let conclusion = Conclusion::from_thresholds(&thresholds);
+        let status = conclusion.status(criteria.is_explicit());
+        Ok(Self { conclusion, diff, thresholds, status, settings, sides, both_sides })
     }
 }
 

@@ -108,9 +108,4 @@ impl Diff {
     pub fn regressions(&self) -> impl Iterator<Item = &ComparedMetric> {
         self.rows.iter().filter(|row| row.finding == Finding::Worse)
     }
-
-    /// Whether all metrics are equal. Costs of the machine are ignored.
-    pub fn is_same(&self) -> bool {
-        self.rows.iter().all(|row| row.finding == Finding::Same || row.metric.is_machine_cost())
-    }
 }

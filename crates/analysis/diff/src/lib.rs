@@ -1,20 +1,20 @@
 //! Compares two results, and decides whether the new one is worse. The crate reads no files and prints nothing.
 //!
 //! Read [`Comparison`] first. `comparable` checks that both results are valid, and finds the settings that differ.
-//! `regression` tests each metric, `limits` applies the user's limits, and `text` puts the [`Diff`] into words.
+//! `regression` tests each metric, `thresholds` decides what fails, and `layout` makes a table of the [`Diff`].
 //! [`LoadComparison`] does the same for two load tests.
 
 mod across;
 mod comparable;
 mod comparison;
 mod diff;
-mod limits;
+mod layout;
 mod load;
 mod regression;
+mod report;
 mod sides;
 mod statistics;
-mod study;
-mod text;
+mod thresholds;
 
 pub use across::split;
 pub use comparable::{NotValid, SettingDifferences};

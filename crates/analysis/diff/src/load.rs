@@ -1,19 +1,17 @@
-//! Compares the results of two load tests.
+//! Compares the sustained rates of two load tests.
 
 use std::collections::BTreeSet;
 
-use rumormill_load::{
-    Bottleneck, Cause, LoadResult, LoadStep, SustainedLimit, VariantLoad, rate, writes_per_second,
+use rumormill_load::{Bottleneck, Cause, LoadResult, RateThreshold, VariantLoad, rate};
+use rumormill_protocol::{Unit, units};
+use rumormill_report::{
+    Layout, Table,
+    layout::{Block, Fact, describe_clusters, marked},
+    summary::{Check, Point, ThresholdResult, Value, Warning},
 };
-use rumormill_protocol::{printable, text::paragraph, units};
-use rumormill_report::{Header, Table};
 use serde::Serialize;
 
-use crate::{
-    Conclusion, NotValid, Sides,
-    comparable::Partners,
-    text::{NOT_COMPARABLE, limits, list},
-};
+use crate::{Conclusion, Finding, NotValid, Sides, comparable::Partners};
 
 /// The smallest change of a simulated edge that counts. The search narrows it only to 10 %.
 const SIMULATED_EFFECT: f64 = 0.15;
@@ -24,20 +22,49 @@ const REAL_EFFECT: f64 = 0.25;
 /// Two tests are judged if they differ only in these keys. The link and the CPU are a part of a node's capacity.
 const KEYS_OF_NODES: [&str; 4] = ["node.", "network.rate=", "network.down=", "cluster.cpu_per_packet="];
 
-/// Two load tests, with their differences and the answer.
-#[derive(Clone, Debug, PartialEq)]
+/// Two load tests, with their differences and the conclusion.
+#[derive(Clone, Debug)]
 pub struct LoadComparison {
-    /// The answer.
+    /// The conclusion.
     pub conclusion: Conclusion,
     /// The rates of both tests.
     pub diff: LoadDiff,
-    /// A sentence for each limit that is not kept.
-    pub broken_limits: Vec<String>,
+    /// The table, thresholds, warnings and status.
+    pub layout: Layout,
 }
 
+/// The differences between two load tests.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct LoadDiff {
+    /// The rows that both tests have.
+    pub variants: Vec<RateChange>,
+    /// Settings that only the old test has.
+    pub old_settings: Vec<String>,
+    /// Settings that only the new test has.
+    pub new_settings: Vec<String>,
+    /// The differences in the cluster, the network and the workload, which make the tests incomparable.
+    pub reasons: Vec<String>,
+}
+
+/// The sustained rate of one row in two tests.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct RateChange {
+    /// The name of the row.
+    pub name: String,
+    /// The old rate in writes per second.
+    pub old: f64,
+    /// The new rate in writes per second.
+    pub new: f64,
+    /// Whether the range in which the cluster fails has moved by more than the smallest change that counts.
+    pub finding: Finding,
+}
+
+/// The name of a row, and its result in both tests.
+type Pair<'a> = (String, Sides<&'a VariantLoad>);
+
 impl LoadComparison {
-    /// Compares the sustained rates. `min_effect` is the smallest relative change that counts, from 0 to 1. Without limits, each
-    /// regression counts.
+    /// Compares the sustained rates. `min_effect` is the smallest relative change that counts. In the rows that a
+    /// threshold selects, it decides instead.
     ///
     /// # Errors
     /// If a test ended early.
@@ -45,178 +72,107 @@ impl LoadComparison {
         old: &LoadResult,
         new: &LoadResult,
         min_effect: Option<f64>,
-        limits: &[SustainedLimit],
+        thresholds: &[RateThreshold],
     ) -> Result<Self, NotValid> {
         if !old.finished || !new.finished {
             let side = if old.finished { "new" } else { "old" };
             return Err(NotValid(vec![format!("The {side} load test ended early.")]));
         }
-        let diff = LoadDiff::new(old, new, min_effect);
-        if !diff.reasons.is_empty() {
-            return Ok(Self { conclusion: Conclusion::NotComparable, diff, broken_limits: Vec::new() });
-        }
-        let mut broken_limits = Vec::new();
-        for change in &diff.variants {
-            let broken = limits.iter().filter(|limit| !limit.is_kept(change.new, change.old));
-            broken_limits.extend(broken.map(|limit| format!("{}: {limit} is not kept.", change.name)));
-        }
-        let is_worse = if limits.is_empty() {
-            diff.variants.iter().any(|change| change.is_regression)
-        } else {
-            !broken_limits.is_empty()
+
+        let tests = Sides { old, new };
+        let pairs = pairs(tests);
+        let reasons = incomparable(tests, &pairs);
+        let changes = pairs.iter().map(|(name, pair)| RateChange {
+            name: name.clone(),
+            old: pair.old.sustained_writes_per_second,
+            new: pair.new.sustained_writes_per_second,
+            finding: if reasons.is_empty() { finding(*pair, min_effect) } else { Finding::NotJudged },
+        });
+        let diff = LoadDiff {
+            variants: changes.collect(),
+            old_settings: only_in(old, new),
+            new_settings: only_in(new, old),
+            reasons,
         };
-        let conclusion = if is_worse { Conclusion::Regression } else { Conclusion::NoRegression };
-        Ok(Self { conclusion, diff, broken_limits })
-    }
 
-    /// The changes and the broken limits, for the terminal.
-    pub fn text(&self) -> String {
-        if self.conclusion == Conclusion::NotComparable {
-            self.diff.text() + &list(NOT_COMPARABLE, &self.diff.reasons)
-        } else if self.broken_limits.is_empty() {
-            self.diff.text()
-        } else {
-            self.diff.text() + &limits(&self.broken_limits)
+        let mut layout = layout(tests, &pairs, &diff);
+        let mut conclusion = Conclusion::NotComparable;
+        if diff.reasons.is_empty() {
+            layout.thresholds = judge(thresholds, &pairs, &diff.variants);
+            conclusion = Conclusion::from_thresholds(&layout.thresholds);
         }
+        layout.status = conclusion.status(!thresholds.is_empty());
+        layout.blocks.push(Block::Facts(vec![conclusion.fact()]));
+        Ok(Self { conclusion, diff, layout })
     }
 }
 
-/// The differences between two load tests.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct LoadDiff {
-    /// The variants that both tests have.
-    pub variants: Vec<RateChange>,
-    /// Settings that only the old test has.
-    pub old_settings: Vec<String>,
-    /// Settings that only the new test has.
-    pub new_settings: Vec<String>,
-    /// The differences in the cluster, the network and the workload.
-    pub reasons: Vec<String>,
-    /// The facts that both tests have in common.
-    pub conditions: String,
+fn pairs(tests: Sides<&LoadResult>) -> Vec<Pair<'_>> {
+    let names = tests.map(|test| test.variants.iter().map(VariantLoad::label).collect());
+    let partners = Partners::new(&names, "variant", &mut Vec::new());
+
+    let mut pairs = Vec::new();
+    for new in &tests.new.variants {
+        let Some(name) = partners.new.get(&new.label()) else { continue };
+        let old = tests.old.variants.iter().find(|old| partners.old.get(&old.label()) == Some(name));
+        pairs.extend(old.map(|old| (name.clone(), Sides { old, new })));
+    }
+    pairs
 }
 
-/// The sustained rate of one variant in two tests.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct RateChange {
-    /// Name of the variant.
-    pub name: String,
-    /// The old rate in writes per second.
-    pub old: f64,
-    /// The new rate in writes per second.
-    pub new: f64,
-    /// Whether the rate fell by more than the smallest change that counts.
-    pub is_regression: bool,
-    /// The change in words.
-    pub summary: String,
+/// The differences that make a comparison meaningless.
+fn incomparable(tests: Sides<&LoadResult>, pairs: &[Pair<'_>]) -> Vec<String> {
+    let mut facts = vec![
+        ("cluster.nodes", tests.map(|test| test.nodes.to_string())),
+        ("workload.write_bytes", tests.map(|test| test.write_bytes.to_string())),
+        ("the step threshold", tests.map(|test| Vec::from_iter(test.step_thresholds.clone()).join(" and "))),
+    ];
+    facts.extend(pairs.iter().map(|(_, pair)| ("the backend", pair.map(|row| row.backend.to_string()))));
+    facts.dedup();
+    facts.retain(|(_, sides)| sides.old != sides.new);
+    let mut reasons: Vec<_> = facts
+        .iter()
+        .map(|(what, Sides { old, new })| format!("{what} is {old} in OLD and {new} in NEW"))
+        .collect();
+
+    for (side, test, other) in [("OLD", tests.old, tests.new), ("NEW", tests.new, tests.old)] {
+        let settings = only_in(test, other).into_iter().filter(|setting| !is_of_nodes(setting));
+        let points = &cluster_points(test) - &cluster_points(other);
+        reasons.extend(settings.chain(points).map(|setting| format!("only {side} has {setting}")));
+    }
+    reasons
 }
 
-impl LoadDiff {
-    fn new(old: &LoadResult, new: &LoadResult, min_effect: Option<f64>) -> Self {
-        let old_settings = only_in(old, new);
-        let new_settings = only_in(new, old);
-        let mut reasons = Vec::new();
-        if old.question() != new.question() {
-            reasons.push(format!("The old test has {} The new one has {}", old.question(), new.question()));
-        }
-        for (side, settings) in [("old", &old_settings), ("new", &new_settings)] {
-            let others =
-                settings.iter().filter(|setting| !KEYS_OF_NODES.iter().any(|key| setting.starts_with(key)));
-            reasons.extend(others.map(|setting| format!("Only the {side} test has {setting}.")));
-        }
-        let names = Sides { old, new }.map(|test| test.variants.iter().map(VariantLoad::label).collect());
-        let partners = Partners::new(&names, "variant", &mut Vec::new());
-        let clusters = Sides { old, new }
-            .map(|test| test.variants.iter().map(without_node_settings).collect::<BTreeSet<_>>());
-        let others = clusters.old.symmetric_difference(&clusters.new).filter(|cell| !cell.is_empty());
-        reasons.extend(others.map(|cell| format!("Only one test has {cell}.")));
-        let mut pairs = Vec::new();
-        for after in &new.variants {
-            let Some(name) = partners.new.get(&after.label()) else { continue };
-            let Some(before) =
-                old.variants.iter().find(|before| partners.old.get(&before.label()) == Some(name))
-            else {
-                continue;
-            };
-            if before.backend != after.backend {
-                reasons.push(format!("{name} ran on {}, and then on {}.", before.backend, after.backend));
-            }
-            pairs.push((name, Sides { old: before, new: after }));
-        }
-        let variants = pairs
-            .into_iter()
-            .map(|(name, pair)| RateChange::new(name, pair, min_effect, reasons.is_empty()))
-            .collect();
-        let mut conditions = old.conditions.clone();
-        conditions.narrow(&new.conditions);
-        Self { variants, old_settings, new_settings, reasons, conditions: conditions.to_string() }
-    }
-
-    /// A table and a paragraph for each variant, with regressions first, and the settings that differ.
-    fn text(&self) -> String {
-        let mut changes: Vec<_> = self.variants.iter().collect();
-        changes.sort_by_key(|change| !change.is_regression);
-        let mut table = Table::new(["old", "new", "ratio"].map(str::to_owned).into());
-        for RateChange { name, old, new, .. } in &changes {
-            let ratio = if *old > 0.0 { units::significant(new / old) } else { "from 0".to_owned() };
-            table.row(name.clone(), vec![writes_per_second(*old), writes_per_second(*new), ratio]);
-        }
-        let mut summaries = changes.iter().map(|change| format!("{}: {}", change.name, change.summary));
-        let mut text = Header::new(&summaries.next().unwrap_or_default(), self.conditions.clone())
-            .around(&table.render());
-        text.extend(summaries.map(|summary| paragraph("", &summary)));
-        for (label, settings) in
-            [("Only the old test has: ", &self.old_settings), ("Only the new test has: ", &self.new_settings)]
-        {
-            if !settings.is_empty() {
-                text += &paragraph(label, &printable(&settings.join(", ")));
-            }
-        }
-        text
-    }
+fn is_of_nodes(setting: &str) -> bool {
+    KEYS_OF_NODES.iter().any(|key| setting.starts_with(key))
 }
 
-impl RateChange {
-    fn new(
-        name: &str,
-        Sides { old: before, new: after }: Sides<&VariantLoad>,
-        min_effect: Option<f64>,
-        is_judged: bool,
-    ) -> Self {
-        let old = before.sustained_writes_per_second;
-        let new = after.sustained_writes_per_second;
-        let default_effect = if after.backend.has_virtual_time() { SIMULATED_EFFECT } else { REAL_EFFECT };
-        let min_effect = min_effect.unwrap_or(default_effect);
-        let is_lower = lies_below(after, before, min_effect);
-        // A test that ended at its last rate says nothing about higher ones.
-        let is_regression = is_judged
-            && is_lower
-            && after.limited_by != Bottleneck::None
-            && !matches!(after.cause, Some(Cause::Spoiled { .. }));
-        let judgement = if !is_judged {
-            String::new()
-        } else if is_lower && !is_regression {
-            "The new test found no limit, so it shows no regression.".to_owned()
-        } else if is_regression {
-            "This is a regression.".to_owned()
-        } else if lies_below(before, after, min_effect) && before.limited_by != Bottleneck::None {
-            "This is an improvement.".to_owned()
-        } else {
-            format!("A change counts only if the whole range moves by more than {:.0} %.", min_effect * 100.0)
-        };
-        let change = if old > 0.0 { format!(" ({})", units::change(new / old - 1.0)) } else { String::new() };
-        let mut summary =
-            format!("sustained {}, and now {}{change}. {judgement}", before.sustained(), after.sustained());
-        if let Some((old, new)) = before.breaks_between.zip(after.breaks_between) {
-            summary += &format!(
-                " It broke between {}, and now between {}.",
-                old.map(rate).join(" and "),
-                new.map(rate).join(" and ")
-            );
-        }
-        summary.extend(at_common_rate(before, after));
-        Self { name: name.to_owned(), old, new, is_regression, summary }
-    }
+/// The sweep points of a test without the settings of its nodes.
+fn cluster_points(test: &LoadResult) -> BTreeSet<String> {
+    let points = test
+        .variants
+        .iter()
+        .map(|row| Point::from_iter(row.point.pairs().filter(|(key, _)| !key.starts_with("node."))));
+    points.map(|point| point.to_string()).filter(|point| !point.is_empty()).collect()
+}
+
+fn finding(Sides { old, new }: Sides<&VariantLoad>, min_effect: Option<f64>) -> Finding {
+    let min_effect =
+        min_effect.unwrap_or(if new.backend.has_virtual_time() { SIMULATED_EFFECT } else { REAL_EFFECT });
+    let (lower, finding) = if lies_below(new, old, min_effect) {
+        (new, Finding::Worse)
+    } else if lies_below(old, new, min_effect) {
+        (old, Finding::Better)
+    } else if old.sustained_writes_per_second == new.sustained_writes_per_second {
+        return Finding::Same;
+    } else {
+        return Finding::Small;
+    };
+
+    // A test that found no bottleneck says nothing about higher rates.
+    let is_open_ended =
+        lower.limited_by == Bottleneck::None || matches!(lower.cause, Some(Cause::Spoiled { .. }));
+    if is_open_ended { Finding::NotJudged } else { finding }
 }
 
 /// Whether the range in which one cluster breaks lies below that of another. The middles must differ by `min_effect`,
@@ -231,27 +187,83 @@ fn lies_below(one: &VariantLoad, other: &VariantLoad, min_effect: f64) -> bool {
     middle < other_middle * (1.0 - min_effect) && middle < other_low && high < other_middle
 }
 
-/// The values of a variant's lists that describe the cluster, the network or the workload.
-fn without_node_settings(variant: &VariantLoad) -> String {
-    variant.cell.split(", ").filter(|setting| !setting.starts_with("node.")).collect::<Vec<_>>().join(", ")
+fn judge(thresholds: &[RateThreshold], pairs: &[Pair<'_>], changes: &[RateChange]) -> Vec<ThresholdResult> {
+    let rows = pairs.iter().map(|(_, pair)| pair.new).zip(changes);
+    let selects =
+        |threshold: &RateThreshold, row: &VariantLoad| row.point.is_selected(&row.name, &threshold.selector);
+    let check = |change: &RateChange, passed| {
+        Check::new(change.name.clone(), passed, Some(Value::exact(change.new)), Unit::Count)
+    };
+
+    let mut results = Vec::new();
+    for threshold in thresholds {
+        let selected = rows.clone().filter(|(row, _)| selects(threshold, row));
+        let checks = selected.map(|(_, change)| check(change, threshold.accepts(change.new, change.old)));
+        results.push(ThresholdResult::new(threshold, checks.collect()));
+    }
+
+    let regressions = rows.filter(|(row, change)| {
+        change.finding == Finding::Worse && !thresholds.iter().any(|threshold| selects(threshold, row))
+    });
+    let checks: Vec<_> = regressions.map(|(_, change)| check(change, false)).collect();
+    if !checks.is_empty() {
+        results.push(ThresholdResult::new(&"sustained must not regress", checks));
+    }
+    results
 }
 
-/// Latency and bandwidth at the highest rate that both tests kept.
-fn at_common_rate(before: &VariantLoad, after: &VariantLoad) -> Option<String> {
-    let old_steps = before.steps_by_rate();
-    let old_step = |new: &LoadStep| {
-        old_steps.iter().find(|old| old.kept && old.offered_per_second == new.offered_per_second)
-    };
-    let new = after.steps_by_rate().into_iter().rfind(|new| new.kept && old_step(new).is_some())?;
-    let old = old_step(new)?;
-    Some(format!(
-        " At {}, the p99 went from {} to {}, and the bandwidth from {} to {}.",
-        writes_per_second(new.offered_per_second),
-        old.convergence_p99?,
-        new.convergence_p99?,
-        units::bytes_per_second(old.bandwidth_bytes_per_second),
-        units::bytes_per_second(new.bandwidth_bytes_per_second)
-    ))
+fn layout(tests: Sides<&LoadResult>, pairs: &[Pair<'_>], diff: &LoadDiff) -> Layout {
+    let clusters: Vec<_> =
+        tests.iter().flat_map(|test| &test.variants).filter_map(|row| row.conditions.as_ref()).collect();
+    let mut conditions = describe_clusters(&clusters);
+    conditions.extend(diff.reasons.iter().map(|reason| Fact::new("differs", reason)));
+    for (side, settings) in [("OLD", &diff.old_settings), ("NEW", &diff.new_settings)] {
+        let of_nodes = settings.iter().filter(|setting| is_of_nodes(setting));
+        conditions.extend(of_nodes.map(|setting| Fact::new("differs", format!("only {side} has {setting}"))));
+    }
+
+    let warnings = warnings(tests);
+    let labels = pairs.iter().map(|(name, Sides { old, new })| {
+        marked(name, &[format!("old {}", old.label()), format!("new {}", new.label())], &warnings)
+    });
+    let edge = |row: &VariantLoad| Some(row.breaks_between?.map(rate).join("–"));
+
+    let mut table = Table::with_labels("variant", labels);
+    table.column(["old", "writes/s"], pairs.iter().map(|(_, pair)| Some(pair.old.sustained())));
+    table.column(["new", "writes/s"], pairs.iter().map(|(_, pair)| Some(pair.new.sustained())));
+    table.column(
+        ["", "change"],
+        diff.variants.iter().map(|row| (row.old > 0.0).then(|| units::change(row.new / row.old - 1.0))),
+    );
+    table.column(["old fails", "between"], pairs.iter().map(|(_, pair)| edge(pair.old)));
+    table.column(["new fails", "between"], pairs.iter().map(|(_, pair)| edge(pair.new)));
+    table.column(["", "finding"], diff.variants.iter().map(|row| Some(row.finding.to_string())));
+
+    Layout {
+        title: "diff".to_owned(),
+        conditions,
+        blocks: vec![Block::Table(table)],
+        warnings,
+        ..Layout::default()
+    }
+}
+
+/// The warnings of both tests, one per code.
+fn warnings(tests: Sides<&LoadResult>) -> Vec<Warning> {
+    let mut merged: Vec<Warning> = Vec::new();
+    for (side, test) in [("old", tests.old), ("new", tests.new)] {
+        for warning in &test.warnings {
+            let rows = warning.rows.iter().map(|row| format!("{side} {row}"));
+            match merged.iter_mut().find(|known| known.code == warning.code) {
+                Some(known) => {
+                    known.varies |= warning.varies || known.text != warning.text;
+                    known.rows.extend(rows);
+                }
+                None => merged.push(Warning { rows: rows.collect(), ..warning.clone() }),
+            }
+        }
+    }
+    merged
 }
 
 /// The settings of a test that another one lacks.

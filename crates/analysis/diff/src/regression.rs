@@ -9,9 +9,9 @@ mod metric;
 use std::collections::BTreeSet;
 
 use rumormill_metrics::{
-    Better, Metric, RunResult, Statistic, VariantResult,
+    Better, EpidemicRun, Metric, RunResult, Statistic, VariantResult,
     bandwidth::WIRE,
-    churn, detection, mean, sections,
+    churn, detection, mean, metrics, sections,
     statistics::{fisher, median},
 };
 
@@ -41,7 +41,7 @@ const ASSUMED_ERROR: f64 = 0.2;
 /// Whether a run has only one sample of this metric: the recovery time after all faults, or the time until nodes that
 /// joined together are known.
 fn is_once_per_run(metric: &Metric) -> bool {
-    metric.is(detection::NO_FALSE_DEATH) || metric.is(churn::KNOWN.at(Statistic::P50))
+    metric.is(detection::NO_FALSE_POSITIVE) || metric.is(churn::KNOWN.at(Statistic::P50))
 }
 
 /// Compares the cells and variants that have the same name. `min_effect` is the smallest change that counts, relative
@@ -51,13 +51,17 @@ pub(crate) fn judge(old: &[ComparedCell], new: &[ComparedCell], min_effect: Opti
         .iter()
         .filter_map(|cell| Some((cell, new.iter().find(|other| other.name == cell.name)?)))
         .collect();
-    let exact = pairs.iter().all(|(old, new)| have_same_messages(&old.runs, &new.runs));
+    let exact = pairs.iter().all(|(old, new)| {
+        have_same_messages(&old.runs, &new.runs)
+            && old.epidemic.as_ref().map(|run| &run.epidemic)
+                == new.epidemic.as_ref().map(|run| &run.epidemic)
+    });
     let (method, default_effect) =
         if exact { (Method::Exact, 0.0) } else { (Method::Statistical, MIN_EFFECT) };
     let min_effect = min_effect.unwrap_or(default_effect);
     let tests: Vec<Test> = pairs.iter().flat_map(|(old, new)| cell_tests(old, new)).collect();
     let repetitions =
-        Sides { old, new }.map(|cells| cells.iter().map(|cell| cell.runs.len()).min().unwrap_or(0));
+        Sides { old, new }.map(|cells| cells.iter().map(|cell| cell.runs.len().max(1)).min().unwrap_or(0));
     let mut rows = match method {
         Method::Exact => tests.into_iter().map(|test| test.judge_exactly(min_effect)).collect(),
         Method::Statistical => judge_statistically(tests, min_effect, repetitions),
@@ -73,7 +77,7 @@ pub(crate) fn judge(old: &[ComparedCell], new: &[ComparedCell], min_effect: Opti
 }
 
 /// Whether each run has a counterpart on the other side that simulated the same messages with the same
-/// effects. Then only the sizes of messages can differ. Results of the epidemic model must be equal.
+/// effects. Then only the sizes of messages can differ.
 fn have_same_messages(old: &[RunResult], new: &[RunResult]) -> bool {
     old.len() == new.len()
         && old.iter().zip(new).all(|(old, new)| {
@@ -85,8 +89,7 @@ fn have_same_messages(old: &[RunResult], new: &[RunResult]) -> bool {
 }
 
 fn variants_have_same_messages(old: &VariantResult, new: &VariantResult) -> bool {
-    (old.event_hash.is_some() || old.epidemic.is_some())
-        && old.epidemic == new.epidemic
+    old.event_hash.is_some()
         && old.bandwidth.messages_per_node_per_second == new.bandwidth.messages_per_node_per_second
         && old.checks_per_period == new.checks_per_period
         && (&old.convergence, &old.detection) == (&new.convergence, &new.detection)
@@ -94,6 +97,15 @@ fn variants_have_same_messages(old: &VariantResult, new: &VariantResult) -> bool
 
 /// The tests of all metrics that a cell has on both sides.
 fn cell_tests(old: &ComparedCell, new: &ComparedCell) -> Vec<Test> {
+    if let (Some(before), Some(after)) = (&old.epidemic, &new.epidemic) {
+        let sides = Sides { old: &before.epidemic, new: &after.epidemic };
+        let samples = metrics()
+            .iter()
+            .filter(|metric| metric.is_compared())
+            .filter_map(|metric| Samples::of_epidemics(metric, sides));
+        return samples.map(|samples| Test::new(&old.name, EpidemicRun::VARIANT, samples)).collect();
+    }
+
     let mut tests = Vec::new();
     for VariantResult { name, .. } in old.runs.first().into_iter().flat_map(|run| &run.variants) {
         let all = [old.variants(name), new.variants(name)].concat();

@@ -1,17 +1,66 @@
 //! The two sides of a comparison, and their runs.
 
-use rumormill_metrics::{RunResult, VariantResult};
+use rumormill_metrics::{EpidemicRun, Measurement, Record, RunResult, VariantResult};
+use rumormill_report::summary::Point;
 
 /// The runs of one cell of a matrix, or of a scenario without a matrix.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct ComparedCell {
-    /// The settings that identify the cell. Empty without a matrix.
+    /// The name by which the cells of both sides are paired. Empty outside a sweep.
     pub name: String,
-    /// The repetitions.
+    /// The values of the swept parameters.
+    pub point: Point,
+    /// One entry per seed, which has the variants of all runs with that seed. Empty for an epidemic.
     pub runs: Vec<RunResult>,
+    /// The histograms of the runs, as far as they were loaded.
+    pub records: Vec<Record>,
+    /// The only run of an epidemic.
+    pub epidemic: Option<Box<EpidemicRun>>,
+}
+
+/// The name of a variant in a cell.
+pub(crate) fn row_name(cell: &str, variant: &str) -> String {
+    if cell.is_empty() { variant.to_owned() } else { format!("{cell}, {variant}") }
 }
 
 impl ComparedCell {
+    /// Groups runs by their point and their seed.
+    pub fn group(runs: impl IntoIterator<Item = (Point, Measurement)>) -> Vec<Self> {
+        let mut cells: Vec<Self> = Vec::new();
+        for (point, run) in runs {
+            let position = cells.iter().position(|cell| cell.point == point).unwrap_or_else(|| {
+                cells.push(Self { name: point.to_string(), point, ..Self::default() });
+                cells.len() - 1
+            });
+            let cell = &mut cells[position];
+
+            match run {
+                Measurement::Epidemic(run) => cell.epidemic = Some(run),
+                Measurement::Cluster(run, record) => {
+                    cell.records.push(record);
+                    match cell.runs.iter_mut().find(|other| other.seed == run.seed) {
+                        Some(same_seed) => same_seed.variants.extend(run.variants),
+                        None => cell.runs.push(*run),
+                    }
+                }
+            }
+        }
+        cells
+    }
+
+    /// The names of the variants.
+    pub fn variant_names(&self) -> impl Iterator<Item = &str> {
+        let clusters =
+            self.runs.iter().take(1).flat_map(|run| &run.variants).map(|variant| variant.name.as_str());
+        clusters.chain(self.epidemic.iter().map(|_| EpidemicRun::VARIANT))
+    }
+
+    /// The scenario of the first run.
+    pub(crate) fn scenario_toml(&self) -> &str {
+        let of_cluster = self.runs.first().and_then(|run| run.scenario_toml.as_deref());
+        of_cluster.or(self.epidemic.as_ref().map(|run| run.scenario_toml.as_str())).unwrap_or_default()
+    }
+
     /// The variants of all runs that have this name.
     pub(crate) fn variants(&self, name: &str) -> Vec<VariantResult> {
         let all = self.runs.iter().flat_map(|run| &run.variants);

@@ -136,7 +136,7 @@ const fn describe_kind(kind: AnomalyKind) -> &'static str {
         AnomalyKind::RestartUnknown => "a node never learns of a restart",
         AnomalyKind::JoinUnknown => "a node never learns of a new node",
         AnomalyKind::Split => "a live node stays dead for others",
-        AnomalyKind::FalseDeath | AnomalyKind::DeathByFault => "a node in reach declares a live node dead",
+        AnomalyKind::FalsePositive | AnomalyKind::DeathByFault => "a node in reach declares a live node dead",
         AnomalyKind::DeathByPartition => "a live node is declared dead",
         AnomalyKind::MissingWrite => "a write never reaches some node",
         AnomalyKind::LostWrite => "a write disappears",
@@ -160,7 +160,7 @@ fn describe_opposite(anomaly: &Anomaly, scope: DeathScope) -> String {
         AnomalyKind::MissingWrite => format!("all nodes get write {write}"),
         AnomalyKind::LostWrite => format!("no node loses write {write}"),
         AnomalyKind::SlowestWrite => format!("write {write} takes less than half as long"),
-        AnomalyKind::FalseDeath | AnomalyKind::DeathByFault | AnomalyKind::DeathByPartition => {
+        AnomalyKind::FalsePositive | AnomalyKind::DeathByFault | AnomalyKind::DeathByPartition => {
             scope.describe_absence(NodeId(*node))
         }
     }

@@ -60,8 +60,7 @@ pub fn explain(
 ) -> Result<(Story, VariantResult), Error> {
     let trace = Arc::new(Trace::new(subject, &variant.scenario));
     let experiment = Experiment::new(variant.scenario.clone(), vec![trace.watch(variant)])?;
-    let (result, _) =
-        experiment.measure_variants(registry, &mut TracedProgress { progress, trace: &trace })?;
+    let (result, _) = experiment.measure(0, registry, &mut TracedProgress { progress, trace: &trace })?;
     let recording = trace.to_recorded_run(&variant.scenario);
     let metrics = result.variants.into_iter().next().unwrap_or_default();
     let (headline, nodes) = match subject {
@@ -108,10 +107,10 @@ pub fn explain(
                     members::restart(&mut steps, &recording, anomaly);
                 }
                 AnomalyKind::Split
-                | AnomalyKind::FalseDeath
+                | AnomalyKind::FalsePositive
                 | AnomalyKind::DeathByFault
                 | AnomalyKind::DeathByPartition => {
-                    members::false_death(&mut steps, &recording, anomaly);
+                    members::false_positive(&mut steps, &recording, anomaly);
                 }
                 AnomalyKind::CrashUnnoticed => members::crash(&mut steps, &recording, anomaly),
                 AnomalyKind::MissingWrite => writes::narrate_missing_write(&mut steps, &recording, anomaly),
@@ -138,7 +137,7 @@ fn is_nondeterministic(
         return Ok(false);
     }
     let experiment = Experiment::new(variant.scenario.clone(), vec![variant.clone()])?;
-    let (again, _) = experiment.measure_variants(registry, progress)?;
+    let (again, _) = experiment.measure(0, registry, progress)?;
     Ok(again.variants.iter().any(|again| again.event_hash != metrics.event_hash))
 }
 

@@ -29,7 +29,7 @@ const DEAF_MAX: usize = 3;
 const SILENCE_GAP_FACTOR: u32 = 20;
 
 /// A live member is declared dead.
-pub(crate) fn false_death(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly) {
+pub(crate) fn false_positive(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly) {
     let member = NodeId(anomaly.node);
     let first = NodeId(anomaly.first);
     let Some(death) = recording.death(anomaly) else { return };
@@ -153,11 +153,11 @@ pub(crate) fn add_lifecycle(steps: &mut Steps, recording: &RecordedRun, node: No
     }
 }
 
-/// The nodes that took part in a false death or a missing write.
+/// The nodes that took part in a false positive or a missing write.
 pub(crate) fn involved(recording: &RecordedRun, anomaly: &Anomaly) -> BTreeSet<NodeId> {
     let member = NodeId(anomaly.node);
     let first = NodeId(anomaly.first);
-    let death = recording.false_death(anomaly);
+    let death = recording.false_positive(anomaly);
     let causes = death.map_or(Vec::new(), |death| causes(recording, member, death));
     causes.iter().map(|event| event.node).chain([member, first]).collect()
 }
@@ -271,7 +271,7 @@ fn narrate_followers(steps: &mut Steps, recording: &RecordedRun, member: NodeId,
 
 /// Tells if the member has declared a node of the other side dead as well.
 fn narrate_other_side(steps: &mut Steps, recording: &RecordedRun, member: NodeId, first: NodeId) {
-    let Some(death) = recording.false_deaths(first).find(|event| event.node == member) else { return };
+    let Some(death) = recording.false_positives(first).find(|event| event.node == member) else { return };
     let is_mutual = recording.separates(first, member, death.at)
         && recording.nodes_considering_dead(member, death.at).contains(&first);
     let both = if is_mutual { ". Both sides of the partition consider each other dead" } else { "" };

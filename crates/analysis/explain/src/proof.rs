@@ -96,7 +96,7 @@ pub(crate) fn causes(
     if is_fast || trouble.is_prevented(recording, metrics) {
         return Ok(Causes::default());
     }
-    let death = recording.false_death(anomaly);
+    let death = recording.false_positive(anomaly);
     let first = recording.faults.first().map(|fault| recording.time_of(fault.at));
     let began = recording.measured + Duration::from_micros(anomaly.at_us.max(0) as u64);
     let begin = first.filter(|first| *first < began).unwrap_or(recording.measured);

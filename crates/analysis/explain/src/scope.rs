@@ -1,4 +1,4 @@
-//! Separates the false death of a story from other deaths of the same member.
+//! Separates the false positive of a story from other deaths of the same member.
 
 use rumormill_harness::TimedEvent;
 use rumormill_metrics::{Anomaly, AnomalyKind};
@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::trace::RecordedRun;
 
-/// The false deaths of a member that a proof is about. Another fault can cause further deaths of this member, which
+/// The false positives of a member that a proof is about. Another fault can cause further deaths of this member, which
 /// do not refute the proof. Times are in microseconds since the start of the measured phase.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct DeathScope {
@@ -26,12 +26,12 @@ impl DeathScope {
     /// node considers the member dead separates earlier deaths from later ones.
     pub(crate) fn new(anomaly: &Anomaly, recording: &RecordedRun) -> Self {
         let member = NodeId(anomaly.node);
-        let Some(death) = recording.false_death(anomaly) else {
+        let Some(death) = recording.false_positive(anomaly) else {
             return Self::default();
         };
         let is_across = |event: &TimedEvent| recording.separates(event.node, member, event.at);
         let in_reach =
-            anomaly.kind != AnomalyKind::DeathByPartition && recording.false_deaths(member).any(is_across);
+            anomaly.kind != AnomalyKind::DeathByPartition && recording.false_positives(member).any(is_across);
         let whole = Self { in_reach, ..Self::default() };
         let times: Vec<Time> = whole.deaths(recording, member).map(|event| event.at).collect();
         let mut borders: Vec<Time> =
@@ -48,7 +48,7 @@ impl DeathScope {
         }
     }
 
-    /// Whether all false deaths of the member count.
+    /// Whether all false positives of the member count.
     pub(crate) fn is_whole(self) -> bool {
         self == Self::default()
     }
@@ -58,10 +58,10 @@ impl DeathScope {
         self.from_us.is_some() || self.until_us.is_some()
     }
 
-    /// The false deaths of a member that count in a run.
+    /// The false positives of a member that count in a run.
     pub(crate) fn deaths(self, recording: &RecordedRun, member: NodeId) -> impl Iterator<Item = &TimedEvent> {
         let span = self.from_us.unwrap_or(i64::MIN)..self.until_us.unwrap_or(i64::MAX);
-        recording.false_deaths(member).filter(move |event| {
+        recording.false_positives(member).filter(move |event| {
             span.contains(&recording.offset_us(event.at))
                 && !(self.in_reach && recording.separates(event.node, member, event.at))
         })

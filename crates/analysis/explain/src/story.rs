@@ -71,7 +71,7 @@ pub struct Proof {
     /// How much later it was made, in microseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub later_us: Option<u64>,
-    /// The false deaths that the change prevents. Missing if it prevents all false deaths of the member, or if the
+    /// The false positives that the change prevents. Missing if it prevents all false positives of the member, or if the
     /// story is about something else.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deaths: Option<DeathScope>,

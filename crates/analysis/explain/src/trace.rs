@@ -268,21 +268,21 @@ impl RecordedRun {
     }
 
     /// The times at which other nodes declared a member dead that was up, from the beginning of the measured phase.
-    pub(crate) fn false_deaths(&self, member: NodeId) -> impl Iterator<Item = &TimedEvent> {
+    pub(crate) fn false_positives(&self, member: NodeId) -> impl Iterator<Item = &TimedEvent> {
         let deaths = self.opinions(member).filter(|event| matches!(event.event, Event::DeclaredDead(_)));
         deaths.filter(move |event| {
             event.at >= self.measured && event.node != member && self.is_up(member, event.at)
         })
     }
 
-    /// The declaration with which an anomaly about a false death or a split begins.
+    /// The declaration with which an anomaly about a false positive or a split begins.
     pub(crate) fn death(&self, anomaly: &Anomaly) -> Option<&TimedEvent> {
-        let mut deaths = self.false_deaths(NodeId(anomaly.node));
+        let mut deaths = self.false_positives(NodeId(anomaly.node));
         deaths.find(|event| event.node.0 == anomaly.first && self.offset_us(event.at) >= anomaly.at_us)
     }
 
-    /// Like [`Self::death`], but `None` unless the anomaly is a false death.
-    pub(crate) fn false_death(&self, anomaly: &Anomaly) -> Option<&TimedEvent> {
+    /// Like [`Self::death`], but `None` unless the anomaly is a false positive.
+    pub(crate) fn false_positive(&self, anomaly: &Anomaly) -> Option<&TimedEvent> {
         if anomaly.kind.is_death() { self.death(anomaly) } else { None }
     }
 

@@ -154,7 +154,7 @@ impl<'a> Trials<'a> {
     fn prevents(&self, changes: &[Change]) -> Result<Option<bool>, Error> {
         let variant = self.variant.changed(changes);
         let trace = self.trace(&variant);
-        // Stop the run as soon as the same false death happens again.
+        // Stop the run as soon as the same false positive happens again.
         let stops_early = self.anomaly.kind.is_death() && self.trouble.scope.is_whole();
         let limit = TrialLimit { death: stops_early.then(|| Arc::clone(&trace)), ..self.limit.clone() };
         Ok(match self.repeat(&variant, &trace, limit)? {
@@ -193,7 +193,7 @@ fn hits(runs: &[Likeness]) -> (u64, u64) {
     (runs.iter().filter(|run| run.is_similar).count() as u64, runs.len() as u64)
 }
 
-/// Ends a run when the time is over, after an interruption, or after the false death that is looked for.
+/// Ends a run when the time is over, after an interruption, or after the false positive that is looked for.
 #[derive(Clone)]
 struct TrialLimit {
     until: Instant,

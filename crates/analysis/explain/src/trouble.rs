@@ -117,7 +117,7 @@ impl<'a> Trouble<'a> {
                 let is_noticed = last.is_some_and(|last| is_suspected_or_gone(last.event));
                 !recording.is_up(node, recording.end) && is_noticed && !has(kind, Some(node))
             }
-            AnomalyKind::FalseDeath | AnomalyKind::DeathByFault | AnomalyKind::DeathByPartition => {
+            AnomalyKind::FalsePositive | AnomalyKind::DeathByFault | AnomalyKind::DeathByPartition => {
                 recording.is_up(node, recording.end) && self.scope.deaths(recording, node).next().is_none()
             }
             AnomalyKind::Split => {
@@ -204,8 +204,8 @@ impl<'a> Trouble<'a> {
 fn is_same_kind(kind: AnomalyKind, other: AnomalyKind) -> bool {
     match kind {
         AnomalyKind::DeathByPartition => other.is_death(),
-        AnomalyKind::FalseDeath | AnomalyKind::DeathByFault => {
-            matches!(other, AnomalyKind::FalseDeath | AnomalyKind::DeathByFault)
+        AnomalyKind::FalsePositive | AnomalyKind::DeathByFault => {
+            matches!(other, AnomalyKind::FalsePositive | AnomalyKind::DeathByFault)
         }
         _ => other == kind,
     }

@@ -10,7 +10,7 @@ pub(crate) const FIRST_FAULT_AT: Duration = Duration::from_secs(5);
 
 /// The time from the end of the last fault to the write that tests the cluster, in protocol periods.
 const WRITE_PERIODS: u32 = 30;
-/// The same for the crash. The false deaths of memberlist come about 40 periods after a fault.
+/// The same for the crash. The false positives of memberlist come about 40 periods after a fault.
 const CRASH_PERIODS: u32 = 60;
 /// The same for the end of the measured phase.
 const END_PERIODS: u32 = 100;

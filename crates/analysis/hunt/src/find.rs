@@ -16,7 +16,7 @@ use crate::{
     words,
 };
 
-/// A sentence also names the longest false death if it exceeds the median by this factor.
+/// A sentence also names the longest false positive if it exceeds the median by this factor.
 const OUTLIER_FACTOR: u64 = 4;
 
 /// Faults that break an invariant.
@@ -120,8 +120,8 @@ impl Counterexample {
             let at = Duration::from_nanos(failure.at.nanos()).saturating_sub(warm_up);
             attempt.checks = attempt.checks_until(at, &laboratory.traits);
         }
-        if matches!(invariant, Invariant::NoFalseDeaths) {
-            let times_us = self.broken_runs(laboratory).map(|(_, run)| run.false_death_us).collect();
+        if matches!(invariant, Invariant::NoFalsePositives) {
+            let times_us = self.broken_runs(laboratory).map(|(_, run)| run.false_positive_us).collect();
             consequence += &describe_durations(times_us);
         }
         Ok(words::sentence(&attempt, invariant, &consequence, &laboratory.special))
@@ -184,7 +184,7 @@ impl Counterexample {
     }
 }
 
-/// How long the false deaths of several runs last. Each time ends when the last node in reach corrects its mistake.
+/// How long the false positives of several runs last. Each time ends when the last node in reach corrects its mistake.
 /// This can be the node with the fault, long after the healthy ones.
 fn describe_durations(mut times_us: Vec<u64>) -> String {
     times_us.sort_unstable();

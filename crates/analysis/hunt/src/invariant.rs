@@ -1,6 +1,6 @@
 use std::{fmt, mem::discriminant};
 
-use rumormill_metrics::{Anomaly, AnomalyKind, Limit, VariantResult};
+use rumormill_metrics::{Anomaly, AnomalyKind, Threshold, VariantResult};
 use rumormill_protocol::{LIBRARY, Unreported};
 
 use crate::{
@@ -29,9 +29,9 @@ pub enum Invariant {
     /// In the end, all live nodes have the same keys and values, and no key is lost.
     Content,
     /// Nodes that no fault hits never declare each other dead.
-    NoFalseDeaths,
-    /// A metric of the run keeps a limit of the user.
-    Limit(Limit),
+    NoFalsePositives,
+    /// A metric of the run passes the user's threshold.
+    Threshold(Threshold),
 }
 
 impl Invariant {
@@ -43,7 +43,7 @@ impl Invariant {
         ("writes", Self::Writes),
         ("values", Self::Values),
         ("content", Self::Content),
-        ("false-deaths", Self::NoFalseDeaths),
+        ("false-positives", Self::NoFalsePositives),
     ];
 
     /// All usual invariants.
@@ -51,10 +51,10 @@ impl Invariant {
         Self::USUAL.map(|(_, invariant)| invariant).into()
     }
 
-    /// The value of `--invariants` or `--require` that names the invariant.
+    /// The value of `--invariants` or `--threshold` that names the invariant.
     pub fn name(&self) -> String {
-        if let Self::Limit(limit) = self {
-            return limit.to_string();
+        if let Self::Threshold(threshold) = self {
+            return threshold.to_string();
         }
         let usual = Self::USUAL.into_iter().find(|(_, usual)| discriminant(usual) == discriminant(self));
         usual.map_or(LIBRARY, |(name, _)| name).to_owned()
@@ -63,13 +63,13 @@ impl Invariant {
     /// Whether this invariant applies to the protocol of a run. Nodes without a failure detector can be silent.
     pub fn applies(&self, run: &VariantResult) -> bool {
         match self {
-            Self::Messages | Self::Crashes | Self::Agreement | Self::NoFalseDeaths => {
+            Self::Messages | Self::Crashes | Self::Agreement | Self::NoFalsePositives => {
                 !run.lacks(Unreported::Deaths)
             }
             Self::Writes => !run.lacks(Unreported::Writes),
             Self::Values => run.convergence.disappeared.is_some(),
             Self::Content => run.content.diverged.is_some(),
-            Self::Library | Self::Limit(_) => true,
+            Self::Library | Self::Threshold(_) => true,
         }
     }
 
@@ -81,7 +81,7 @@ impl Invariant {
                 // A run with a result has not failed.
                 Self::Library => false,
                 Self::Messages => run.anomalies.iter().any(|anomaly| anomaly.kind == AnomalyKind::Silence),
-                Self::NoFalseDeaths => run.detection.false_deaths_of_healthy_at_healthy > 0,
+                Self::NoFalsePositives => run.detection.false_positives_of_healthy_at_healthy > 0,
                 Self::Values => run.convergence.disappeared_of_healthy > Some(0),
                 Self::Writes => {
                     // Protocols without repair lose writes during a fault, so earlier parts of the run do not count.
@@ -99,14 +99,12 @@ impl Invariant {
                     members.wrongly_gone_pairs + members.unknown_pairs + members.old_life_pairs > 0
                 }
                 // A run without a fault has no recovery, for example.
-                Self::Limit(limit) => {
-                    limit.metric().get(run).is_some() && limit.broken_by(run, None).is_some()
-                }
+                Self::Threshold(threshold) => threshold.is_met_by(run) == Some(false),
             }
     }
 
     /// The anomaly that shows how a run with these writes has broken the invariant. `None` for the content and for a
-    /// limit, which no single event breaks.
+    /// threshold, which no single event breaks.
     pub(crate) fn anomaly<'a>(&self, run: &'a VariantResult, written: Written) -> Option<&'a Anomaly> {
         let kinds: &[AnomalyKind] = match self {
             Self::Messages => &[AnomalyKind::Silence],
@@ -115,8 +113,8 @@ impl Invariant {
             Self::Writes => &[AnomalyKind::MissingWrite],
             Self::Values => &[AnomalyKind::LostWrite],
             // A result lists healthy nodes first.
-            Self::NoFalseDeaths => &[AnomalyKind::FalseDeath],
-            Self::Library | Self::Content | Self::Limit(_) => &[],
+            Self::NoFalsePositives => &[AnomalyKind::FalsePositive],
+            Self::Library | Self::Content | Self::Threshold(_) => &[],
         };
         let from_us =
             if matches!(self, Self::Writes) { written.first_at.as_micros() as i64 } else { i64::MIN };
@@ -147,7 +145,7 @@ impl Invariant {
         match self {
             Self::Library => "the library fails".to_owned(),
             Self::Messages => "all nodes fall silent for good".to_owned(),
-            Self::NoFalseDeaths => "healthy nodes declare a healthy node dead".to_owned(),
+            Self::NoFalsePositives => "healthy nodes declare a healthy node dead".to_owned(),
             Self::Values => "a write disappears from healthy nodes".to_owned(),
             Self::Writes if attempt.checks.write_after => "later writes miss some nodes".to_owned(),
             Self::Writes => "a write in that time never reaches some nodes".to_owned(),
@@ -155,7 +153,7 @@ impl Invariant {
             Self::Crashes => "other nodes overlook a later crash".to_owned(),
             Self::Agreement if attempt.age.is_some() => "live nodes lose each other for minutes".to_owned(),
             Self::Agreement => "live nodes lose each other for good".to_owned(),
-            Self::Limit(limit) => format!("runs break the limit {limit}"),
+            Self::Threshold(threshold) => format!("runs fail the threshold {threshold}"),
         }
     }
 }
@@ -166,13 +164,13 @@ impl fmt::Display for Invariant {
         match self {
             Self::Library => out.write_str("the library kept running"),
             Self::Messages => out.write_str("no cluster fell silent"),
-            Self::NoFalseDeaths => out.write_str("healthy nodes never declared each other dead"),
+            Self::NoFalsePositives => out.write_str("healthy nodes never declared each other dead"),
             Self::Writes => out.write_str("later writes reached all nodes"),
             Self::Values => out.write_str("no write disappeared"),
             Self::Content => out.write_str("all nodes ended with the same data"),
             Self::Crashes => out.write_str("all nodes noticed later crashes"),
             Self::Agreement => out.write_str("the cluster healed"),
-            Self::Limit(limit) => write!(out, "{limit} was kept"),
+            Self::Threshold(threshold) => write!(out, "{threshold} passed"),
         }
     }
 }
@@ -182,8 +180,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_run_keeps_a_limit_of_a_metric_that_it_does_not_have() {
-        let limit = Limit::parse("recovery <= 300s", false).expect("a limit");
-        assert!(!Invariant::Limit(limit).is_broken(&VariantResult::default(), Written::default()));
+    fn a_run_passes_a_threshold_on_a_metric_that_it_does_not_have() {
+        let threshold = Threshold::parse("recovery <= 300s", false).expect("a threshold");
+        assert!(!Invariant::Threshold(threshold).is_broken(&VariantResult::default(), Written::default()));
     }
 }

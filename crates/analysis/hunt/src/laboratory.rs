@@ -104,7 +104,7 @@ pub(crate) struct TestedRun {
     /// For each invariant, whether the run broke it.
     pub(crate) broken: Vec<bool>,
     /// The longest time for which a live node was considered dead, in microseconds.
-    pub(crate) false_death_us: u64,
+    pub(crate) false_positive_us: u64,
     /// Why the library could not finish the run.
     pub(crate) failure: Option<DriverFailure>,
 }
@@ -171,8 +171,9 @@ impl Laboratory<'_> {
             Ok(MeasuredVariant { variant, .. }) => {
                 let written = self.tested[id.attempt_index].attempt.written(&self.traits);
                 let broken = self.invariants.iter().map(|invariant| invariant.is_broken(&variant, written));
-                let false_death_us = variant.detection.deaths_in_reach.map_or(0, |deaths| deaths.longest_us);
-                let run = TestedRun { broken: broken.collect(), false_death_us, failure: None };
+                let false_positive_us =
+                    variant.detection.deaths_in_reach.map_or(0, |deaths| deaths.longest_us);
+                let run = TestedRun { broken: broken.collect(), false_positive_us, failure: None };
                 self.tested[id.attempt_index].runs.insert(id, run);
                 return Ok(());
             }
@@ -189,7 +190,7 @@ impl Laboratory<'_> {
             self.invariants.iter().map(|invariant| matches!(invariant, Invariant::Library)).collect();
         self.tested[id.attempt_index]
             .runs
-            .insert(id, TestedRun { broken, false_death_us: 0, failure: Some(failure) });
+            .insert(id, TestedRun { broken, false_positive_us: 0, failure: Some(failure) });
         if repeats { Err(Halt::Hang(id)) } else { Ok(()) }
     }
 

@@ -186,8 +186,8 @@ impl Hunt<'_> {
         let mut base = self.conditions.clone();
         base.set("on=sim")?;
         base.set_faults(&[])?;
-        if self.invariants.iter().any(|invariant| matches!(invariant, Invariant::Limit(_))) {
-            // Count only healthy nodes, because nodes that a fault hits cannot keep a limit.
+        if self.invariants.iter().any(|invariant| matches!(invariant, Invariant::Threshold(_))) {
+            // Count only healthy nodes, because nodes that a fault hits cannot meet a threshold.
             base.set("workload.counted=healthy")?;
             if !scenario.has_writes() {
                 base.set("workload.writes_per_second=1")?;

@@ -84,7 +84,7 @@ fn clause(fault: &Fault, attempt: &Attempt, special: &[SpecialNodes]) -> String 
             Direction::In => format!("{who} cannot receive"),
         },
         FaultKind::Block => format!("the packets of {who} wait"),
-        FaultKind::Loss => format!("{who} lose{does} {:.0} % of {its} packets", fault.settings.loss * 100.0),
+        FaultKind::Loss => format!("{who} lose{does} {:.0}% of {its} packets", fault.settings.loss * 100.0),
         FaultKind::Slow => format!("the packets of {who} take {} longer", time(fault.settings.delay)),
         FaultKind::Restart => return format!("{who} restart{does} after {after}"),
         FaultKind::Leave if fault.lasts.is_some() => {
@@ -92,7 +92,7 @@ fn clause(fault: &Fault, attempt: &Attempt, special: &[SpecialNodes]) -> String 
         }
         FaultKind::Filter => format!("the long packets of {who} get lost"),
         FaultKind::Rekey => format!("{who} get{does} a new key"),
-        FaultKind::Skew => format!("the clock of {who} drifts by {:.0} %", fault.settings.drift * 100.0),
+        FaultKind::Skew => format!("the clock of {who} drifts by {:.0}%", fault.settings.drift * 100.0),
         kind if hit == 1 => format!("{who} {}", kind.words().begins.one),
         kind => format!("{who} {}", kind.words().begins.many),
     };

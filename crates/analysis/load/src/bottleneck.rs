@@ -47,13 +47,13 @@ pub(crate) enum Diagnosis {
 }
 
 impl BrokenStep {
-    /// Begins with the limits that broke. `probes` are the repetitions so far.
+    /// Begins with the thresholds that failed. `probes` are the repetitions so far.
     pub(crate) fn diagnose(&self, probes: &[Probe]) -> Diagnosis {
         let result = &self.result;
-        let cause = if self.breaches.iter().all(|breach| matches!(breach, Breach::Skipped { .. })) {
-            Cause::Skipped
+        let cause = if self.breaches.iter().all(|breach| matches!(breach, Breach::Superseded { .. })) {
+            Cause::Superseded
         } else if !self.breaches.iter().any(Breach::is_overload) {
-            Cause::Limit
+            Cause::Threshold
         } else if is_real(result) && self.share(Relief::Link) >= FULL_SHARE {
             self.cause(Relief::Link)
         } else if is_real(result) {
@@ -143,7 +143,7 @@ pub(crate) fn spoiled_by(result: &VariantResult) -> Option<String> {
         return None;
     }
     if let Some(share) = result.load.foreign_share.filter(|share| *share > FOREIGN_SHARE_MAX) {
-        return Some(format!("Other programs used {:.0} % of the cores.", share * 100.0));
+        return Some(format!("Other programs used {:.0}% of the cores.", share * 100.0));
     }
     let mut usages = hosts(result).iter().map(|agent| &agent.load).chain([&result.load]);
     if usages.any(|usage| usage.machine_busy_share.is_some_and(|share| share > BUSY_WARNING_SHARE)) {
@@ -154,7 +154,7 @@ pub(crate) fn spoiled_by(result: &VariantResult) -> Option<String> {
     {
         return Some(reason.text.clone());
     }
-    Some(generator_cause(result)?.to_string())
+    generator_cause(result).map(|_| "The load generator fell behind its schedule.".to_owned())
 }
 
 fn is_real(result: &VariantResult) -> bool {

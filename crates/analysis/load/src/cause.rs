@@ -6,17 +6,9 @@ use rumormill_metrics::Busiest;
 use rumormill_protocol::units;
 use serde::{Deserialize, Serialize};
 
-/// From this use on, a resource is "full" instead of a number.
-const CALLED_FULL_SHARE: f64 = 0.95;
-
-/// A lower use is not shown. Such a resource is too slow for single writes, and not full.
-const SHOWN_SHARE: f64 = 0.5;
-
-/// The busiest node is compared with the mean if it differs by this factor.
-const UNEVEN: f64 = 1.5;
-
 /// The kind of a [`Cause`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, derive_more::Display, PartialEq, Eq, Serialize, Deserialize)]
+#[display(rename_all = "lowercase")]
 #[serde(rename_all = "lowercase")]
 pub enum Bottleneck {
     /// The uplink or the downlink of a node.
@@ -25,8 +17,8 @@ pub enum Bottleneck {
     Cpu,
     /// A rule of the protocol, such as an interval, a queue or the size of a packet.
     Protocol,
-    /// A limit of the user that is no latency.
-    Limit,
+    /// A threshold on something other than latency.
+    Threshold,
     /// The machine that runs the real nodes. The cluster itself may sustain more.
     Machine,
     /// The generator of the writes. The cluster itself may sustain more.
@@ -40,7 +32,8 @@ pub enum Bottleneck {
 }
 
 /// A resource that each node has.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, derive_more::Display, PartialEq, Eq, Serialize, Deserialize)]
+#[display(rename_all = "lowercase")]
 #[serde(rename_all = "lowercase")]
 pub enum Resource {
     /// The link that sends.
@@ -66,10 +59,10 @@ pub enum Cause {
     },
     /// Neither faster links nor a faster CPU kept the step.
     Protocol,
-    /// The cluster kept up, but broke a limit of the user.
-    Limit,
-    /// The cluster kept up only because it skipped deliveries.
-    Skipped,
+    /// The cluster kept up, but failed a threshold.
+    Threshold,
+    /// The cluster kept up only because writes superseded each other.
+    Superseded,
     /// The machine of real nodes was full.
     Machine {
         /// The name of the host. Missing for this machine.
@@ -105,8 +98,8 @@ impl Cause {
             Self::Resource { resource: Resource::Cpu, .. } => Bottleneck::Cpu,
             Self::Resource { .. } => Bottleneck::Link,
             Self::Protocol => Bottleneck::Protocol,
-            Self::Limit => Bottleneck::Limit,
-            Self::Skipped => Bottleneck::None,
+            Self::Threshold => Bottleneck::Threshold,
+            Self::Superseded => Bottleneck::None,
             Self::Machine { .. } => Bottleneck::Machine,
             Self::Generator { .. } => Bottleneck::Generator,
             Self::Coordinator { .. } => Bottleneck::Coordinator,
@@ -115,62 +108,32 @@ impl Cause {
     }
 }
 
-/// One or two sentences.
+/// The bottleneck in the headline, with its evidence.
 impl fmt::Display for Cause {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Resource { resource, busiest, is_tried } => {
-                let (limit, name, verb, relief) = match resource {
-                    Resource::Uplink => ("link", "uplink", "sends", "A link that is twice as fast"),
-                    Resource::Downlink => ("link", "downlink", "receives", "A link that is twice as fast"),
-                    Resource::Cpu => ("CPU", "CPU", "handles", "A CPU that is twice as fast"),
-                };
-                write!(out, "The {limit} is the limit")?;
-                if let Some(Busiest { node, share, times_mean }) = *busiest
-                    && share >= SHOWN_SHARE
-                {
-                    let level = if share >= CALLED_FULL_SHARE {
-                        String::new()
-                    } else {
-                        format!("{:.0} % ", share * 100.0)
-                    };
-                    write!(out, ": the {name} of n{node} is {level}full")?;
-                    if times_mean >= UNEVEN {
-                        write!(out, ", and {verb} {times_mean:.1} times the mean")?;
-                    }
-                }
-                if *is_tried { write!(out, ". {relief} helps.") } else { out.write_str(".") }
+            Self::Resource { resource, busiest: Some(Busiest { node, share, .. }), .. } => {
+                write!(out, "{resource} ({:.0}% used on n{node})", share * 100.0)
             }
-            Self::Protocol => out.write_str(
-                "The protocol is the limit, because faster links and CPUs do not help. \
-                 Its times include the latency of the network.",
-            ),
-            Self::Limit => out.write_str("Your own limit ends the test, and the cluster still keeps up."),
-            Self::Skipped => out.write_str(
-                "Later writes replace earlier ones on their way. \
-                 Raise cluster.keys_per_node to test higher rates.",
-            ),
+            Self::Resource { resource, .. } => write!(out, "{resource}"),
+            Self::Protocol => out.write_str("protocol (faster links and CPUs don't help)"),
+            Self::Threshold => out.write_str("your threshold (the cluster keeps up)"),
+            Self::Superseded => out.write_str("too few keys (raise cluster.keys_per_node)"),
             Self::Machine { host, busy_share, lag_us } => write!(
                 out,
-                "{} is the limit: its cores are busy {:.0} % of the time, and nodes wake up {} late (p99).",
-                host.as_ref().map_or_else(|| "This machine".to_owned(), |name| format!("The host {name}")),
+                "{} (CPU {:.0}%, scheduler lag p99 {})",
+                host.as_ref().map_or_else(|| "this machine".to_owned(), |name| format!("host {name}")),
                 busy_share * 100.0,
                 units::duration_us(*lag_us)
             ),
             Self::Generator { late_writes } => {
-                write!(
-                    out,
-                    "The generator is the limit: it could not offer {} writes on time.",
-                    units::count(*late_writes)
-                )
+                write!(out, "load generator ({} late writes)", units::count(*late_writes))
             }
             Self::Coordinator { busy_share } => {
-                write!(out, "The coordinator is the limit: it needs {busy_share:.1} s to record each second.")
+                write!(out, "coordinator ({busy_share:.1} s to record each second)")
             }
-            Self::Spoiled { reason } => {
-                write!(out, "This step is not valid, so it shows no limit of the cluster. {reason}")
-            }
-            Self::Unknown => out.write_str("The bottleneck is unknown, because the test could prove none."),
+            Self::Spoiled { .. } => out.write_str("unknown (the machine disturbed the next step)"),
+            Self::Unknown => out.write_str("unknown"),
         }
     }
 }

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use rumormill_protocol::units;
 use rumormill_scenario::{RUMORMILL, Scenario, ScenarioBuilder, ScenarioError, TYPICAL_CPU_PER_PACKET};
 
 /// The size of a value in bytes.
@@ -31,15 +30,12 @@ pub(crate) const REAL_LONG_STEP: Duration = Duration::from_secs(15);
 /// The uplink of simulated nodes. A faster one needs more writes until it is full, and so a longer simulation.
 const SIMULATED_UPLINK: &str = "10mbit";
 
-/// Sets the keys that a load test needs and that no layer has set. Returns a sentence for each default that decides the answer.
+/// Sets the keys that a load test needs and that no layer has set.
 /// `has_full_state` tells that a variant exchanges its whole state.
 ///
 /// # Errors
 /// If the scenario is not valid.
-pub fn add_defaults(
-    builder: &mut ScenarioBuilder,
-    has_full_state: bool,
-) -> Result<Vec<String>, ScenarioError> {
+pub fn add_defaults(builder: &mut ScenarioBuilder, has_full_state: bool) -> Result<(), ScenarioError> {
     if !builder.has_value_size() {
         builder.set_usual_size(WRITE_BYTES)?;
     }
@@ -80,16 +76,12 @@ pub fn add_defaults(
         ))?;
     }
     if !is_simulated || has_limited_resource(&scenario) {
-        return Ok(Vec::new());
+        return Ok(());
     }
     let cpu_us = TYPICAL_CPU_PER_PACKET.as_micros() as u64;
     builder.set(&format!("network.rate={SIMULATED_UPLINK}"))?;
     builder.set(&format!("cluster.cpu_per_packet={cpu_us}us"))?;
-    Ok(vec![format!(
-        "This holds for the default limits of simulated nodes: network.rate={SIMULATED_UPLINK} and \
-         cluster.cpu_per_packet={cpu_us}us ({} packets/s). Use --set for the values of your hosts.",
-        units::count(1_000_000 / cpu_us)
-    )])
+    Ok(())
 }
 
 /// Whether the scenario limits a link or the CPU of a node.

@@ -2,22 +2,18 @@
 
 use std::{
     collections::BTreeSet,
-    io::Read,
     path::{Path, PathBuf},
 };
 
 use rumormill_harness::{Error, NEW_LOGS};
-use rumormill_report::{PAGE, summary};
+use rumormill_report::{HTML, MARKDOWN, SUMMARY_CSV};
 use rumormill_sweep::files::{Existing, RunDirectory, inside, inventory, result::SCENARIO};
 
 use crate::{LoadOutcome, LoadResult};
 
-/// Limit for the size of a result file.
-const BYTES_MAX: u64 = 16 << 20;
-
 /// The files of each result, besides the scenarios of its boots.
-const NAMES: [&str; 6] =
-    [summary::NAME, LoadResult::NAME, LoadResult::CHART, LoadResult::STEPS, PAGE, SCENARIO];
+const NAMES: [&str; 7] =
+    [SUMMARY_CSV, MARKDOWN, LoadResult::NAME, LoadResult::CHART, LoadResult::STEPS, HTML, SCENARIO];
 
 /// The directory with the logs of programs, from their last boot.
 const LOGS: &str = "logs";
@@ -38,10 +34,8 @@ pub fn find(path: &Path) -> Option<PathBuf> {
 pub fn read(file: &Path) -> Result<LoadResult, Error> {
     let unreadable =
         |why: String| Error::BadInput(format!("{} is no readable result of load: {why}", file.display()));
-    let mut text = String::new();
-    let read = inside::open_file(file).and_then(|file| file.take(BYTES_MAX).read_to_string(&mut text));
-    read.map_err(|error| unreadable(error.to_string()))?;
-    serde_json::from_str(&text).map_err(|error| unreadable(error.to_string()))
+    let content = inside::read_file(file).map_err(|error| unreadable(error.to_string()))?;
+    serde_json::from_slice(&content).map_err(|error| unreadable(error.to_string()))
 }
 
 /// The directory for the result of a load test. It is locked until this value is dropped.
@@ -123,7 +117,7 @@ fn file_names(result: &LoadResult) -> Vec<String> {
 /// The name of a boot's scenario. The name of the variant can come from a file, so it must not lead out of the directory.
 fn boot_name(variant: &str, number: u32) -> String {
     let variant = variant
-        .replace(", ", "-")
+        .replace(' ', "-")
         .replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-', "_");
     format!("{variant}-boot-{number}.toml")
 }

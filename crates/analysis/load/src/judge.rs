@@ -2,8 +2,9 @@
 
 use std::fmt;
 
-use rumormill_metrics::{Family, FleetResult, Limit, Summary, Throughput, VariantResult};
+use rumormill_metrics::{FleetResult, Summary, Threshold, Throughput, VariantResult};
 use rumormill_protocol::{Unit, units};
+use rumormill_report::summary::Value;
 
 use crate::{
     result::{LoadStep, StepTime, writes_per_second},
@@ -11,50 +12,50 @@ use crate::{
 };
 
 /// The share of its deliveries that must arrive in a kept step.
-pub(crate) const ARRIVED_MIN: f64 = 0.99;
+const ARRIVED_MIN: f64 = 0.99;
 
 /// The largest share of a kept step's writes that the generator may give up.
 const DROPPED_MAX: f64 = 0.01;
 
 /// The largest share of a kept step's deliveries that later writes may replace.
-const SKIPPED_MAX: f64 = 0.05;
+pub(crate) const SUPERSEDED_MAX: f64 = 0.05;
 
 /// A reason why a step is broken.
 #[derive(Clone, Debug)]
 pub(crate) enum Breach {
-    Limit { sentence: String, family: Family, is_latency: bool },
+    Threshold { threshold: Threshold, value: Option<Value>, is_latency: bool },
     Backlog { delivered_per_second: f64 },
     Missing { arrived_share: f64 },
     NotOffered { writes: u64 },
-    Skipped { share: f64 },
+    Superseded { share: f64 },
     Unrecorded,
 }
 
 impl Breach {
     /// Whether the cluster or the harness was too slow.
     pub(crate) const fn is_overload(&self) -> bool {
-        !matches!(self, Self::Limit { is_latency: false, .. } | Self::Skipped { .. })
+        !matches!(self, Self::Threshold { is_latency: false, .. } | Self::Superseded { .. })
     }
 }
 
-/// The end of a sentence that begins with "At 200 writes/s, ".
 impl fmt::Display for Breach {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Limit { sentence, .. } => out.write_str(sentence),
+            Self::Threshold { threshold, value: Some(value), .. } => {
+                write!(out, "{threshold} ({})", value.show(threshold.metric().unit))
+            }
+            Self::Threshold { threshold, .. } => write!(out, "{threshold} (not measured)"),
             Self::Backlog { delivered_per_second } => {
-                write!(out, "the backlog grows, and {} arrive.", writes_per_second(*delivered_per_second))
+                write!(out, "growing backlog ({} delivered)", writes_per_second(*delivered_per_second))
             }
             Self::Missing { arrived_share } => {
-                write!(out, "only {} of the deliveries arrive.", units::percent(*arrived_share))
+                write!(out, "only {} of deliveries arrived", units::percent(*arrived_share))
             }
             Self::NotOffered { writes } => {
-                write!(out, "{} writes could not be made on time.", units::count(*writes))
+                write!(out, "{} writes not offered on time", units::count(*writes))
             }
-            Self::Unrecorded => out.write_str("the events come faster than they are recorded."),
-            Self::Skipped { share } => {
-                write!(out, "{} of the deliveries are skipped.", units::percent(*share))
-            }
+            Self::Unrecorded => out.write_str("coordinator overloaded"),
+            Self::Superseded { share } => write!(out, "{} superseded", units::percent(*share)),
         }
     }
 }
@@ -80,7 +81,7 @@ pub(crate) fn row(step: NextStep, boot: u32, result: &VariantResult, breaches: &
         convergence_p99: percentile(convergence, |summary| summary.p99),
         bandwidth_bytes_per_second: result.bandwidth.wire_bytes_per_node_per_second.mean,
         arrived_share: throughput.arrived_share,
-        skipped_share: throughput.skipped_share,
+        superseded_share: throughput.superseded_share,
         link_share: links.iter().flatten().map(|link| link.share).reduce(f64::max),
         cpu_share: if is_real {
             result.load.machine_busy_share
@@ -94,19 +95,19 @@ pub(crate) fn row(step: NextStep, boot: u32, result: &VariantResult, breaches: &
 }
 
 /// The reasons why a step is broken. Empty if it is kept.
-pub(crate) fn breaches(step: NextStep, result: &VariantResult, limits: &[Limit]) -> Vec<Breach> {
+pub(crate) fn breaches(step: NextStep, result: &VariantResult, thresholds: &[Threshold]) -> Vec<Breach> {
     let throughput = result.throughput.unwrap_or_default();
-    let Throughput { delivered_per_second, arrived_share, skipped_share, .. } = throughput;
+    let Throughput { delivered_per_second, arrived_share, superseded_share, .. } = throughput;
     let mut breaches = Vec::new();
-    // Only the long step has faults, and so only it has metrics such as detection.
-    for limit in limits.iter().filter(|limit| step.is_long() || limit.metric().get(result).is_some()) {
-        let is_latency = limit.metric().unit == Unit::Micros && limit.metric().get(result).is_some();
-        breaches.extend(limit.problem_with(result).map(|sentence| Breach::Limit {
-            sentence,
-            family: limit.metric().family,
-            is_latency,
-        }));
+    for threshold in thresholds {
+        // Only the long step has faults, so only it has metrics such as detection.
+        if !threshold.is_met_by(result).unwrap_or(!step.is_long()) {
+            let value = Value::read(threshold.metric(), result);
+            let is_latency = threshold.metric().unit == Unit::Micros && value.is_some();
+            breaches.push(Breach::Threshold { threshold: threshold.clone(), value, is_latency });
+        }
     }
+
     if throughput.backlog_grows {
         breaches.push(Breach::Backlog { delivered_per_second });
     }
@@ -117,8 +118,8 @@ pub(crate) fn breaches(step: NextStep, result: &VariantResult, limits: &[Limit])
     if writes as f64 > step.rate * result.measured_seconds * DROPPED_MAX {
         breaches.push(Breach::NotOffered { writes });
     }
-    if skipped_share > SKIPPED_MAX {
-        breaches.push(Breach::Skipped { share: skipped_share });
+    if superseded_share > SUPERSEDED_MAX {
+        breaches.push(Breach::Superseded { share: superseded_share });
     }
     if result.fleet.as_ref().is_some_and(FleetResult::has_slow_coordinator) {
         breaches.push(Breach::Unrecorded);

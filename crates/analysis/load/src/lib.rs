@@ -2,24 +2,26 @@
 //!
 //! Read [`LoadTest`] first. It boots a cluster, and measures one *step* after the other. Each step is a whole run at
 //! one rate. `search` chooses the rates, `plan` makes the scenario of each step, and `judge` decides whether a step
-//! is kept. `bottleneck` proves the [`Cause`], and `answer` puts the steps into words. [`LoadResult`] is the content
+//! passes. `bottleneck` proves the [`Cause`], and `conclusion` makes a row of the steps. [`LoadResult`] is the content
 //! of `load.json`, and makes the table, the charts and the page.
 
-mod answer;
 mod bottleneck;
 mod cause;
+mod conclusion;
 mod defaults;
 pub mod files;
 mod judge;
-mod limits;
 mod load_test;
 mod plan;
 mod result;
 mod search;
 mod stepper;
+mod thresholds;
 
 pub use cause::{Bottleneck, Cause, Resource};
 pub use defaults::add_defaults;
-pub use limits::{LoadLimits, SustainedLimit};
 pub use load_test::{LoadOutcome, LoadTest};
-pub use result::{LoadResult, LoadStep, Probe, Relief, StepTime, VariantLoad, rate, writes_per_second};
+pub use result::{
+    ErrorCounts, LoadResult, LoadStep, Probe, Relief, StepTime, VariantLoad, rate, writes_per_second,
+};
+pub use thresholds::{LoadThresholds, RateThreshold};

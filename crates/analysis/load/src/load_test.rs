@@ -1,15 +1,19 @@
 //! Runs the load test of each variant.
 
-use std::sync::{Arc, Mutex};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Mutex},
+};
 
-use rumormill_harness::{Error, Experiment, Progress, Registry, Variant, environment};
-use rumormill_metrics::{Family, Limit};
+use rumormill_harness::{Error, Experiment, Progress, Registry, Variant};
+use rumormill_metrics::{Family, Problem, Threshold, Verdict};
 use rumormill_protocol::Unit;
-use rumormill_report::Conditions;
+use rumormill_report::summary::{Invocation, Point, Status, ThresholdResult, merge_warnings, redact_setting};
 use rumormill_scenario::{Scenario, WRITES_PER_SECOND_MAX, changed};
 
 use crate::{
-    answer::answer,
+    LoadThresholds, VariantLoad,
+    conclusion::{Conclusion, conclude},
     plan::{BootScenario, StepPlan, changes_cluster},
     result::{LoadResult, rate},
     search::{RATE_MIN, RateSearch},
@@ -24,18 +28,16 @@ const WITHOUT_EFFECT: [&str; 4] =
 const TYPICAL_RATE: f64 = 400.0;
 const TYPICAL_LONG_STEPS: f64 = 7.0;
 
-/// A load test. The rate of its scenario is the first rate, and the measured phase is the long step.
+/// The load test of one sweep point. The rate of its scenario is the first rate, and the measured phase is the long step.
 pub struct LoadTest {
     /// The scenario and its variants.
     pub experiment: Experiment,
-    /// The limits that each step has to keep.
-    pub limits: Vec<Limit>,
+    /// The values of the swept parameters.
+    pub point: Point,
+    /// The thresholds of all rows.
+    pub thresholds: LoadThresholds,
     /// The last rate in writes per second. `None` means the highest rate that a scenario can have.
     pub max_rate: Option<f64>,
-    /// Sentences for the result, such as those of [`add_defaults`](crate::add_defaults).
-    pub notes: Vec<String>,
-    /// The command line of the test without its limits. An answer repeats it if another limit is needed.
-    pub command: String,
 }
 
 /// The finished steps of a load test.
@@ -46,19 +48,51 @@ pub struct LoadOutcome {
     pub boots: Vec<Vec<String>>,
     /// The error that ended a variant early.
     pub failure: Option<Error>,
+    /// The warnings of each row.
+    verdicts: Vec<Verdict>,
 }
 
 impl LoadOutcome {
-    /// Adds the outcome of another cell.
-    pub fn append(&mut self, other: Self) {
+    /// An outcome without rows, for a sweep that begins with `first`.
+    pub fn new(first: &LoadTest, invocation: Invocation, registry: &Registry) -> Self {
+        let Scenario { name, run, cluster, workload, .. } = &first.experiment.scenario;
+        let result = LoadResult {
+            invocation,
+            scenario: name.clone(),
+            status: Status::Ok,
+            seed: run.seed,
+            nodes: cluster.nodes as u64,
+            write_bytes: workload.write_bytes as u64,
+            step_thresholds: BTreeSet::new(),
+            thresholds: Vec::new(),
+            warnings: Vec::new(),
+            changed_settings: first.changed_settings(registry),
+            finished: true,
+            variants: Vec::new(),
+        };
+        Self { result, boots: Vec::new(), failure: None, verdicts: Vec::new() }
+    }
+
+    fn add(&mut self, Conclusion { row, verdict, checks }: Conclusion, thresholds: &LoadThresholds) {
         let result = &mut self.result;
-        result.finished &= other.result.finished;
-        result.conditions.narrow(&other.result.conditions);
-        result.changed_settings.retain(|setting| other.result.changed_settings.contains(setting));
-        result.notes.retain(|note| other.result.notes.contains(note));
-        result.variants.extend(other.result.variants);
-        self.boots.extend(other.boots);
-        self.failure = self.failure.take().or(other.failure);
+        result.status = result.status.max(row.status);
+        result.finished = result.status != Status::Invalid;
+        result.variants.push(row);
+        result.step_thresholds.extend(thresholds.step.iter().map(Threshold::to_string));
+
+        for (threshold, check) in checks {
+            match result.thresholds.iter_mut().find(|known| known.threshold == threshold) {
+                Some(known) => {
+                    known.passed &= check.passed;
+                    known.checks.push(check);
+                }
+                None => result.thresholds.push(ThresholdResult::new(&threshold, vec![check])),
+            }
+        }
+
+        self.verdicts.push(verdict);
+        let rows: Vec<_> = result.variants.iter().map(VariantLoad::label).zip(&self.verdicts).collect();
+        result.warnings = merge_warnings(&rows);
     }
 }
 
@@ -75,14 +109,14 @@ impl LoadTest {
     /// Checks the test before anything starts.
     ///
     /// # Errors
-    /// If the rates contradict each other, the scenario has stages, a limit needs a fault, or a variant cannot write.
+    /// If the rates contradict each other, the scenario has stages, a threshold needs a fault, or a variant cannot write.
     pub fn check(&self) -> Result<(), Error> {
         let scenario = &self.experiment.scenario;
         let first_rate = scenario.workload.writes_per_second;
         let max_rate = self.last_rate();
-        let needs_fault = |limit: &&Limit| {
-            limit.metric().unit == Unit::Micros
-                && matches!(limit.metric().family, Family::Detection | Family::Faults | Family::Churn)
+        let needs_fault = |threshold: &&Threshold| {
+            threshold.metric().unit == Unit::Micros
+                && matches!(threshold.metric().family, Family::Detection | Family::Faults | Family::Churn)
         };
         let problem = if !scenario.stages.is_empty() {
             "the scenario has [[stage]] tables, but load chooses its own rates: remove them, or use run"
@@ -97,10 +131,10 @@ impl LoadTest {
                 rate(WRITES_PER_SECOND_MAX)
             )
         } else if !changes_cluster(scenario)
-            && let Some(limit) = self.limits.iter().find(needs_fault)
+            && let Some(threshold) = self.thresholds.step.iter().find(needs_fault)
         {
             format!(
-                "--require \"{limit}\" limits the time after a fault, but the scenario has no fault: add --preset \
+                "the threshold \"{threshold}\" bounds a time after a fault, but the scenario has no fault: add --preset \
                  crash, or leave it out"
             )
         } else if scenario.workload.hot_keys > 0 {
@@ -115,38 +149,53 @@ impl LoadTest {
         Err(Error::BadInput(problem))
     }
 
-    /// Tests one variant after the other. After an interruption or an error, the outcome has the steps that finished before.
-    pub fn run(&self, registry: &Registry, progress: &mut dyn Progress) -> LoadOutcome {
-        let mut outcome =
-            LoadOutcome { result: self.empty_result(registry), boots: Vec::new(), failure: None };
+    /// Tests one variant after the other, and adds its row to `outcome`. After an interruption or an error, a row has
+    /// the steps that finished before.
+    pub fn run(&self, outcome: &mut LoadOutcome, registry: &Registry, progress: &mut dyn Progress) {
+        let changed_settings = self.changed_settings(registry);
+        outcome.result.changed_settings.retain(|setting| changed_settings.contains(setting));
+
         for variant in &self.experiment.variants {
+            let thresholds = self.thresholds.select(&self.point, variant.name);
             let is_simulated = variant.backend.name().has_virtual_time();
-            let plan = StepPlan { scenario: variant.scenario.clone(), is_simulated };
+            // The saved scenarios of the steps only replay them, so they get no thresholds.
+            let plan = StepPlan {
+                scenario: Scenario { thresholds: Vec::new(), ..variant.scenario.clone() },
+                is_simulated,
+            };
             let search = RateSearch::new(
                 self.experiment.scenario.workload.writes_per_second,
                 self.last_rate(),
                 is_simulated,
             );
-            let stepper = Arc::new(Mutex::new(Stepper::new(variant.name, plan, search, self.limits.clone())));
+
+            let stepper =
+                Arc::new(Mutex::new(Stepper::new(variant.name, plan, search, thresholds.step.clone())));
             let ended = step_through(variant, &stepper, progress);
             let stepper = stepper.lock().expect("no thread panics with this lock");
-            let mut tested = answer(variant, &stepper, &self.command);
+
+            let mut problems = Vec::from_iter(self.experiment.no_effect_warning(registry));
             match ended {
-                Ok(()) | Err(Error::Interrupted) => {}
+                Ok(()) | Err(Error::Interrupted) if stepper.is_finished() => {}
+                Ok(()) | Err(Error::Interrupted) => problems.push(Problem::Interrupted),
                 Err(error) => {
-                    tested.notes.push(format!("The test failed: {error}."));
-                    outcome.failure = Some(error);
+                    problems.push(Problem::FailedVariant);
+                    outcome.failure.get_or_insert(error);
                 }
             }
-            outcome.result.finished &= stepper.is_finished();
-            outcome.result.variants.push(tested);
+
+            outcome.add(
+                conclude(variant, &self.point, &changed_settings, &thresholds, &stepper, problems),
+                &thresholds,
+            );
             outcome.boots.push(stepper.boots.iter().filter_map(BootScenario::to_toml).collect());
-            if progress.interrupted() {
-                break;
-            }
         }
-        outcome.result.finished &= outcome.result.variants.len() == self.experiment.variants.len();
-        outcome
+    }
+
+    fn changed_settings(&self, registry: &Registry) -> Vec<String> {
+        let mut settings = changed(&self.experiment.scenario_toml(), registry.protocols());
+        settings.retain(|setting| !WITHOUT_EFFECT.iter().any(|key| setting.starts_with(key)));
+        settings.iter().map(|setting| redact_setting(setting)).collect()
     }
 
     /// The scenario file that repeats the test. With several variants, it has only their common settings.
@@ -163,36 +212,6 @@ impl LoadTest {
 
     fn last_rate(&self) -> f64 {
         self.max_rate.unwrap_or(WRITES_PER_SECOND_MAX)
-    }
-
-    fn empty_result(&self, registry: &Registry) -> LoadResult {
-        let Scenario { name, run, cluster, workload, .. } = &self.experiment.scenario;
-        let mut changed_settings = changed(&self.experiment.scenario_toml(), registry.protocols());
-        changed_settings.retain(|setting| !WITHOUT_EFFECT.iter().any(|key| setting.starts_with(key)));
-        let backends: Vec<_> =
-            self.experiment.variants.iter().map(|variant| (variant.backend.name(), None)).collect();
-        let environment = environment();
-        let mut notes = self.notes.clone();
-        notes.extend(self.experiment.no_effect_warning(registry).map(|warning| warning.to_string()));
-        LoadResult {
-            conditions: Conditions::new(
-                &self.experiment.scenario_toml(),
-                &changed_settings,
-                &backends,
-                &environment,
-            ),
-            tool: concat!("rumormill ", env!("CARGO_PKG_VERSION")).to_owned(),
-            scenario: name.clone(),
-            seed: run.seed,
-            nodes: cluster.nodes as u64,
-            write_bytes: workload.write_bytes as u64,
-            limits: self.limits.iter().map(Limit::to_string).collect(),
-            changed_settings,
-            notes,
-            finished: true,
-            variants: Vec::new(),
-            environment,
-        }
     }
 }
 
@@ -211,13 +230,10 @@ fn step_through(
         let last = stepped.measure(progress)?;
         if last.variant.has_lost_host() && !progress.interrupted() {
             let reasons: Vec<_> =
-                last.variant.verdict.reasons.iter().map(|reason| reason.text.trim_end_matches('.')).collect();
-            return Err(Error::Failed(reasons.join(". ")));
+                last.variant.verdict.reasons.iter().map(|reason| reason.text.as_str()).collect();
+            return Err(Error::Failed(reasons.join(" ")));
         }
-        if !progress.interrupted() {
-            // A backend adds its own problems only at the end, such as a program that has crashed.
-            stepper.lock().expect("no thread panics with this lock").note_verdict(&last.variant);
-        }
+        stepper.lock().expect("no thread panics with this lock").end_cluster(last.variant);
     }
     Ok(())
 }

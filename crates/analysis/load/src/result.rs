@@ -1,48 +1,53 @@
 //! The result of a load test, and its texts, charts and files.
 
 mod chart;
-mod page;
-mod summary;
-mod table;
+mod csv;
+mod layout;
 
-use std::fmt;
+use std::{collections::BTreeSet, fmt};
 
-use rumormill_metrics::{Environment, LimitResult};
+use maud::html;
 use rumormill_protocol::units;
-use rumormill_report::{Conditions, Export, Header, PAGE, chart::slide};
+use rumormill_report::{
+    Export, HTML, MARKDOWN, SUMMARY_CSV,
+    chart::slide,
+    export::markdown,
+    html::{large_charts, page, section, table},
+    summary::{Cluster, Invocation, Parameter, Point, Status, ThresholdResult, Warning},
+};
 use rumormill_scenario::BackendKind;
 use serde::{Deserialize, Serialize};
 
-use crate::cause::{Bottleneck, Cause};
+use crate::{Bottleneck, Cause};
 
 /// The result of a load test, which is the content of `load.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LoadResult {
-    /// Name and version of the program that made it.
-    pub tool: String,
+    /// When, how and where the test ran.
+    #[serde(flatten)]
+    pub invocation: Invocation,
     /// Name of the scenario.
     pub scenario: String,
     /// Seed of the cluster.
     pub seed: u64,
-    /// The facts that all cells have in common.
-    #[serde(default)]
-    pub conditions: Conditions,
+    /// The worst status of any row.
+    pub status: Status,
     /// Number of nodes, in the first cell.
     pub nodes: u64,
     /// Size of each written value in bytes, in the first cell.
     pub write_bytes: u64,
-    /// The limits that each step has to keep, as the user wrote them.
-    pub limits: Vec<String>,
+    /// The thresholds that define a passing step.
+    pub step_thresholds: BTreeSet<String>,
+    /// The outcome of every threshold at the reported rates.
+    pub thresholds: Vec<ThresholdResult>,
     /// The settings that differ from the defaults, without the rate of writes.
     pub changed_settings: Vec<String>,
-    /// Sentences about the whole test, such as default values that decide its answer.
-    pub notes: Vec<String>,
+    /// The warnings at the reported rates, one per code.
+    pub warnings: Vec<Warning>,
     /// Whether each variant has its answer. An interrupted test has only its finished steps.
     pub finished: bool,
     /// The variants of each cell, in the requested order.
     pub variants: Vec<VariantLoad>,
-    /// The machine and the program that made it.
-    pub environment: Environment,
 }
 
 /// The load test of one protocol with one set of settings.
@@ -50,12 +55,16 @@ pub struct LoadResult {
 pub struct VariantLoad {
     /// Name of the variant.
     pub name: String,
-    /// The values of the lists, such as `cluster.nodes=100`. Missing without lists.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub cell: String,
-    /// The limits of the sustained rate.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub limits: Vec<LimitResult>,
+    /// The values of the swept parameters.
+    pub point: Point,
+    /// `INVALID` if the test ended early, and otherwise the outcome of the row's thresholds.
+    pub status: Status,
+    /// The warning codes at the reported rate: the sustained one, or the lowest if none passes.
+    pub warnings: Vec<String>,
+    /// What was measured at the reported rate.
+    pub conditions: Option<Cluster>,
+    /// What went wrong at the reported rate.
+    pub errors: ErrorCounts,
     /// Backend in which the nodes ran.
     pub backend: BackendKind,
     /// A rate that holds, a little below the edge. 0 if no rate does.
@@ -64,22 +73,33 @@ pub struct VariantLoad {
     /// step was kept from the second on. Missing if the test found no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub breaks_between: Option<[f64; 2]>,
-    /// Whether long steps kept the limits at the sustained rate: one in real time, and three seeds in virtual time.
+    /// Whether long steps met the thresholds at the sustained rate: one in real time, and three seeds in virtual time.
     pub confirmed: bool,
     /// The kind of `cause`.
     pub limited_by: Bottleneck,
     /// The reason why the lowest broken step broke, with its evidence.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<Cause>,
-    /// The answer in words.
-    pub answer: String,
-    /// Further findings, such as a spoiled step.
-    pub notes: Vec<String>,
+    /// Whether the rate is confirmed, and its steps are complete, lost no data and kept their sync interval.
+    pub has_headline: bool,
     /// The steps in the order of time.
     pub steps: Vec<LoadStep>,
     /// The runs that prove the cause in virtual time.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub probes: Vec<Probe>,
+}
+
+/// Counts of lost or wrong data, summed over the steps at one rate.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ErrorCounts {
+    /// Writes that some node still lacked after the cool-down.
+    pub undelivered: u64,
+    /// Keys that no live node has any more.
+    pub lost_keys: u64,
+    /// Nodes whose replica differs from the others.
+    pub diverged: u64,
+    /// Live nodes that were declared dead.
+    pub false_positives: u64,
 }
 
 /// A repetition of the lowest broken step with more of a resource.
@@ -89,7 +109,7 @@ pub struct Probe {
     pub relief: Relief,
     /// The scheduled writes per second in the whole cluster.
     pub offered_per_second: f64,
-    /// Whether the cluster kept up, and kept the limits of latency.
+    /// Whether the cluster kept up, and met the thresholds of latency.
     pub kept: bool,
     /// The median time until all nodes had a write.
     pub convergence_p50_us: u64,
@@ -116,9 +136,9 @@ impl fmt::Display for Relief {
 pub struct LoadStep {
     /// The scheduled writes per second in the whole cluster.
     pub offered_per_second: f64,
-    /// The writes per second that arrived at their receivers. Skipped writes do not count.
+    /// The writes per second that arrived at their receivers. Superseded writes do not count.
     pub delivered_per_second: f64,
-    /// Whether the step kept all limits.
+    /// Whether the step passed.
     pub kept: bool,
     /// The reasons why the step is broken. Empty if it is kept.
     pub problems: Vec<String>,
@@ -140,10 +160,10 @@ pub struct LoadStep {
     pub convergence_p99: Option<StepTime>,
     /// Bytes that a node sends per second, the mean of all nodes.
     pub bandwidth_bytes_per_second: f64,
-    /// Share of the deliveries that arrived or were skipped.
+    /// Share of the deliveries that arrived or were superseded.
     pub arrived_share: f64,
     /// Share of the deliveries that a later write replaced on their way.
-    pub skipped_share: f64,
+    pub superseded_share: f64,
     /// Use of the busiest link. Missing if links have no limit.
     pub link_share: Option<f64>,
     /// Use of the busiest simulated CPU, or of the cores of the machine with real nodes.
@@ -188,55 +208,48 @@ impl LoadResult {
 
     /// The files that are made from the result.
     pub fn exports(&self) -> Vec<Export> {
-        let export = |name: &str, text: String| Export { name: name.to_owned(), content: text.into_bytes() };
-        let mut exports = vec![export(PAGE, self.page()), export(Self::STEPS, self.csv())];
-        exports.push(export(rumormill_report::summary::NAME, self.summary_csv()));
-        exports.extend(self.chart(None).map(|chart| export(Self::CHART, chart)));
+        let layout = self.layout();
+        let details = html! {
+            (large_charts(&self.curve_chart()))
+            (large_charts(&self.step_charts()))
+            @if self.variants.len() > 1 {
+                (section("Steps", "steps", html! {
+                    @for variant in &self.variants { h3 { (variant.label()) } (table(&variant.step_table())) }
+                }))
+            }
+        };
+
+        let mut exports = vec![
+            Export::new(HTML, page(&layout, details)),
+            Export::new(MARKDOWN, markdown::render(&layout)),
+            Export::new(SUMMARY_CSV, self.summary_csv()),
+            Export::new(Self::STEPS, self.steps_csv()),
+        ];
+        exports.extend(self.chart(None).map(|chart| Export::new(Self::CHART, chart)));
         exports
     }
 
-    /// The main chart as an SVG file. `title` replaces the finding. `None` without two steps.
+    fn parameters(&self) -> Vec<Parameter> {
+        Parameter::varied_by(self.variants.iter().map(|variant| &variant.point))
+    }
+
+    /// The main chart as an SVG file. `title` replaces the headline. `None` without two steps.
     pub fn chart(&self, title: Option<&str>) -> Option<String> {
-        let header = self.header();
-        let header = Header { finding: title.map_or(header.finding, str::to_owned), ..header };
-        slide(&header, "", &self.curve_chart()).or_else(|| slide(&header, "", &self.step_charts()))
-    }
-
-    /// The cluster, the writes and the limits, as one sentence.
-    pub fn question(&self) -> String {
-        let is_real = self.variants.iter().any(|variant| !variant.backend.has_virtual_time());
-        let clock = if is_real { " in real time" } else { "" };
-        format!(
-            "{} nodes{clock}, writes of {}, limit: {}.",
-            units::count(self.nodes),
-            size(self.write_bytes),
-            self.limits.join(" and ")
-        )
-    }
-
-    /// The notes of all variants.
-    fn variant_notes(&self) -> Vec<String> {
-        let mut notes = Vec::new();
-        for variant in &self.variants {
-            notes.extend(variant.notes.iter().map(|note| self.sentence_about(variant, note)));
-        }
-        notes
-    }
-
-    fn sentence_about(&self, variant: &VariantLoad, sentence: &str) -> String {
-        let name = self.name(variant);
-        if self.variants.len() > 1 && !sentence.starts_with(&name) {
-            format!("{name}: {sentence}")
-        } else {
-            sentence.to_owned()
-        }
+        let layout = self.layout();
+        slide(&layout, title, &self.curve_chart()).or_else(|| slide(&layout, title, &self.step_charts()))
     }
 }
 
 impl VariantLoad {
-    /// Whether some rate keeps the limits of the steps, and the sustained rate keeps its own.
-    pub fn keeps_limits(&self) -> bool {
-        self.sustained_writes_per_second > 0.0 && self.limits.iter().all(|limit| limit.kept)
+    /// Whether the sustained rate is final.
+    fn has_answer(&self) -> bool {
+        self.confirmed || self.status != Status::Invalid
+    }
+
+    fn sustained_step(&self) -> Option<&LoadStep> {
+        self.steps
+            .iter()
+            .rfind(|step| step.kept && step.offered_per_second == self.sustained_writes_per_second)
     }
 
     /// Whether the cluster may sustain more than the test found.
@@ -247,24 +260,23 @@ impl VariantLoad {
         ) || matches!(self.cause, Some(Cause::Spoiled { .. }))
     }
 
-    /// The name with the cell. It is unique in a result.
+    /// The name with the point. It is unique in a result.
     pub fn label(&self) -> String {
-        if self.cell.is_empty() { self.name.clone() } else { format!("{}, {}", self.name, self.cell) }
+        self.point.row_name(&self.name)
     }
 
     /// One step for each rate, the lowest rate first. It is the last one with this rate.
-    pub fn steps_by_rate(&self) -> Vec<&LoadStep> {
+    fn steps_by_rate(&self) -> Vec<&LoadStep> {
         let mut steps: Vec<_> = self.steps.iter().rev().collect();
         steps.sort_by(|left, right| left.offered_per_second.total_cmp(&right.offered_per_second));
         steps.dedup_by_key(|step| step.offered_per_second);
         steps
     }
 
-    /// The sustained rate in words, such as `at least 1,200 writes/s`.
+    /// The sustained rate without its unit, with `≥` before a lower bound.
     pub fn sustained(&self) -> String {
-        let rate = self.sustained_writes_per_second;
-        let is_bound = rate > 0.0 && self.is_lower_bound();
-        format!("{}{}", if is_bound { "at least " } else { "" }, writes_per_second(rate))
+        let sustained = self.sustained_writes_per_second;
+        format!("{}{}", if sustained > 0.0 && self.is_lower_bound() { "≥ " } else { "" }, rate(sustained))
     }
 }
 
@@ -281,13 +293,4 @@ pub fn rate(per_second: f64) -> String {
 /// A rate with its unit: `1 write/s`, `1,200 writes/s`.
 pub fn writes_per_second(per_second: f64) -> String {
     format!("{} {}/s", rate(per_second), if per_second == 1.0 { "write" } else { "writes" })
-}
-
-/// The size of a value: `1 kB`, `1,024 B`.
-pub(crate) fn size(bytes: u64) -> String {
-    if bytes.is_multiple_of(1_000) {
-        format!("{} kB", bytes / 1_000)
-    } else {
-        format!("{} B", units::count(bytes))
-    }
 }

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use rumormill_harness::{Progress, Steps};
-use rumormill_metrics::{Limit, Remark, Shortcut, VariantResult, VerdictStatus};
+use rumormill_metrics::{Problem, Threshold, VariantResult, VerdictStatus};
 use rumormill_scenario::Scenario;
 
 use crate::{
@@ -28,23 +28,21 @@ pub(crate) struct Stepper {
     name: &'static str,
     plan: StepPlan,
     pub(crate) search: RateSearch,
-    limits: Vec<Limit>,
+    thresholds: Vec<Threshold>,
     /// The running step. `None` for the first writes after a boot.
     running: Option<Trial>,
     /// The time that a write needs to reach all nodes if the cluster keeps up.
     latency: Duration,
     /// The finished steps in the order of time.
     pub(crate) steps: Vec<LoadStep>,
+    /// The metrics of each of those steps.
+    pub(crate) results: Vec<VariantResult>,
+    /// Whether the last measurement is the last of `steps`, rather than a probe or a disturbed step.
+    ended_with_step: bool,
     broken_steps: Vec<BrokenStep>,
     pub(crate) probes: Vec<Probe>,
     /// The steps of each boot.
     pub(crate) boots: Vec<BootScenario>,
-    /// The reasons why kept steps are invalid, such as an incomplete boot.
-    pub(crate) invalid_reasons: Vec<Remark>,
-    /// The warnings of the last kept step about its values.
-    pub(crate) setup_warnings: Vec<Remark>,
-    /// The shortcuts of real nodes in the step with the most of them.
-    pub(crate) shortcuts: Vec<Shortcut>,
     /// The reason of each broken step that the harness has spoiled.
     spoiled_reasons: Vec<String>,
 }
@@ -61,22 +59,21 @@ impl Stepper {
         name: &'static str,
         plan: StepPlan,
         search: RateSearch,
-        limits: Vec<Limit>,
+        thresholds: Vec<Threshold>,
     ) -> Self {
         Self {
             name,
             plan,
             search,
-            limits,
+            thresholds,
             running: None,
             latency: Duration::ZERO,
             steps: Vec::new(),
             broken_steps: Vec::new(),
             probes: Vec::new(),
             boots: Vec::new(),
-            invalid_reasons: Vec::new(),
-            setup_warnings: Vec::new(),
-            shortcuts: Vec::new(),
+            results: Vec::new(),
+            ended_with_step: false,
             spoiled_reasons: Vec::new(),
         }
     }
@@ -108,32 +105,19 @@ impl Stepper {
         }
     }
 
-    /// The sentences about spoiled steps, if there were any.
-    pub(crate) fn spoiled_note(&self) -> Option<String> {
-        let reason = self.spoiled_reasons.last()?;
-        Some(match self.spoiled_reasons.len() {
-            1 => format!("One step was spoiled, and was repeated. {reason}"),
-            steps @ ..=REPEATS_MAX => format!("{steps} steps were spoiled, and were repeated. {reason}"),
-            steps => format!("{steps} steps were spoiled, so the answer can be too low. {reason}"),
-        })
+    /// The warning about steps that the machine disturbed, if there were any.
+    pub(crate) fn disturbance(&self) -> Option<Problem> {
+        let steps = self.spoiled_reasons.len();
+        let reason = self.spoiled_reasons.last()?.clone();
+        Some(Problem::DisturbedSteps { steps: steps as u64, repeated: steps.min(REPEATS_MAX) as u64, reason })
     }
 
-    /// Keeps the warnings about the setup and the reasons of an invalid result, if the last step is kept.
-    /// Until one is, the warnings come from the last step, because they may explain why it failed.
-    pub(crate) fn note_verdict(&mut self, result: &VariantResult) {
-        let is_kept = self.steps.last().is_some_and(|step| step.kept);
-        if !self.probes.is_empty() || !is_kept && self.steps.iter().any(|step| step.kept) {
-            return;
-        }
-        self.setup_warnings =
-            result.verdict.warnings.iter().filter(|warning| warning.is_about_setup()).cloned().collect();
-        if !is_kept || result.verdict.status != VerdictStatus::Invalid {
-            return;
-        }
-        for reason in &result.verdict.reasons {
-            if !self.invalid_reasons.contains(reason) {
-                self.invalid_reasons.push(reason.clone());
-            }
+    /// Updates the last step with what a backend adds only when its cluster ends, such as a crashed program.
+    pub(crate) fn end_cluster(&mut self, last: VariantResult) {
+        if self.ended_with_step
+            && let Some(result) = self.results.last_mut()
+        {
+            *result = last;
         }
     }
 
@@ -155,7 +139,7 @@ impl Stepper {
         result: &VariantResult,
         progress: &mut dyn Progress,
     ) -> bool {
-        let breaches = breaches(step, result, &self.limits);
+        let breaches = breaches(step, result, &self.thresholds);
         let row = row(step, self.boots.len() as u32, result, &breaches);
         tracing::info!(variant = self.name, problems = ?row.problems, "{}", row.summary());
         progress.say(&format!("{} at {}", self.label(relief), row.summary()));
@@ -187,10 +171,8 @@ impl Stepper {
         }
         self.search.record(step, &row);
         self.steps.push(row);
-        if result.shortcuts.len() > self.shortcuts.len() {
-            self.shortcuts.clone_from(&result.shortcuts);
-        }
-        self.note_verdict(result);
+        self.results.push(result.clone());
+        self.ended_with_step = true;
         is_reusable
     }
 
@@ -221,6 +203,7 @@ impl Steps for Stepper {
     }
 
     fn next(&mut self, finished: &VariantResult, progress: &mut dyn Progress) -> Option<Scenario> {
+        self.ended_with_step = false;
         if progress.interrupted() || finished.has_lost_host() {
             return None;
         }

@@ -3,6 +3,7 @@
 //! [`papers`] compares runs with the values of a publication. This takes minutes, so it passes each answer to a callback as
 //! soon as it exists. A [`Store`] keeps the measured metrics, or has earlier ones.
 
+mod estimate;
 pub mod papers;
 mod published;
 mod store;

@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::Context;
 use rumormill_harness::{Error, Registry};
 use rumormill_metrics::stem;
-use rumormill_report::Index;
+use rumormill_report::Summary;
 use rumormill_scenario::{PAPERS, RUMORMILL};
 use rumormill_sweep::{Plan, SweepProgress, files::read_scenario};
 use serde::Deserialize;
@@ -74,22 +74,21 @@ impl PaperFile {
         self.head.paper.feature.as_deref().filter(|feature| registry.protocols().find(feature).is_err())
     }
 
-    fn measure(&self, registry: &Registry, progress: &mut dyn SweepProgress) -> Result<Index, Error> {
+    fn measure(&self, registry: &Registry, progress: &mut dyn SweepProgress) -> Result<Summary, Error> {
         let mut builder = registry.builder();
         info!("repeating {}", self.name);
         builder.overlay(&self.text).with_context(|| self.name.clone()).map_err(Error::bad_input)?;
         let series = builder.into_matrix()?;
-        let plan = Plan::new(&series, registry, |scenario| {
-            rumormill_epidemic::experiment(&scenario)
-                .unwrap_or_else(|| rumormill_sim::simulated(scenario, registry))
+        let plan = Plan::new(&series, registry, rumormill_epidemic::simulate, |scenario| {
+            rumormill_sim::simulated(scenario, registry)
         })?;
         // Check the metrics and cells first, because the runs take minutes.
         self.head
             .paper
-            .compare(&plan.index())
+            .compare(plan.collector().outline())
             .with_context(|| self.name.clone())
             .map_err(Error::bad_input)?;
-        rumormill_sweep::metrics(&plan, &self.head.paper.metrics(), progress)
+        rumormill_sweep::measure(&plan, self.head.paper.metrics(), progress)
     }
 }
 
@@ -139,18 +138,18 @@ pub fn reproduce(
     let names: Vec<_> = sources.iter().map(|source| source.name.clone()).collect();
     let directories = store.directories(&names)?;
     for (source, directory) in sources.into_iter().zip(directories) {
-        let Some(index) = metrics(&source, wants_all, store, registry, progress)? else { continue };
+        let Some(summary) = metrics(&source, wants_all, store, registry, progress)? else { continue };
         let PaperFile { name, head: PaperHead { protocol, paper }, text } = source;
-        let protocol = if index.is_epidemic() {
+        let protocol = if summary.is_epidemic() {
             "epidemic".to_owned()
         } else {
             protocol.unwrap_or_else(|| RUMORMILL.to_owned())
         };
-        let comparisons = paper.compare(&index).map_err(Error::bad_input)?;
+        let comparisons = paper.compare(&summary).map_err(Error::bad_input)?;
         let result = Reproduction { name, protocol, paper, comparisons };
         on_result(&result)?;
         if let Some(directory) = directory {
-            keep(&directory, &index, &text)?;
+            keep(&directory, &summary, &text)?;
         }
         results.push(result);
     }
@@ -169,10 +168,10 @@ fn metrics(
     store: &Store,
     registry: &Registry,
     progress: &mut dyn SweepProgress,
-) -> Result<Option<Index>, Error> {
+) -> Result<Option<Summary>, Error> {
     let name = &source.name;
-    if let Some(index) = store.load_kept(name, &source.text)? {
-        return Ok(Some(index));
+    if let Some(summary) = store.load_kept(name, &source.text)? {
+        return Ok(Some(summary));
     }
     if let Some(feature) = source.missing_feature(registry) {
         let problem = format!("{name} needs a program that was built with --features {feature}");
@@ -182,7 +181,7 @@ fn metrics(
         progress.warn(&format!("left out: {problem}"));
         return Ok(None);
     }
-    let index = source.measure(registry, progress)?;
+    let summary = source.measure(registry, progress)?;
     progress.clear();
-    Ok(Some(index))
+    Ok(Some(summary))
 }

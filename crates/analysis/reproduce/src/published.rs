@@ -10,19 +10,19 @@ use rumormill_protocol::{
     units,
 };
 use rumormill_report::{
-    Index, Table,
-    estimates::{Estimate, VariantRuns, cells},
-    last_key_segment,
-    markup::{escape, line},
+    Summary, Table,
+    export::markdown::{self, escape, line},
+    format::NO_VALUE,
+    summary::{Point, last_key_segment},
+    terminal,
 };
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::estimate::Estimate;
+
 /// A measured value can differ from the published one by this share, if the file names no other.
 const TOLERANCE: f64 = 0.1;
-
-/// Shown if there is no value.
-const NO_VALUE: &str = "–";
 
 /// The table `[paper]` of a scenario file. It says what a publication reports about this scenario.
 #[derive(Clone, Debug, Deserialize)]
@@ -49,7 +49,7 @@ pub struct Paper {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Published {
-    /// Short name of the metric, as in `--require`.
+    /// Short name of the metric, as in `--threshold`.
     metric: String,
     /// The values of the matrix to which it belongs.
     #[serde(default)]
@@ -135,18 +135,18 @@ impl Published {
     }
 
     /// The metric in a cell, or its multiple of the metric in another cell.
-    fn measured_estimate(&self, cells: &[Vec<VariantRuns<'_>>], metric: &Metric) -> Option<Estimate> {
-        let cell_estimate = estimate(cells, &self.cell, metric)?;
+    fn measured_estimate(&self, summary: &Summary, metric: &Metric) -> Option<Estimate> {
+        let cell_estimate = estimate(summary, &self.cell, metric)?;
         match &self.relative_to {
-            Some(base) => cell_estimate.relative_to(&estimate(cells, base, metric)?),
+            Some(base) => cell_estimate.relative_to(&estimate(summary, base, metric)?),
             None => Some(cell_estimate),
         }
     }
 
-    fn compare(&self, index: &Index, cells: &[Vec<VariantRuns<'_>>]) -> anyhow::Result<Comparison> {
+    fn compare(&self, summary: &Summary) -> anyhow::Result<Comparison> {
         let metric = Metric::find(&self.metric).context("there is no such metric")?;
         for wanted in [Some(&self.cell), self.relative_to.as_ref()].into_iter().flatten() {
-            if !index.runs.iter().any(|run| fits(run.cell_settings(), wanted)) {
+            if !summary.runs.iter().any(|run| fits(&run.point, wanted)) {
                 bail!("the matrix has no cell {}", cell_label(wanted));
             }
         }
@@ -160,7 +160,7 @@ impl Published {
         if here.is_some() && self.because.is_none() {
             bail!("another value `here` needs a reason in `because`");
         }
-        let measured = self.measured_estimate(cells, &metric);
+        let measured = self.measured_estimate(summary, &metric);
         let meets = |target: Target| measured.is_some_and(|measured| target.is_met_by(&measured, tolerance));
         let agreement = if meets(target) {
             Agreement::Within
@@ -198,28 +198,17 @@ impl Published {
 }
 
 /// The mean of a metric over all cells with these values. `None` if one of them has no valid run with the metric.
-fn estimate(
-    cells: &[Vec<VariantRuns<'_>>],
-    wanted: &BTreeMap<String, Value>,
-    metric: &Metric,
-) -> Option<Estimate> {
+fn estimate(summary: &Summary, wanted: &BTreeMap<String, Value>, metric: &Metric) -> Option<Estimate> {
     let mut estimates = Vec::new();
-    for row in cells.iter().flatten().filter(|row| fits(row.cell_settings(), wanted)) {
-        if !row.is_valid() {
-            return None;
-        }
-        estimates.push(row.estimate(&metric.path)?);
+    for row in summary.rows.iter().filter(|row| fits(&row.point, wanted)) {
+        estimates.push(Estimate::new(summary.runs.iter().filter(|run| run.point == row.point), metric)?);
     }
     Estimate::mean(&estimates)
 }
 
 /// Whether a cell has all these values. Keys can be named by their last part.
-fn fits<'a>(cell: impl Iterator<Item = (&'a str, &'a str)>, wanted: &BTreeMap<String, Value>) -> bool {
-    let cell: Vec<_> = cell.collect();
-    wanted.iter().all(|(name, value)| {
-        let value = text(value);
-        cell.iter().any(|(key, own)| (key == name || last_key_segment(key) == name) && *own == value)
-    })
+fn fits(point: &Point, wanted: &BTreeMap<String, Value>) -> bool {
+    wanted.iter().all(|(name, value)| point.find(name, &text(value)).is_some())
 }
 
 fn cell_label(cell: &BTreeMap<String, Value>) -> String {
@@ -247,11 +236,10 @@ impl Paper {
     /// # Errors
     /// If a published value does not belong to a metric and a cell of these runs. This does not depend on whether the runs have
     /// finished.
-    pub fn compare(&self, index: &Index) -> anyhow::Result<Vec<Comparison>> {
-        let cells = cells(index);
+    pub fn compare(&self, summary: &Summary) -> anyhow::Result<Vec<Comparison>> {
         let mut comparisons = Vec::new();
         for published in &self.published {
-            let compared = published.compare(index, &cells);
+            let compared = published.compare(summary);
             let compared = compared.with_context(|| format!("paper.published, {}", published.metric))?;
             comparisons.push(compared);
         }
@@ -272,7 +260,7 @@ pub struct Reproduction {
     pub comparisons: Vec<Comparison>,
 }
 
-const COLUMNS: [&str; 4] = ["published", "here", "95 % interval", "verdict"];
+const COLUMNS: [&str; 4] = ["published", "here", "95% interval", "verdict"];
 
 impl Reproduction {
     /// The worst agreement of all values.
@@ -283,19 +271,18 @@ impl Reproduction {
     /// The comparison as a text for the terminal.
     pub fn text(&self) -> String {
         let Self { name, paper, comparisons, .. } = self;
-        let mut table = Table::new(COLUMNS.map(str::to_owned).into());
+        let mut table = Table::new("", COLUMNS);
         let mut cell = "";
         for comparison in comparisons {
             if comparison.cell != cell {
                 table.heading(&comparison.cell);
                 cell = &comparison.cell;
             }
-            let indent = if cell.is_empty() { "" } else { "  " };
-            table.row(format!("{indent}{}", comparison.label), comparison.cells());
+            table.row(&comparison.label, comparison.cells());
         }
         let mut text = paragraph(&format!("{name}: "), &paper.finding);
         text += &paragraph("", &format!("{}, {}. {}", paper.source, paper.section, paper.link));
-        text += &format!("\n{}\n", table.render());
+        text += &format!("\n{}\n", terminal::table(&table, rumormill_protocol::text::WIDTH));
         for reason in reasons(comparisons) {
             text += &paragraph("Why: ", &reason);
         }
@@ -312,11 +299,11 @@ impl Reproduction {
         // Remove characters that would end the Markdown link. A valid URL has none of them.
         let link = paper.link.replace(|c: char| !c.is_ascii_graphic() || "<>()\"".contains(c), "");
         text += &format!("Source: [{}]({link}), {}.\n\n", escape(&paper.source), escape(&paper.section));
-        let mut table = Table::new(COLUMNS.map(str::to_owned).into());
+        let mut table = Table::new("", COLUMNS);
         for comparison in comparisons {
-            table.row(comparison.name(), comparison.cells());
+            table.row(&comparison.name(), comparison.cells());
         }
-        text += &format!("{}\n", table.markdown(""));
+        text += &format!("{}\n", markdown::table(&table));
         for reason in reasons(comparisons) {
             text += &format!("- Why: {}\n", escape(&reason));
         }

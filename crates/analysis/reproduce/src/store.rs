@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use rumormill_harness::Error;
-use rumormill_report::Index;
-use rumormill_sweep::files::{Existing, RunDirectory, index, inside, read_text_inside, result::SCENARIO};
+use rumormill_report::Summary;
+use rumormill_sweep::files::{Existing, RunDirectory, inside, read_text_inside, result::SCENARIO, summary};
 use toml::Table;
 
 /// The directories for metrics. Each result has its own directory below them.
@@ -37,23 +37,23 @@ impl Store {
     }
 
     /// The metrics of --kept for a result with this scenario file. `None` without --kept.
-    pub(crate) fn load_kept(&self, name: &str, scenario: &str) -> Result<Option<Index>, Error> {
+    pub(crate) fn load_kept(&self, name: &str, scenario: &str) -> Result<Option<Summary>, Error> {
         let Some(home) = &self.kept else { return Ok(None) };
         let place = inside::path(home, name).map_err(Error::bad_input)?;
         let shown = place.display();
-        let index = index::read(&place).map_err(|why| Error::BadInput(format!("{shown}: {why}")))?;
-        let problem = match index {
+        let summary = summary::read(&place).map_err(|why| Error::BadInput(format!("{shown}: {why}")))?;
+        let problem = match summary {
             None => "no metrics",
             Some(_) if !has_scenario(&place, scenario) => "the metrics of another scenario: measure it again",
-            index => return Ok(index),
+            summary => return Ok(summary),
         };
         Err(Error::BadInput(format!("--kept: {shown} has {problem}")))
     }
 }
 
 /// Writes the metrics of a result, with its scenario file. [`Store::load_kept`] reads them.
-pub(crate) fn keep(directory: &RunDirectory, index: &Index, scenario: &str) -> Result<(), Error> {
-    directory.write(Index::NAME, index.json().as_bytes())?;
+pub(crate) fn keep(directory: &RunDirectory, summary: &Summary, scenario: &str) -> Result<(), Error> {
+    directory.write(Summary::FILE, summary.json().as_bytes())?;
     directory.write(SCENARIO, scenario.as_bytes())
 }
 

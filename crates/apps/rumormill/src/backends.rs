@@ -10,7 +10,7 @@ pub(crate) mod programs;
 use std::sync::Arc;
 
 use rumormill_fleet::Processes;
-use rumormill_harness::{Backend, Error, Experiment, Registry, Variant};
+use rumormill_harness::{Backend, Error, Registry, Variant};
 use rumormill_local::{Capacity, Local};
 use rumormill_protocol::NodeKind;
 use rumormill_scenario::{BackendKind, Fidelity, Scenario};
@@ -21,11 +21,6 @@ use crate::{
     terminal::{log, output},
 };
 use fleet::{FleetOptions, VERSION};
-
-/// Creates the experiment of a scenario in virtual time: an epidemic, or one simulated cluster.
-pub(crate) fn simulated_experiment(scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
-    rumormill_epidemic::experiment(&scenario).unwrap_or_else(|| rumormill_sim::simulated(scenario, registry))
-}
 
 /// The options that decide which real nodes fit on this machine.
 pub(crate) fn capacity(options: &BackendOptions) -> Capacity {
@@ -69,9 +64,9 @@ impl Backends<'_> {
 
     /// The backend that a scenario names, for nodes of this program.
     pub(crate) fn backend(self, scenario: &Scenario) -> Result<Arc<dyn Backend>, Error> {
-        let BackendOptions { shards, force, .. } = *self.options;
+        let BackendOptions { threads, force, .. } = *self.options;
         Ok(match scenario.run.on {
-            BackendKind::Sim => Arc::new(Sim { shards, force, ..Sim::from_settings(&scenario.run) }),
+            BackendKind::Sim => Arc::new(Sim { shards: threads, force, ..Sim::from_settings(&scenario.run) }),
             BackendKind::Local | BackendKind::Programs => match capacity(self.options) {
                 Capacity { processes: 1, force } => Arc::new(Local { force }),
                 capacity => {

@@ -54,8 +54,8 @@ Examples:
 
 Exit codes:
   0    the result is valid, and diff found no regression
-  1    diff found a regression, or a limit of --require is not kept
-       load found no rate that keeps its limits
+  1    diff found a regression, or a threshold failed
+       load found no rate that meets its thresholds
        hunt found a fault that breaks the cluster
        reproduce found a value outside its tolerance, and the file gives no reason
   2    the input is wrong, or this machine is too small for the run
@@ -140,7 +140,7 @@ pub(crate) enum CliCommand {
     /// Tells why something went wrong in a result: which node did what, and which message caused it
     #[command(after_help = explain::EXAMPLES)]
     Explain(explain::ExplainArgs),
-    /// Writes the report and the other files of a kept result again
+    /// Prints or plots a saved result, or lists the results in runs/
     #[command(after_help = report::EXAMPLES)]
     Report(report::ReportArgs),
     /// Repeats published results, and compares them with the publications

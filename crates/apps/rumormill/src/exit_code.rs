@@ -1,11 +1,12 @@
 //! The exit codes of all commands. `rumormill --help` lists them.
 
 use rumormill_harness::Error;
+use rumormill_report::Status;
 
 /// Success.
 pub(crate) const DONE: u8 = 0;
-/// `diff` found a regression, or a limit is exceeded.
-pub(crate) const LIMIT_BROKEN: u8 = 1;
+/// `diff` found a regression, or a threshold failed.
+pub(crate) const CHECK_FAILED: u8 = 1;
 /// The input is wrong, or this machine is too small for the run.
 const BAD_INPUT: u8 = 2;
 /// The result is not valid, a search is undecided, or the user interrupted the command.
@@ -22,5 +23,14 @@ pub(crate) const fn for_error(failure: &Error) -> u8 {
         Error::BadInput(_) => BAD_INPUT,
         Error::Interrupted => NOT_VALID,
         Error::Failed(_) | Error::Library(_) => FAILED,
+    }
+}
+
+/// The exit code of a command that produced a result.
+pub(crate) const fn for_status(status: Status) -> u8 {
+    match status {
+        Status::Ok | Status::Pass => DONE,
+        Status::Fail => CHECK_FAILED,
+        Status::Invalid => NOT_VALID,
     }
 }

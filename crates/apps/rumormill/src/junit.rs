@@ -7,13 +7,13 @@ use std::{
 
 use clap::Args;
 use rumormill_harness::Error;
-use rumormill_report::junit::{self, Suite};
+use rumormill_report::{Layout, export::junit};
 use rumormill_sweep::files::failed;
 
-/// The file in which CI systems find the limits as tests.
+/// The file in which CI systems find the thresholds as tests.
 #[derive(Debug, Default, Args)]
 pub(crate) struct JunitOption {
-    /// Writes a JUnit XML file with one test for each limit of --require
+    /// Writes a JUnit XML file with one test per threshold and row
     #[arg(long, hide_short_help = true, value_name = "FILE")]
     junit: Option<PathBuf>,
 }
@@ -25,7 +25,7 @@ impl JunitOption {
         let is_below_file = file.ancestors().skip(1).any(Path::is_file);
         if file.is_dir() || file.file_name().is_none() || is_below_file {
             return Err(Error::BadInput(format!(
-                "--junit {} cannot be a file: give one such as limits.xml",
+                "--junit {} cannot be a file: give one such as thresholds.xml",
                 file.display()
             )));
         }
@@ -33,12 +33,12 @@ impl JunitOption {
     }
 
     /// Writes the file and creates its directory, if the user asked for it.
-    pub(crate) fn write(&self, suites: &[Suite]) -> Result<(), Error> {
+    pub(crate) fn write(&self, layout: &Layout) -> Result<(), Error> {
         let Some(file) = &self.junit else { return Ok(()) };
         let written = file
             .parent()
             .map_or(Ok(()), fs::create_dir_all)
-            .and_then(|()| fs::write(file, junit::write(suites)));
+            .and_then(|()| fs::write(file, junit::render(layout)));
         written.map_err(|error| failed(&format!("cannot write {}", file.display()), &error))
     }
 }

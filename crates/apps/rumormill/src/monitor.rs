@@ -3,7 +3,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Error, Experiment, Interrupted, LiveStatus, Phase, Progress};
+use rumormill_harness::{Error, Interrupted, LiveStatus, Phase, Progress, Variant};
 use rumormill_sweep::SweepProgress;
 
 use crate::{
@@ -33,10 +33,10 @@ impl Monitor {
 }
 
 impl SweepProgress for Monitor {
-    fn begin_run(&mut self, experiment: &mut Experiment, directory: &Path) {
+    fn begin_run(&mut self, variant: &mut Variant, directory: &Path) {
         self.log_into(directory);
         if let Some(live) = &self.live {
-            live.follow(experiment);
+            live.follow(variant);
         }
     }
 
@@ -46,8 +46,8 @@ impl SweepProgress for Monitor {
         }
     }
 
-    fn share(&mut self, done: f64, left: Option<Duration>, elapsed: Duration) {
-        self.display.share(done, left, elapsed);
+    fn share(&mut self, done: f64, elapsed: Duration) {
+        self.display.share(done, elapsed);
     }
 
     fn clear(&mut self) {
@@ -58,8 +58,12 @@ impl SweepProgress for Monitor {
         output::print_error(sentence);
     }
 
-    fn plan_shares(&mut self, ends: &[f64]) {
-        self.display.plan_shares(ends);
+    fn plan_share(&mut self, end: f64) {
+        self.display.plan_share(end);
+    }
+
+    fn expect_end_in(&mut self, left: Duration) {
+        self.display.expect_end_in(left);
     }
 }
 
@@ -99,11 +103,6 @@ impl Progress for Monitor {
         } else {
             variant.to_owned()
         });
-    }
-
-    fn failed(&mut self, variant: &str, why: &str) {
-        self.display.clear();
-        output::print_error(&format!("{variant}: {why}"));
     }
 
     fn repetitions(&mut self, done: u64, total: u64, elapsed: Duration) {

@@ -12,10 +12,10 @@ use std::path::PathBuf;
 
 use clap::Args;
 use rumormill_harness::{Error, Registry};
-use rumormill_metrics::{Limit, Metric};
+use rumormill_metrics::{Metric, Threshold};
 use rumormill_node::SyncStrategy;
 use rumormill_report::Detail;
-use rumormill_scenario::{RUMORMILL, Scenario, ScenarioBuilder};
+use rumormill_scenario::{Matrix, RUMORMILL, Scenario, ScenarioBuilder};
 use rumormill_sweep::files::Existing;
 
 use crate::{junit::JunitOption, watch::WatchOption};
@@ -27,7 +27,7 @@ const SIM_HEADING: &str = "Options of the backend sim";
 /// The largest value of --processes.
 pub(crate) const PROCESSES_MAX: usize = 256;
 
-/// The largest value of --shards and --jobs.
+/// The largest value of --threads and --jobs.
 const THREADS_MAX: usize = 1024;
 
 /// The place where the nodes run.
@@ -55,7 +55,7 @@ pub(crate) struct BackendOptions {
     pub(crate) fidelity: Option<String>,
     /// Number of threads [default: one per 500 nodes, at most one per core. On a busy machine, one thread continues alone]
     #[arg(long, hide_short_help = true, value_name = "N", help_heading = SIM_HEADING, value_parser = count_up_to(THREADS_MAX))]
-    pub(crate) shards: Option<usize>,
+    pub(crate) threads: Option<usize>,
     #[command(flatten)]
     pub(crate) parallel: JobsOption,
 }
@@ -65,7 +65,7 @@ impl BackendOptions {
     pub(crate) const fn first_sim_option(&self) -> Option<&'static str> {
         match self {
             Self { fidelity: Some(_), .. } => Some("--fidelity"),
-            Self { shards: Some(_), .. } => Some("--shards"),
+            Self { threads: Some(_), .. } => Some("--threads"),
             Self { parallel: JobsOption { jobs: Some(_) }, .. } => Some("--jobs"),
             _ => None,
         }
@@ -95,7 +95,7 @@ pub(crate) struct OutputOptions {
     /// Directory for the result [default: a new one in runs/]
     #[arg(short, long, alias = "output", value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
-    /// Prints only the result, as JSON
+    /// Prints the summary as JSON
     #[arg(long)]
     pub(crate) json: bool,
     /// Shows no progress
@@ -129,16 +129,19 @@ pub(crate) struct RunOptions {
     /// Runs everything R times, each time with a different seed (repetitions)
     #[arg(long, alias = "runs", value_name = "R", allow_negative_numbers = true)]
     pub(crate) repetitions: Option<String>,
-    /// Ends with exit code 1 unless the result keeps this limit, such as 'detection-p99 <= 15s'; may be repeated
-    #[arg(long, value_name = "LIMIT")]
-    pub(crate) require: Vec<String>,
+    /// Fails (exit code 1) unless every row meets this threshold, such as 'detection-p99 <= 15s'; may be repeated
+    ///
+    /// A selector restricts it to some rows, as in 'bandwidth{variant=delta} < 2kB/s'. Thresholds are saved with the
+    /// scenario, and rumormill keys metrics lists their metrics.
+    #[arg(long = "threshold", value_name = "THRESHOLD")]
+    pub(crate) thresholds: Vec<String>,
     #[command(flatten)]
     pub(crate) junit: JunitOption,
     #[command(flatten)]
     pub(crate) output: OutputOptions,
-    /// Shows all metrics instead of the main ones
+    /// Prints every metric after the summary
     #[arg(long)]
-    pub(crate) full: bool,
+    pub(crate) all_metrics: bool,
     /// Replaces an existing result in the directory of --out. Your own files stay, but not your changes to its files
     #[arg(long, hide_short_help = true, conflicts_with = "resume")]
     pub(crate) overwrite: bool,
@@ -173,7 +176,24 @@ impl RunOptions {
         }
         self.scenario.apply_with_lists(&mut builder)?;
         self.apply_sync(&mut builder)?;
+        for threshold in &self.thresholds {
+            builder.add_threshold(threshold.trim())?;
+        }
         Ok(builder)
+    }
+
+    /// Turns a list of `node.sync` values into variants, as if `--sync` had named them.
+    pub(crate) fn adopt_sync_list(&mut self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
+        let names = builder.take_list("node.sync");
+        self.sync.extend(names.iter().filter_map(|name| SyncStrategy::named(name)));
+        set_if_given(builder, "--sync", "node.sync", names.first().map(String::as_str))
+    }
+
+    /// Records the compared strategies in a matrix, so that its saved scenario repeats all of them.
+    pub(crate) fn save_sync_list(&self, matrix: &mut Matrix) {
+        if self.sync.len() > 1 {
+            matrix.restore_list("node.sync", &self.sync.iter().map(|sync| sync.name()).collect::<Vec<_>>());
+        }
     }
 
     /// Gives the scenario the first strategy of `--sync`. Each further one becomes a variant of that scenario.
@@ -224,18 +244,13 @@ impl RunOptions {
 
     /// The metrics that the terminal shows.
     pub(crate) const fn detail(&self) -> Detail {
-        if self.full { Detail::Full } else { Detail::Main }
+        if self.all_metrics { Detail::AllMetrics } else { Detail::Summary }
     }
 }
 
-/// Parses the limits of --require. Relative limits such as +10% are only valid if two results are compared.
-pub(crate) fn limits(texts: &[String], compares: bool) -> Result<Vec<Limit>, Error> {
-    let mut limits = Vec::new();
-    for text in texts {
-        let limit = Limit::parse(text, compares);
-        limits.push(limit.map_err(|problem| Error::BadInput(format!("--require \"{text}\" {problem}")))?);
-    }
-    Ok(limits)
+/// Parses thresholds. A relative one such as `+10%` needs `allows_change`.
+pub(crate) fn thresholds(texts: &[String], allows_change: bool) -> Result<Vec<Threshold>, Error> {
+    texts.iter().map(|text| Threshold::parse(text, allows_change).map_err(Error::bad_input)).collect()
 }
 
 /// The metrics that an option names.

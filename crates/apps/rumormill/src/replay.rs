@@ -1,9 +1,9 @@
-//! Simulates a kept result again.
+//! Simulates a saved run again.
 
 use std::path::Path;
 
 use rumormill_harness::{Error, Registry};
-use rumormill_metrics::{RunResult, VariantResult};
+use rumormill_metrics::VariantResult;
 use rumormill_scenario::Scenario;
 use rumormill_sweep::files::{read_text_inside, result::SCENARIO};
 
@@ -13,7 +13,6 @@ use rumormill_sweep::files::{read_text_inside, result::SCENARIO};
 /// If the directory has no valid scenario.
 pub(crate) fn scenario(
     directory: &Path,
-    result: &RunResult,
     variant: &VariantResult,
     registry: &Registry,
 ) -> Result<Scenario, Error> {
@@ -29,13 +28,6 @@ pub(crate) fn scenario(
     builder.overlay(
         &read_text_inside(directory, SCENARIO).map_err(|error| Error::BadInput(error.to_string()))?,
     )?;
-    if result.variants.iter().any(|other| other.protocol != variant.protocol) {
-        builder.set(&format!("protocol={}", variant.protocol))?;
-    }
-    if let Some(replication) = &variant.replication {
-        builder.set(&format!("node.sync={}", replication.strategy))?;
-        builder.set(&format!("phases.warm_up={}us", replication.warm_up_us))?;
-    }
     builder.set("on=sim")?;
     Ok(builder.finish()?)
 }

@@ -1,26 +1,17 @@
-//! Finds and reads the results that the arguments of a command name.
+//! Finds and reads the saved results that a command's arguments name.
 
-use std::{
-    fs::{self, File},
-    io::{ErrorKind, Read},
-    path::Path,
-};
+use std::path::{Path, PathBuf};
 
-use anyhow::{Context, bail};
-use rumormill_diff::ComparedCell;
 use rumormill_harness::Error;
-use rumormill_metrics::{Record, RunResult};
-use rumormill_report::{Index, Kept, read_exports};
+use rumormill_metrics::Measurement;
+use rumormill_report::{Report, Summary, read_histograms, summary::Point};
 use rumormill_sweep::files::{
-    index, inside,
+    inside,
     result::{self, RESULT},
+    summary,
 };
-use serde_json::Value;
 
-/// Limit for the size of a file.
-const FILE_BYTES_MAX: u64 = 256 << 20;
-
-/// The directory of a result. `path` can also name its `result.json` or `index.json`.
+/// The directory of a result. `path` can also name its `result.json` or `summary.json`.
 ///
 /// # Errors
 /// If `path` is another file, or does not exist. The message says what `command` expects.
@@ -41,10 +32,10 @@ pub(crate) fn directory<'a>(path: &'a Path, command: &str) -> Result<&'a Path, E
         )));
     }
     let parent = path.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new("."));
-    if path.ends_with(RESULT) || path.ends_with(Index::NAME) {
+    if path.ends_with(RESULT) || path.ends_with(Summary::FILE) {
         return Ok(parent);
     }
-    let mut advice = if parent.join(RESULT).exists() || parent.join(Index::NAME).exists() {
+    let mut advice = if parent.join(RESULT).exists() || parent.join(Summary::FILE).exists() {
         format!("give {}", parent.display())
     } else {
         "rumormill run makes one in runs/".to_owned()
@@ -55,93 +46,88 @@ pub(crate) fn directory<'a>(path: &'a Path, command: &str) -> Result<&'a Path, E
     Err(Error::BadInput(format!("{name} is a file, but {command} expects the directory of a run: {advice}")))
 }
 
-/// Reads the result in the directory of one run.
-pub(crate) fn read_run(directory: &Path) -> Result<RunResult, Error> {
-    let path = directory.join(RESULT);
-    result::read(&path).map_err(|problem| {
-        Error::BadInput(format!("{}: {problem}; give the directory of one run", path.display()))
+/// The runs of a saved result, without their histograms and time series.
+pub(crate) struct SavedRuns {
+    /// The runs whose files exist. Never empty.
+    pub(crate) runs: Vec<SavedRun>,
+    /// Whether every planned run was measured.
+    pub(crate) is_complete: bool,
+}
+
+pub(crate) struct SavedRun {
+    pub(crate) directory: PathBuf,
+    pub(crate) point: Point,
+    pub(crate) measurement: Measurement,
+}
+
+/// Reads the runs of a whole result, or a single run. `path` is a directory or its main JSON file.
+pub(crate) fn read_runs(path: &Path) -> Result<SavedRuns, Error> {
+    let home = if path.is_dir() { path } else { path.parent().unwrap_or(path) };
+    let summary = if path.is_dir() || path.ends_with(Summary::FILE) { read_summary(home)? } else { None };
+    let Some(summary) = summary else {
+        let measurement = read_run(&if path.is_dir() { path.join(RESULT) } else { path.to_owned() })?;
+        let run = SavedRun { directory: home.to_owned(), point: Point::default(), measurement };
+        return Ok(SavedRuns { runs: vec![run], is_complete: true });
+    };
+
+    let is_complete = summary.runs.iter().all(|run| run.verdict.is_some());
+    let mut runs = Vec::new();
+    for run in summary.runs {
+        let directory = home.join(run.directory);
+        if directory.join(RESULT).exists() {
+            runs.push(SavedRun {
+                measurement: read_run(&directory.join(RESULT))?,
+                directory,
+                point: run.point,
+            });
+        }
+    }
+    if runs.is_empty() {
+        return Err(Error::BadInput(format!("{} holds no finished run", path.display())));
+    }
+    Ok(SavedRuns { runs, is_complete })
+}
+
+/// Reads a summary with the data for its charts, as far as that still exists. A single run gets a summary of its own.
+pub(crate) fn read_report(home: &Path) -> Result<Report, Error> {
+    let Some(summary) = read_summary(home)? else { return read_recorded_run(home).map(Report::from) };
+    let mut report = Report { summary, ..Report::default() };
+    if report.summary.is_sweep() {
+        return Ok(report);
+    }
+
+    for stem in report.summary.stems() {
+        let histograms = read_histograms(&stem, &|name| inside::read_if_present(home, name));
+        report.histograms.push(histograms.map_err(|error| unreadable(home, &error))?);
+    }
+    for run in report.summary.runs.iter().filter(|run| run.repetition == 1) {
+        let directory = home.join(&run.directory);
+        if directory.join(RESULT).exists() {
+            report.first_runs.push(read_recorded_run(&directory)?);
+        }
+    }
+    Ok(report)
+}
+
+fn read_summary(home: &Path) -> Result<Option<Summary>, Error> {
+    summary::read(home).map_err(|error| unreadable(home, &error))
+}
+
+fn read_run(file: &Path) -> Result<Measurement, Error> {
+    result::read(file).map_err(|problem| {
+        Error::BadInput(format!(
+            "{}: {problem}; give the directory of a result or of one of its runs",
+            file.display()
+        ))
     })
 }
 
-/// Reads the cells of a result from a file, or from the directory of a run or matrix.
-pub(crate) fn read_cells(path: &Path) -> anyhow::Result<Vec<ComparedCell>> {
-    let file = if path.is_dir() { path.join(RESULT) } else { path.to_owned() };
-    if file.exists() || !path.is_dir() {
-        match result::read(&file) {
-            Ok(result) => return Ok(vec![ComparedCell { name: String::new(), runs: vec![result] }]),
-            Err(problem) => bail!("{problem}; give the directory of a run, or its {RESULT}"),
-        }
-    }
-    let Some(index) = index::read(path)? else {
-        bail!("holds no {RESULT}, nor the {} of a matrix: give the directory of a run", Index::NAME);
-    };
-    let mut cells: Vec<ComparedCell> = Vec::new();
-    for run in index.runs {
-        let file = path.join(&run.directory).join(RESULT);
-        // An interrupted matrix has no files for unfinished runs.
-        if !file.exists() {
-            continue;
-        }
-        let result = result::read(&file)?;
-        match cells.iter_mut().find(|cell| cell.name == run.cell) {
-            Some(cell) => cell.runs.push(result),
-            None => cells.push(ComparedCell { name: run.cell, runs: vec![result] }),
-        }
-    }
-    if cells.is_empty() {
-        bail!("holds no finished run");
-    }
-    Ok(cells)
+fn read_recorded_run(directory: &Path) -> Result<Measurement, Error> {
+    let mut run = read_run(&directory.join(RESULT))?;
+    result::load_record(&mut run, directory).map_err(|error| unreadable(directory, &error))?;
+    Ok(run)
 }
 
-/// The histograms of all runs of a result, as far as they are readable.
-pub(crate) fn read_records(path: &Path) -> Vec<Record> {
-    let home = if path.is_dir() { path } else { path.parent().unwrap_or(path) };
-    let runs = index::read(home).ok().flatten().into_iter().flat_map(|index| index.runs);
-    let directories = runs.map(|run| home.join(run.directory)).chain([home.to_owned()]);
-    directories
-        .filter_map(|directory| StoredRun::read(&directory).ok())
-        .flat_map(|run| run.kept.records)
-        .collect()
-}
-
-/// The data of a run in its directory.
-pub(crate) struct StoredRun {
-    pub(crate) result: RunResult,
-    /// The text of `result.json`.
-    pub(crate) json: String,
-    pub(crate) kept: Kept,
-}
-
-impl StoredRun {
-    pub(crate) fn read(path: &Path) -> Result<Self, Error> {
-        let (result, json) = Self::result(path).map_err(|why| {
-            Error::BadInput(format!("{} is not a readable result: {why}", path.join(RESULT).display()))
-        })?;
-        let kept = read_exports(&result, |name| read(path, name).map_err(std::io::Error::other))
-            .map_err(|why| Error::BadInput(format!("in {}: {why}", path.display())))?;
-        Ok(Self { result, json, kept })
-    }
-
-    fn result(path: &Path) -> anyhow::Result<(RunResult, String)> {
-        let text =
-            String::from_utf8(read(path, RESULT)?.context("it is not there; give the directory of a run")?)?;
-        let json: Value = serde_json::from_str(&text)?;
-        Ok((RunResult::read(&json)?, text))
-    }
-}
-
-/// Reads a file of the run, if it exists.
-pub(crate) fn read(directory: &Path, name: &str) -> anyhow::Result<Option<Vec<u8>>> {
-    let path = inside::path(directory, name)?;
-    match fs::metadata(&path) {
-        Ok(found) if !found.is_file() => bail!("it is not a file"),
-        Ok(found) if found.len() > FILE_BYTES_MAX => bail!("it is too large"),
-        Ok(_) => {}
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(error.into()),
-    }
-    let mut content = Vec::new();
-    File::open(&path)?.take(FILE_BYTES_MAX).read_to_end(&mut content)?;
-    Ok(Some(content))
+fn unreadable(directory: &Path, error: &dyn std::error::Error) -> Error {
+    Error::BadInput(format!("in {}: {error}", directory.display()))
 }

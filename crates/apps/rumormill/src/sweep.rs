@@ -1,140 +1,92 @@
-//! Measures the runs of `run` and `compare`, and prints their outcome.
+//! Measures the runs of `run` and `compare`, and prints their summary.
 
 use std::path::Path;
 
 use rumormill_harness::{Error, Progress, Variant};
-use rumormill_metrics::VerdictStatus;
-use rumormill_report::{Index, PAGE, comparison, junit::Suite, matrix, worst_anomaly_sentence};
-use rumormill_sweep::{
-    Destination, OneRun, Outcome, Plan, SweepSummary,
-    files::result::{self, RESULT},
-};
+use rumormill_load::LoadThresholds;
+use rumormill_report::{HTML, Layout, Summary, summary::Reference};
+use rumormill_sweep::{Destination, Outcome, Plan};
 
 use crate::{
-    backends::programs,
-    exit_code::{DONE, LIMIT_BROKEN, NOT_VALID},
-    monitor::Monitor,
-    options::{RunOptions, limits},
-    terminal::output,
+    backends::programs, exit_code, invocation, monitor::Monitor, options::RunOptions, terminal::output,
     watch::Live,
 };
 
-/// The commit of this program.
-pub(crate) const COMMIT: &str = env!("RUMORMILL_COMMIT");
+/// The question that the tool was built for: how much more does full-state gossip cost than delta gossip?
+const REFERENCE: Reference = Reference { baseline: "delta", headline: ["full", "delta"] };
 
-/// Runs everything that is not finished yet, prints the results, and returns the exit code.
+/// Runs everything that hasn't finished yet, prints the summary, and returns the exit code.
 pub(crate) fn measure_and_print(mut plan: Plan<'_>, options: &RunOptions) -> Result<u8, Error> {
-    plan.commit = COMMIT;
-    plan.limits = limits(&options.require, false)?;
-    options.junit.check()?;
+    // A load test's saved scenario also works with `run`, which has no sustained rate to judge.
+    crate::options::thresholds(&options.thresholds, false)?;
+    let thresholds = LoadThresholds::parse(&plan.scenario().thresholds)?;
+    plan.set_thresholds(thresholds.step)?;
+    plan.invocation = invocation::current();
+    plan.reference = Some(REFERENCE);
     // The page of --watch shows one run.
     plan.jobs = if options.watch.watch.is_some() { Some(1) } else { options.backend.parallel.jobs };
-    if plan.has_programs()
+
+    options.junit.check()?;
+    if plan.variants().any(Variant::has_programs)
         && let Some(code) = programs::enter_sandbox()?
     {
         return Ok(code);
     }
-    tracing::debug!(jobs = ?plan.jobs, limits = plan.limits.len(), "the input is valid");
+    tracing::debug!(jobs = ?plan.jobs, "the input is valid");
+    for threshold in &thresholds.sustained {
+        output::print_error(&format!("ignoring the threshold \"{threshold}\", which only load can judge"));
+    }
+
     let mut monitor = Monitor::open(options.output.quiet)?;
     let destination = Destination::claim(&plan, options.output.out.as_deref(), options.existing_policy())?;
     if let Some(port) = options.watch.watch {
         monitor.live = Some(open_page(&plan, port)?);
     }
-    match rumormill_sweep::measure_and_save(&plan, &destination, &mut monitor)? {
-        Outcome::One(run) => show_one(*run, destination.path(), options, &mut monitor),
-        Outcome::Several(summary) => show_several(*summary, destination.path(), options, &mut monitor),
+    let Outcome { report, directory, failure } =
+        rumormill_sweep::measure_and_save(&plan, &destination, &mut monitor)?;
+
+    let layout = Layout::new(&report, options.detail());
+    let location = location(directory.as_deref());
+    if options.output.json {
+        output::print(&report.summary.json())?;
+        monitor.say(&format!("{}  {location}", layout.status));
+    } else {
+        let hints = directory.map(|directory| hints(&report.summary, &directory, destination.path()));
+        output::print_summary(&layout, hints.unwrap_or_default(), location)?;
     }
+    options.junit.write(&layout)?;
+    failure.map_or(Ok(exit_code::for_status(layout.status)), Err)
+}
+
+/// The text after the status of a result in this directory.
+pub(crate) fn location(directory: Option<&Path>) -> String {
+    directory.map_or_else(
+        || "(the result could not be saved)".to_owned(),
+        |directory| directory.join(HTML).display().to_string(),
+    )
+}
+
+/// The next steps for a result in `directory`, which was meant to go to `requested`.
+pub(crate) fn hints(summary: &Summary, directory: &Path, requested: &Path) -> Vec<String> {
+    let mut hints = Vec::new();
+    if !summary.is_diff && summary.rows.iter().any(|row| row.has_anomaly) {
+        hints.push(format!("for the cause, run rumormill explain {}", directory.display()));
+    }
+    if directory != requested {
+        hints.push(format!("this result is incomplete, so the earlier one stays in {}", requested.display()));
+    }
+    hints
 }
 
 /// Starts the page of --watch.
 fn open_page(plan: &Plan<'_>, port: u16) -> Result<Live, Error> {
-    let live = Live::open(port, &plan.first().scenario.name)?;
+    let live = Live::open(port, &plan.scenario().name)?;
     output::print_error(&format!("the page of this run is {}", live.server().url));
+
     // A new browser would end with the sandbox of the programs. A simulation can end before the browser shows it.
     let is_real = |variant: &Variant| !variant.backend.name().has_virtual_time();
-    if !plan.has_programs() && plan.first().variants.iter().any(is_real) {
+    if !plan.variants().any(Variant::has_programs) && plan.variants().any(is_real) {
         live.server().show();
     }
     Ok(live)
-}
-
-/// Prints the metrics of a run, even if its result could not be saved. Returns the exit code.
-fn show_one(run: OneRun, home: &Path, options: &RunOptions, monitor: &mut Monitor) -> Result<u8, Error> {
-    let OneRun { result, records, saved, broken_limits } = run;
-    let place = match &saved {
-        Ok(saved) if saved.files.is_ok() => {
-            place("Report with charts and all metrics", saved.directory.path(), PAGE, home)
-        }
-        Ok(saved) => place("Result", saved.directory.path(), RESULT, home),
-        Err(_) => "The result could not be saved.".to_owned(),
-    };
-    if options.output.json {
-        monitor.say(&place);
-        output::print(&result::json(&result)?)?;
-    } else {
-        let text = comparison(&result, &records, options.detail());
-        let why = match &saved {
-            Ok(saved) if worst_anomaly_sentence(&result).is_some() => {
-                format!("Why this went wrong: rumormill explain {}\n", saved.directory.path().display())
-            }
-            _ => String::new(),
-        };
-        output::print_answer(&format!("{}\n{place}\n{why}", text.trim_end()))?;
-    }
-    output::print_broken_limits(&broken_limits, options.output.json);
-    options.junit.write(&Suite::from_result(&result, ""))?;
-    saved?.files?;
-    Ok(exit_code(result.verdict.status, broken_limits.is_empty()))
-}
-
-/// Prints the table of all runs, and where its files are. Returns the exit code.
-fn show_several(
-    summary: SweepSummary,
-    home: &Path,
-    options: &RunOptions,
-    monitor: &mut Monitor,
-) -> Result<u8, Error> {
-    let place = place("Report of all runs", summary.directory.path(), Index::PAGE, home);
-    if options.output.json {
-        monitor.say(&place);
-        output::print(&summary.index.answered_json())?;
-    } else {
-        output::print_answer(&format!(
-            "{}{place}\n",
-            matrix(&summary.index, &summary.merged, options.detail())
-        ))?;
-    }
-    output::print_broken_limits(&summary.broken_limits, options.output.json);
-    let mut suites = summary.suites;
-    // The tests of runs that did not finish are missing, so the file must not look complete.
-    if summary.status == VerdictStatus::Invalid && suites.iter().all(|suite| suite.error.is_none()) {
-        let error = Some("Some runs did not finish.".to_owned());
-        suites.push(Suite { name: summary.index.scenario.clone(), limits: Vec::new(), error });
-    }
-    options.junit.write(&suites)?;
-    match summary.failure {
-        Some(failure) => Err(failure),
-        None => Ok(exit_code(summary.status, summary.broken_limits.is_empty())),
-    }
-}
-
-const fn exit_code(status: VerdictStatus, keeps_limits: bool) -> u8 {
-    match status {
-        VerdictStatus::Valid if keeps_limits => DONE,
-        VerdictStatus::Valid => LIMIT_BROKEN,
-        VerdictStatus::Saturated | VerdictStatus::Invalid => NOT_VALID,
-    }
-}
-
-/// The sentence that names the place of the results. It adds a note if results of an earlier run are still in `home`.
-fn place(what: &str, directory: &Path, file: &str, home: &Path) -> String {
-    let path = directory.join(file);
-    if directory == home {
-        return format!("{what}: {}", path.display());
-    }
-    format!(
-        "{what}: {}\nThe earlier results in {} stay, because the new one is not complete.",
-        path.display(),
-        home.display()
-    )
 }

@@ -1,6 +1,5 @@
 //! The terminal: output, progress, the log, and signals such as Ctrl-C.
 
-mod colour;
 pub(crate) mod interruption;
 mod live;
 pub(crate) mod log;

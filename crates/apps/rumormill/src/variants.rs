@@ -7,7 +7,7 @@ use std::{fmt::Display, path::Path};
 use clap::Args;
 use rumormill_harness::{Error, Registry, Variant};
 use rumormill_node::SyncStrategy;
-use rumormill_scenario::{Scenario, ScenarioBuilder};
+use rumormill_scenario::{Matrix, Scenario, ScenarioBuilder};
 
 use crate::{
     backends::{BackendChoice, Backends, programs},
@@ -94,6 +94,10 @@ impl VariantOptions {
         }
         names.extend(self.programs.iter().map(|program| programs::protocol(program)));
         let mut builder = options.builder(&names, registry)?;
+        if self.is_empty() {
+            options.adopt_sync_list(&mut builder)?;
+        }
+
         let clock_rule = if self.programs.is_empty() { clock_rule } else { ClockRule::Real("--programs") };
         let has_real_variant = !self.programs.is_empty() || self.backends.contains(&BackendChoice::Local);
         clock::choose(clock_rule, has_real_variant, &mut builder, &options.backend, registry)?;
@@ -122,6 +126,20 @@ impl VariantOptions {
         backends.refuse_stray_options(&variants)?;
         variants.iter_mut().for_each(warm_up::apply);
         Ok(variants)
+    }
+
+    /// Turns a list of `protocol` values into variants, as if `--protocols` had named them.
+    pub(crate) fn adopt_protocol_list(&mut self, builder: &mut ScenarioBuilder) -> Result<(), Error> {
+        self.protocols = builder.take_list("protocol");
+        Ok(builder.compare(&self.protocols)?)
+    }
+
+    /// Records the compared protocols in a matrix, so that its saved scenario repeats all of them. Programs and
+    /// libraries can't be recorded, because a scenario never starts a command.
+    pub(crate) fn save_protocol_list(&self, matrix: &mut Matrix) {
+        if self.protocols.len() > 1 && self.programs.is_empty() && self.libraries.is_empty() {
+            matrix.restore_list("protocol", &self.protocols.iter().map(String::as_str).collect::<Vec<_>>());
+        }
     }
 
     /// The names of the chosen protocols and libraries in the registry.
@@ -207,7 +225,13 @@ impl VariantOptions {
 
 /// A short name of a library: `gossip` for `python3 ./gossip.py --fast`.
 fn library_name(command: &str) -> String {
-    let file = command.split_whitespace().rfind(|word| !word.starts_with('-')).unwrap_or(command);
+    // The name is published with the result, so it must not come from an option's value, which may be a secret.
+    let words: Vec<_> = command.split_whitespace().filter(|word| !word.contains('=')).collect();
+    let is_operand = |&index: &usize| {
+        let is_value = index > 0 && words[index - 1].starts_with('-') && !Path::new(words[index]).is_file();
+        !words[index].starts_with('-') && !is_value
+    };
+    let file = (0..words.len()).rfind(is_operand).map_or(rumormill_protocol::LIBRARY, |index| words[index]);
     Path::new(file).file_stem().map_or_else(|| file.to_owned(), |stem| stem.to_string_lossy().into_owned())
 }
 

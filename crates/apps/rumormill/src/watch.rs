@@ -12,8 +12,8 @@ use std::{
 use anyhow::Context;
 use axum::{Router, http::header, response::Response, routing::get};
 use clap::Args;
-use rumormill_harness::{Error, Experiment, LiveStatus, Phase};
-use rumormill_report::Exposition;
+use rumormill_harness::{Error, LiveStatus, Phase, Variant};
+use rumormill_report::export::Exposition;
 use rumormill_web::{Part, Watch};
 
 use crate::{
@@ -96,11 +96,9 @@ impl Live {
         &self.server
     }
 
-    /// Shows the clusters of an experiment on this page.
-    pub(crate) fn follow(&self, experiment: &mut Experiment) {
-        for variant in &mut experiment.variants {
-            self.watch.follow(variant);
-        }
+    /// Shows the cluster of a variant on this page.
+    pub(crate) fn follow(&self, variant: &mut Variant) {
+        self.watch.follow(variant);
     }
 
     /// Switches the page to the next variant.

@@ -1,6 +1,6 @@
 // The time that the page shows, in milliseconds. The zero is that of the replay.
 
-/** With the speed "auto", writes and false deaths spread in slow motion, a cut has its real speed, and quiet times pass quickly. */
+/** With the speed "auto", writes and false positives spread in slow motion, a cut has its real speed, and quiet times pass quickly. */
 const [SLOW, REAL, QUICK] = [0.25, 1, 4];
 
 /** With the speed "live", the page is this far behind a real cluster, whose changes arrive about once per second. */

@@ -90,11 +90,11 @@ async function follow() {
   element("news").textContent = "The run has ended.";
 }
 
-/** Marks cuts and false deaths below the slider. */
+/** Marks cuts and false positives below the slider. */
 let marked = "";
 function showMarks(end) {
-  const { cuts, falseDeaths } = replay;
-  const marks = [...cuts.map((time) => ["cut", time]), ...falseDeaths.map((time) => ["death", time])];
+  const { cuts, falsePositives } = replay;
+  const marks = [...cuts.map((time) => ["cut", time]), ...falsePositives.map((time) => ["death", time])];
   const seen = JSON.stringify([marks, end]);
   if (seen === marked) return;
   marked = seen;

@@ -5,7 +5,7 @@
 const [STARTED, STOPPED, WROTE, RECEIVED, SUSPECTED, DEAD, MEASURED, TRAFFIC] = Array(8).keys();
 const NUMBERS_PER_CHANGE = 4;
 
-/** A false death is shown slowly from this time before it, and for at most this time. */
+/** A false positive is shown slowly from this time before it, and for at most this time. */
 const [NEAR_MS, LONG_MS] = [300, 2000];
 
 export class Replay {
@@ -18,7 +18,7 @@ export class Replay {
   isOver = false;
   #stopped = new Set();
   /** The running nodes that others believe dead, at the end of the known changes. */
-  #falseDeaths = new Set();
+  #falsePositives = new Set();
   /** The times since the run began at which there were any. */
   #mistakes = [];
 
@@ -66,17 +66,17 @@ export class Replay {
       if (kind !== STARTED && kind !== STOPPED && kind !== DEAD) continue;
       if (kind === STARTED) this.#stopped.delete(id);
       if (kind === STOPPED) this.#stopped.add(id);
-      const hadAny = this.#falseDeaths.size > 0;
-      if (kind === DEAD && value > 0 && !this.#stopped.has(id)) this.#falseDeaths.add(id);
-      else this.#falseDeaths.delete(id);
-      const hasAny = this.#falseDeaths.size > 0;
+      const hadAny = this.#falsePositives.size > 0;
+      if (kind === DEAD && value > 0 && !this.#stopped.has(id)) this.#falsePositives.add(id);
+      else this.#falsePositives.delete(id);
+      const hasAny = this.#falsePositives.size > 0;
       if (hasAny && !hadAny) this.#mistakes.push({ from: at, until: Infinity });
       if (hadAny && !hasAny) this.#mistakes.at(-1).until = at;
     }
   }
 
   /** The times at which running nodes were believed dead, as far as the run is known. */
-  get falseDeaths() {
+  get falsePositives() {
     const zero = this.#zero;
     return this.#mistakes.map(({ from, until }) => ({ from: from - zero, until: Math.min(until - zero, this.reached) }));
   }
@@ -89,7 +89,7 @@ export class Replay {
 
   /** Whether a running node was just declared dead, or will be soon. */
   get errs() {
-    return this.falseDeaths.some(({ from, until }) => from - NEAR_MS < this.now && this.now < Math.min(until, from + LONG_MS) + NEAR_MS);
+    return this.falsePositives.some(({ from, until }) => from - NEAR_MS < this.now && this.now < Math.min(until, from + LONG_MS) + NEAR_MS);
   }
 
   /** The last time of the run, as far as it is known. */

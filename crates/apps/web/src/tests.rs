@@ -49,7 +49,7 @@ fn parts(scenario: &str) -> Vec<Part> {
     let mut experiment = experiment(scenario);
     let mut viewer = Viewer::default();
     viewer.watch.follow(&mut experiment.variants[0]);
-    experiment.measure_variants(&registry(), &mut viewer).expect("it runs");
+    experiment.measure(0, &registry(), &mut viewer).expect("it runs");
     viewer.parts.push(viewer.watch.rest());
     viewer.parts
 }
@@ -107,10 +107,10 @@ fn a_new_fault_does_not_change_the_past() {
 #[test]
 fn watching_does_not_change_a_run() {
     let mut experiment = experiment(SCENARIO);
-    let (alone, _) = experiment.measure_variants(&registry(), &mut Silent).expect("it runs");
+    let (alone, _) = experiment.measure(0, &registry(), &mut Silent).expect("it runs");
 
     let mut viewer = Viewer::default();
     viewer.watch.follow(&mut experiment.variants[0]);
-    let (watched, _) = experiment.measure_variants(&registry(), &mut viewer).expect("it runs");
+    let (watched, _) = experiment.measure(0, &registry(), &mut viewer).expect("it runs");
     assert_eq!(watched.variants[0].event_hash, alone.variants[0].event_hash);
 }

@@ -2,19 +2,19 @@
 //! gossip use this model.
 //!
 //! Read [`Epidemic`] first, which has the rules. [`Course`] is the result of one repetition, and [`Theory`]
-//! has the values from the literature. [`experiment`] makes this crate the backend of a scenario.
+//! has the values from the literature. [`simulate`] runs a scenario.
 
-mod backend;
 mod bits;
 mod clocks;
 mod course;
 mod interest;
 mod population;
+mod run;
 mod settings;
 mod targets;
 mod theory;
 
-pub use backend::experiment;
 pub use course::{Course, MILESTONES_PERCENT};
+pub use run::simulate;
 pub use settings::Epidemic;
 pub use theory::Theory;

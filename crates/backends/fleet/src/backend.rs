@@ -304,7 +304,6 @@ impl Backend for Processes {
     }
 
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
-        self.capacity.announce(variant, progress)?;
         self.fleet.run(variant, progress)
     }
 }

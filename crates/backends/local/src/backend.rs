@@ -49,7 +49,6 @@ impl Backend for Local {
     }
 
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
-        self.capacity().announce(variant, progress)?;
         raise_descriptor_limit();
         let scenario = &variant.scenario;
         let spec = LocalSpec::from_scenario(scenario, variant.require_factory()?, scenario.nodes_ever())?;

@@ -2,7 +2,7 @@
 
 use humantime::format_duration;
 use rumormill_harness::{
-    self as harness, Error, MEMORY_SHARE, Progress, Resources, SPARE_DESCRIPTORS, Variant, how_many,
+    self as harness, Error, MEMORY_SHARE, Resources, SPARE_DESCRIPTORS, Variant, how_many,
 };
 use rumormill_metrics::{BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, Reduction};
 use rumormill_protocol::{Footprint, IpVersion, units};
@@ -116,20 +116,6 @@ impl Capacity {
         let scenario = &variant.scenario;
         let footprint = variant.factory.as_ref()?.footprint(scenario);
         full_state::reduction(scenario, &footprint, harness::usable_cores(), self.packet_cost().rounded())
-    }
-
-    /// Announces the estimated resources and duration of a variant.
-    ///
-    /// # Errors
-    /// If the nodes of the variant are no protocol.
-    pub fn announce(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<(), Error> {
-        let needs = self.needs(variant)?;
-        progress.say(&format!(
-            "{}: estimated to take {}",
-            variant.name,
-            needs.estimate(harness::usable_cores())
-        ));
-        Ok(())
     }
 
     pub(crate) fn needs(&self, variant: &Variant) -> Result<Needs, Error> {

@@ -89,7 +89,6 @@ impl Needs {
     pub fn new(scenario: &Scenario, footprint: &Footprint, processes: usize, cost: PacketCost) -> Self {
         let nodes = scenario.nodes_ever();
         let ends = footprint.connections.min(nodes.saturating_sub(1)) as f64;
-        let phases = &scenario.phases;
         let settle = SETTLE_WINDOWS * Duration::from_secs(1).max(2 * scenario.node.traits.period);
         Self {
             descriptors: nodes.div_ceil(processes) as u64 + SPARE_DESCRIPTORS,
@@ -104,7 +103,7 @@ impl Needs {
             clock: scenario.run.clock,
             run_cpu_seconds: run_cpu_seconds(scenario, footprint, cost, settle),
             settle,
-            phases: phases.warm_up + phases.measure + phases.cool_down + scenario.crash_rounds_duration_max(),
+            phases: scenario.expected_duration(),
         }
     }
 
@@ -118,7 +117,7 @@ impl Needs {
         }
     }
 
-    /// The duration of a run on this many cores: the longest one in real time, and the usual one with the stepped clock.
+    /// The expected duration of a run on this many cores.
     pub fn duration(&self, cores: f64) -> Duration {
         match self.clock {
             Clock::Real => self.until_warm_up(cores) + self.phases,
@@ -145,7 +144,7 @@ impl Needs {
         }
         let warm_up = format_duration(whole_seconds(self.until_warm_up(cores)));
         let end = format_duration(whole_seconds(self.duration(cores)));
-        text + &format!("{warm_up} until the warm-up and at most {end} per variant")
+        text + &format!("{warm_up} until the warm-up and about {end} per variant")
     }
 }
 

@@ -36,7 +36,7 @@ pub fn simulate(registry: &Registry, preset: &str, settings: &[&str]) -> Result<
         builder.set(setting)?;
     }
     let experiment = simulated(builder.finish()?, registry)?;
-    Ok(experiment.measure_variants(registry, &mut Silent)?.0)
+    Ok(experiment.measure(0, registry, &mut Silent)?.0)
 }
 
 /// Simulates many variants at the same time, each on one thread. Passes each result or failure with the number of its

@@ -56,7 +56,7 @@ pub trait Backend: fmt::Display + Send + Sync {
 
     /// The estimated time of a variant on the wall clock. A simulation has one thread for it.
     fn wall_time(&self, variant: &Variant) -> Duration {
-        variant.duration_max()
+        variant.scenario.expected_duration()
     }
 
     /// The longer interval for full state or digests that this backend can keep up with. `None` if the requested interval

@@ -10,7 +10,7 @@ use crate::{Error, Registry, Variant};
 
 mod run;
 
-/// A scenario with one or more variants, such as protocols. A run measures the variants one after the other.
+/// A scenario with one or more variants, such as protocols. Each variant is a run of its own.
 #[derive(Clone)]
 pub struct Experiment {
     /// The scenario that all variants have in common.
@@ -59,15 +59,6 @@ impl Experiment {
         Ok(repeated)
     }
 
-    /// The same experiment with one thread for each variant. `None` if a variant needs the machine for itself.
-    pub fn on_one_thread(&self) -> Option<Self> {
-        let mut single = self.clone();
-        for variant in &mut single.variants {
-            variant.backend = variant.backend.on_one_thread()?;
-        }
-        Some(single)
-    }
-
     /// Whether all variants use the same protocol.
     pub fn has_one_protocol(&self) -> bool {
         let first = &self.variants[0];
@@ -87,11 +78,6 @@ impl Experiment {
     /// Whether the variants run in different backends.
     pub fn crosses_backends(&self) -> bool {
         self.variants.iter().any(|variant| !variant.shares_backend(&self.variants[0]))
-    }
-
-    /// The longest total duration of all phases, without boot and settling.
-    pub fn duration_max(&self) -> Duration {
-        self.variants.iter().map(Variant::duration_max).sum()
     }
 
     /// The estimated time of each variant on the wall clock, in seconds. It is never 0.
@@ -124,9 +110,6 @@ impl Experiment {
     /// The comment at the start of the scenario file. It tells how the run was measured.
     pub fn head(&self) -> String {
         let mut head = String::new();
-        if self.scenario.epidemic.is_some() {
-            return head;
-        }
         if self.scenario.values.file().is_some() {
             head += "# The values come from a file. Give it with --values to repeat the run.\n";
         }
@@ -144,13 +127,6 @@ impl Experiment {
                  # rumormill compare scenario.toml{}{}\n",
                 self.option("--protocols", false),
                 self.option("--programs", true)
-            );
-        } else if self.compares_strategies() {
-            let names: Vec<_> = self.variants.iter().map(|variant| variant.name).collect();
-            head += &format!(
-                "# What the variants have in common. This command measures them all again:\n\
-                 # rumormill compare scenario.toml --sync {}\n",
-                names.join(",")
             );
         }
         for Variant { name, reduction, .. } in &self.variants {

@@ -50,9 +50,6 @@ pub trait Progress {
     /// A variant begins. `place` is its number among `variants`, from 1.
     fn begin(&mut self, _variant: &str, _place: usize, _variants: usize) {}
 
-    /// A variant failed. The result keeps the variants that finished before.
-    fn failed(&mut self, _variant: &str, _why: &str) {}
-
     /// The number of finished repetitions of an epidemic.
     fn repetitions(&mut self, _done: u64, _total: u64, _elapsed: Duration) {}
 

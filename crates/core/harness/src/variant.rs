@@ -20,7 +20,7 @@ pub struct Variant {
     pub name: &'static str,
     /// The name of the protocol in the result.
     pub protocol: &'static str,
-    /// Creates the nodes. `None` for programs and epidemics.
+    /// Creates the nodes. `None` for programs.
     pub factory: Option<NodeFactory>,
     /// The scenario with the settings of this variant.
     pub scenario: Scenario,

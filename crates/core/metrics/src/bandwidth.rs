@@ -16,7 +16,7 @@ use crate::{
     Basis,
     Better::{Higher, Lower, Neither},
     Family, Item,
-    Level::{Compared, Exported, Full, Listed, Main, Matrix, Subject},
+    Level::{Compared, Exported, Full, Listed, Matrix},
     Metric, MetricSpec, Percentiles, Reduction, Section, SpreadResult,
     Statistic::{Max, Mean, P50, P99},
     Summary, VariantResult,
@@ -292,7 +292,7 @@ pub const WIRE: MetricSpec = ROW
 #[rustfmt::skip]
 pub const TCP: MetricSpec = ROW
     .named("tcp", "Sent over TCP, the rest over UDP")
-    .one(field!(bandwidth.tcp_bytes_per_node_per_second), Rate, Lower, Main);
+    .one(field!(bandwidth.tcp_bytes_per_node_per_second), Rate, Lower, Compared);
 
 /// The row of `bandwidth.wire_bytes_per_node_per_second.max`.
 pub const BUSIEST_NODE: MetricSpec = ROW
@@ -302,7 +302,7 @@ pub const BUSIEST_NODE: MetricSpec = ROW
 /// The row of the 99th percentile of `bandwidth.wire_bytes_per_node_per_second`.
 pub const BUSY_NODES: MetricSpec = ROW
     .named("bandwidth-node-p99", "Bandwidth (sent per node), p99 of nodes")
-    .one(field!(bandwidth.wire_bytes_per_node_per_second).at(P99), Rate, Lower, Main);
+    .one(field!(bandwidth.wire_bytes_per_node_per_second).at(P99), Rate, Lower, Compared);
 
 /// The row of `bandwidth.sent_bytes_per_second`.
 pub const PER_SECOND: Percentiles = ROW
@@ -364,7 +364,7 @@ pub(crate) fn section() -> Section {
     Section::new("Bandwidth, sent per node and second")
         .with(WIRE)
         .with(ROW.named("bandwidth-undisturbed", "Bandwidth without faults, mean")
-            .one(field!(bandwidth.undisturbed_wire_bytes_per_node_per_second), Rate, Lower, Subject))
+            .one(field!(bandwidth.undisturbed_wire_bytes_per_node_per_second), Rate, Lower, Full))
         .with(TCP)
         .with(ROW.named("bandwidth-node-p50", "Bandwidth (sent per node), p50 of nodes")
             .one(field!(bandwidth.wire_bytes_per_node_per_second).at(P50), Rate, Lower, Full))
@@ -376,20 +376,20 @@ pub(crate) fn section() -> Section {
         .with(PACKETS)
         .with(MESSAGES)
         .with(ROW.named("write-copies", "Copies of a write for each node")
-            .one(field!(bandwidth.copies_per_write), Precise, Lower, Main))
+            .one(field!(bandwidth.copies_per_write), Precise, Lower, Compared))
         .with(ROW.named("duplicates", "Copies of a write for each node, beyond the first")
             .one(field!(bandwidth.duplicates_per_write), Precise, Lower, Listed))
         .with(CONTROL_MESSAGES)
         .with(ROW.named("write-multiple", "Sent per node for a write, as a multiple of its size")
-            .one(field!(bandwidth.wire_bytes_per_write_byte), Precise, Lower, Main))
+            .one(field!(bandwidth.wire_bytes_per_write_byte), Precise, Lower, Compared))
         .with(ROW.named("bandwidth-total", "Sent by all nodes in the measured phase")
             .one(field!(bandwidth.reported_wire_bytes), Bytes, Lower, Full))
         .with(ROW.named("bandwidth-across", "Sent to other zones in the measured phase, all nodes")
-            .one(field!(bandwidth.across_zones_wire_bytes), Bytes, Lower, Main))
+            .one(field!(bandwidth.across_zones_wire_bytes), Bytes, Lower, Compared))
         .with(ROW.named("cost-across", "Monthly cost between zones, in your currency")
             .one(field!(bandwidth.across_zones_cost_per_month), Precise, Lower, Matrix))
         .with(ROW.named("cost-across-phase", "Cost between zones in the measured phase, in your currency")
-            .one(field!(bandwidth.across_zones_cost), Precise, Lower, Subject))
+            .one(field!(bandwidth.across_zones_cost), Precise, Lower, Full))
         .with(ROW.named("kernel-total", "Sent by all nodes in the measured phase, as the kernel counted")
             .one(field!(bandwidth.kernel_wire_bytes), Bytes, Neither, Full))
         .with(DROPPED)

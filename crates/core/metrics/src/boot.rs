@@ -12,7 +12,7 @@ use crate::{
     Basis,
     Better::{Higher, Lower},
     Family,
-    Level::{Full, Subject},
+    Level::Full,
     MetricSpec, Percentiles, Section, Summary, VariantResult,
     field::field,
     metric::Cases,
@@ -74,7 +74,7 @@ pub const WIRE_BYTES: MetricSpec = ROW
 #[rustfmt::skip]
 pub(crate) fn section(variants: &[VariantResult]) -> Section {
     // With a warm boot, all nodes know each other from the start.
-    let joins = if variants.iter().any(|variant| variant.boot.mode == "join") { Subject } else { Full };
+    let joins = if variants.iter().any(|variant| variant.boot.mode == "join") { Full } else { Full };
     Section::new("Boot")
         .with(ALL_UP.level(joins))
         .with(KNOW_ALL.level(joins))

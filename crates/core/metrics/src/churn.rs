@@ -10,7 +10,7 @@ use crate::{
     Basis,
     Better::Neither,
     Family,
-    Level::{Full, Main, Matrix, Subject},
+    Level::{Compared, Full, Matrix},
     MetricSpec, Percentiles, Section, Summary,
     field::field,
     metric::Cases,
@@ -69,44 +69,50 @@ const RESTART_ROW: MetricGroup = MetricGroup { is_measured: |variant| variant.ch
 /// The row of `churn.restarts_declared_dead`.
 pub const RESTARTS_DECLARED_DEAD: MetricSpec = RESTART_ROW
     .named("restarts-dead", "Restarted nodes that were declared dead")
-    .one(field!(churn.restarts_declared_dead), Count, Neither, Main);
+    .one(field!(churn.restarts_declared_dead), Count, Neither, Compared);
 
 /// The row of `churn.restart_dead_us`.
 pub const RESTART_DEAD: Percentiles = ROW
     .named("restart-dead", "A restarted node was declared dead after")
-    .times(field!(churn.restart_dead_us), Main, Main);
+    .times(field!(churn.restart_dead_us), Compared, Compared);
 
 /// The row of `churn.restart_missing_us`.
 pub const RESTART_MISSING: Percentiles = ROW
     .named("restart-missing", "A restarted node was missing for")
-    .times(field!(churn.restart_missing_us), Matrix, Main)
+    .times(field!(churn.restart_missing_us), Matrix, Compared)
     .measuring_outages()
     .not_compared();
 
 /// The row of `churn.known_us`.
 pub const KNOWN: Percentiles =
-    ROW.named("join-known", "All nodes know a new node").times(field!(churn.known_us), Main, Full);
+    ROW.named("join-known", "All nodes know a new node").times(field!(churn.known_us), Compared, Full);
 
 /// The row of `churn.knows_us`.
 pub const KNOWS: Percentiles =
-    ROW.named("join-knows", "A new node knows all nodes").times(field!(churn.knows_us), Main, Full);
+    ROW.named("join-knows", "A new node knows all nodes").times(field!(churn.knows_us), Compared, Full);
 
 /// The row of `churn.data_us`.
-pub const DATA: Percentiles =
-    ROW.named("data", "A new or restarted node has all data").times(field!(churn.data_us), Main, Main);
+pub const DATA: Percentiles = ROW.named("data", "A new or restarted node has all data").times(
+    field!(churn.data_us),
+    Compared,
+    Compared,
+);
 
 /// The row of `churn.missed_us`.
-pub const MISSED: Percentiles =
-    ROW.named("leave-known", "All nodes know that a node left").times(field!(churn.missed_us), Main, Full);
+pub const MISSED: Percentiles = ROW.named("leave-known", "All nodes know that a node left").times(
+    field!(churn.missed_us),
+    Compared,
+    Full,
+);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Nodes that came and went")
         .with(JOIN_OR_LEAVE_ROW.named("joined", "Nodes that joined")
-            .one(field!(churn.joined), Count, Neither, Subject))
+            .one(field!(churn.joined), Count, Neither, Full))
         .with(JOIN_OR_LEAVE_ROW.named("left", "Nodes that left")
-            .one(field!(churn.left), Count, Neither, Subject))
+            .one(field!(churn.left), Count, Neither, Full))
         .with(RESTART_ROW.named("restarts", "Restarts")
             .one(field!(churn.restarts), Count, Neither, Full))
         .with(RESTARTS_DECLARED_DEAD)

@@ -54,12 +54,12 @@ pub(crate) enum Observation<'a> {
     DetectedLate(Pair),
     /// An observer declared a live member dead that it did not consider dead before. It comes in all phases.
     WronglyDeclaredDead(Pair),
-    /// A false death counts. An observer declared a live member dead after the warm-up, or considers it dead
-    /// when the warm-up or the run ends. All metrics and stories about false deaths begin here,
+    /// A false positive counts. An observer declared a live member dead after the warm-up, or considers it dead
+    /// when the warm-up or the run ends. All metrics and stories about false positives begin here,
     /// so that they have the same cases.
-    FalseDeath(Pair),
-    /// An observer gave up a false death, or one of both nodes went down.
-    FalseDeathEnded(Pair),
+    FalsePositive(Pair),
+    /// An observer gave up a false positive, or one of both nodes went down.
+    FalsePositiveEnded(Pair),
     /// A node joined or restarted.
     Up(NodeId),
     /// A node crashed, left or stopped.
@@ -78,8 +78,8 @@ pub(crate) enum Observation<'a> {
     Inspected { members: &'a [NodeId], inspections: &'a [Inspection] },
     /// The final view that a live observer has of one member, with the generation that it knows.
     FinalView { pair: Pair, status: Status, generation: u32 },
-    /// The final view is a false death.
-    FalseDeathPersists(Pair),
+    /// The final view is a false positive.
+    FalsePositivePersists(Pair),
     /// The final keys and values of the live nodes.
     Content(&'a ContentReport),
     /// The run ended. This is the last observation.

@@ -9,7 +9,7 @@ use crate::{
     Basis,
     Better::{Lower, Neither},
     Family,
-    Level::{Full, Subject},
+    Level::Full,
     Section,
     field::field,
     metric::Cases,
@@ -48,11 +48,11 @@ pub(crate) fn section() -> Section {
         .with(ROW.named("shared-writes", "Writes to shared keys")
             .one(field!(conflicts?.writes), Count, Neither, Full))
         .with(ROW.named("conflicts", "Pairs of concurrent writes to a shared key")
-            .one(field!(conflicts?.concurrent_pairs), Count, Neither, Subject))
+            .one(field!(conflicts?.concurrent_pairs), Count, Neither, Full))
         .with(ROW.named("conflicts-reported", "Pairs reported as a conflict")
             .one(field!(conflicts?.reported_pairs), Count, Neither, Full))
         .with(ROW.named("conflicts-missed", "Pairs that no node reported as a conflict")
-            .one(field!(conflicts?.missed_pairs), Count, Lower, Subject))
+            .one(field!(conflicts?.missed_pairs), Count, Lower, Full))
         .with(ROW.named("conflicts-invented", "Conflicts reported between writes in sequence")
             .one(field!(conflicts?.invented_pairs), Count, Lower, Full))
 }

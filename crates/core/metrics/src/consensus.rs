@@ -9,7 +9,7 @@ use crate::{
     Basis,
     Better::{Higher, Lower, Neither},
     Family,
-    Level::{Full, Main, Subject},
+    Level::{Compared, Full},
     Percentiles, Section, Summary,
     field::field,
     metric::Cases,
@@ -70,7 +70,7 @@ const ROW: MetricGroup = MetricGroup::new(
 
 /// The row of `consensus.agreement_us`.
 pub const AGREEMENT: Percentiles =
-    ROW.named("agree", "All nodes act on a value").times(field!(consensus?.agreement_us), Subject, Full);
+    ROW.named("agree", "All nodes act on a value").times(field!(consensus?.agreement_us), Full, Full);
 
 /// The row of `consensus.first_us`.
 pub const FIRST: Percentiles =
@@ -81,9 +81,9 @@ pub const FIRST: Percentiles =
 pub(crate) fn section() -> Section {
     Section::new("Consensus")
         .with(ROW.named("proposals", "Slots (numbered decisions) with proposals")
-            .one(field!(consensus?.proposals), Count, Neither, Subject))
+            .one(field!(consensus?.proposals), Count, Neither, Full))
         .with(ROW.named("settled", "Slots that all nodes settled")
-            .one(field!(consensus?.settled), Count, Higher, Main))
+            .one(field!(consensus?.settled), Count, Higher, Compared))
         .with(AGREEMENT)
         .with(FIRST)
         .with(ROW.named("acted-on-two", "Slots in which nodes acted on different values")

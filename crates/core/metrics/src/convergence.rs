@@ -15,7 +15,7 @@ use crate::{
     Basis,
     Better::{Higher, Lower, Neither},
     Family,
-    Level::{Compared, Full, Listed, Main, Matrix, Subject},
+    Level::{Compared, Full, Listed, Matrix},
     MetricSpec, Percentiles, Section,
     Statistic::Mean,
     Summary, VariantResult, ZoneConvergence,
@@ -26,9 +26,6 @@ use crate::{
 
 pub(crate) use collector::ConvergenceCollector;
 pub(crate) use staleness::StalenessCollector;
-
-/// A part of the measured phase in which writes reached a smaller share of the live nodes is an outage.
-const RELIABLE: f64 = 0.999;
 
 /// How fast writes reached the nodes. Times are in microseconds, from the write until a node applied it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -105,13 +102,6 @@ pub struct LastTimes {
     pub nodes_us: u64,
 }
 
-impl Convergence {
-    /// Whether writes did not reach nearly all live nodes in some part of the measured phase.
-    pub fn has_outage(&self) -> bool {
-        self.lowest_reliability.is_some_and(|lowest| lowest < RELIABLE)
-    }
-}
-
 /// How the writes of one part of the measured phase spread.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -139,41 +129,43 @@ pub struct WritesAt {
 const ROW: MetricGroup = MetricGroup::new(Family::Convergence, Basis::Times, Cases::Counted(made_writes));
 
 /// The row of `convergence.writes`.
-pub const WRITES: MetricSpec =
-    ROW.named("writes", "Writes").one(field!(convergence.writes), Count, Neither, Main).basis(Basis::Facts);
+pub const WRITES: MetricSpec = ROW
+    .named("writes", "Writes")
+    .one(field!(convergence.writes), Count, Neither, Compared)
+    .basis(Basis::Facts);
 
 /// The row of `convergence.pairs_us`.
 pub const DELIVERY: Percentiles = ROW
     .named("delivery", "Delivery (one node has a write)")
-    .times(field!(convergence.pairs_us), Main, Main)
+    .times(field!(convergence.pairs_us), Compared, Compared)
     .with_histogram();
 
 /// The row of `convergence.lowest_reliability`.
 pub const LOWEST_RELIABILITY: MetricSpec = ROW
     .named("reliability-lowest", "Share of live nodes that a write reaches, lowest in any fiftieth")
-    .one(field!(convergence.lowest_reliability), Share, Higher, Subject);
+    .one(field!(convergence.lowest_reliability), Share, Higher, Full);
 
 /// The row of `convergence.t50_us`.
 pub const T50: Percentiles = ROW
-    .named("convergence-50", "A write reaches 50 % of the nodes")
+    .named("convergence-50", "A write reaches 50% of the nodes")
     .times(field!(convergence.t50_us), Compared, Full)
     .with_histogram();
 
 /// The row of `convergence.t90_us`.
 pub const T90: Percentiles = ROW
-    .named("convergence-90", "A write reaches 90 % of the nodes")
+    .named("convergence-90", "A write reaches 90% of the nodes")
     .times(field!(convergence.t90_us), Full, Full)
     .with_histogram();
 
 /// The row of `convergence.t95_us`.
 pub const T95: Percentiles = ROW
-    .named("convergence-95", "A write reaches 95 % of the nodes")
+    .named("convergence-95", "A write reaches 95% of the nodes")
     .times(field!(convergence.t95_us), Listed, Listed)
     .with_histogram();
 
 /// The row of `convergence.t99_us`.
 pub const T99: Percentiles = ROW
-    .named("convergence-99", "A write reaches 99 % of the nodes")
+    .named("convergence-99", "A write reaches 99% of the nodes")
     .times(field!(convergence.t99_us), Compared, Full)
     .with_histogram();
 
@@ -185,8 +177,8 @@ pub const T100: Percentiles = ROW
 
 /// The row of `convergence.unconverged_writes`.
 #[rustfmt::skip]
-pub const UNCONVERGED: MetricSpec = ROW
-    .named("missing", "Writes that some node lacked at the end")
+pub const UNDELIVERED: MetricSpec = ROW
+    .named("undelivered", "Undelivered writes")
     .one(field!(convergence.unconverged_writes), Count, Lower, Matrix);
 
 /// The row of `convergence.unmade_writes`.
@@ -198,7 +190,7 @@ pub const UNMADE: MetricSpec = ROW
 /// The row of `staleness.share`.
 pub const STALE_READS: MetricSpec = MetricGroup { family: Family::Staleness, ..ROW }
     .named("stale", "Stale reads")
-    .one(field!(staleness?.share), Share, Lower, Main);
+    .one(field!(staleness?.share), Share, Lower, Compared);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
@@ -216,8 +208,10 @@ pub(crate) fn section() -> Section {
         .with(T95)
         .with(T99)
         .with(T100)
+        .with(ROW.named("convergence-mean", "Convergence (all nodes have a write), mean")
+            .one(field!(convergence.t100_us).at(Mean), Micros, Lower, Full))
         .with(ROW.named("hops", "Hops of the last delivery of a write, mean")
-            .one(field!(convergence.last_hops), Precise, Lower, Main))
+            .one(field!(convergence.last_hops), Precise, Lower, Compared))
         .with(ROW.named("last-distance", "Last delivery of a write: latency of the paths, mean")
             .one(field!(convergence.last_times?.distance_us), Micros, Lower, Full))
         .with(ROW.named("last-links", "Last delivery of a write: limited uplinks and downlinks, mean")
@@ -226,11 +220,11 @@ pub(crate) fn section() -> Section {
             .one(field!(convergence.last_times?.losses_us), Micros, Lower, Full))
         .with(ROW.named("last-nodes", "Last delivery of a write: in the nodes, mean")
             .one(field!(convergence.last_times?.nodes_us), Micros, Lower, Full))
-        .with(UNCONVERGED)
-        .with(ROW.named("missing-new", "Writes that new nodes missed, each node counted")
-            .one(field!(convergence.missed_by_new_nodes), Count, Lower, Main))
+        .with(UNDELIVERED)
+        .with(ROW.named("undelivered-new", "Writes that new nodes missed, each node counted")
+            .one(field!(convergence.missed_by_new_nodes), Count, Lower, Compared))
         .with(ROW.named("disappeared", "Writes that disappeared again, each node counted")
-            .one(field!(convergence.disappeared), Count, Lower, Main))
+            .one(field!(convergence.disappeared), Count, Lower, Compared))
         .with(ROW.named("disappeared-healthy", "The same, without writers and nodes with a fault")
             .one(field!(convergence.disappeared_of_healthy), Count, Lower, Full))
         .with(ROW.named("refused", "Writes that nodes refused")

@@ -3,8 +3,8 @@
 mod collector;
 mod crash_cost;
 mod failures;
-mod false_death_pairs;
-mod false_deaths;
+mod false_positive_pairs;
+mod false_positives;
 mod sightings;
 
 use std::collections::BTreeMap;
@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Basis,
     Better::{Lower, Neither},
-    Family, Item, Level,
-    Level::{Compared, Full, Listed, Main, Matrix, Subject},
+    Family, Item,
+    Level::{Compared, Full, Listed, Matrix},
     Metric, MetricSpec, MetricValue, Percentiles, Section, Summary, VariantResult, ZoneDetection,
     field::{Readable, field},
     metric::Cases,
@@ -59,18 +59,18 @@ pub struct Detection {
     pub false_suspicions: u64,
     /// Live nodes that were declared dead by nodes that could reach them, from the beginning of the measured phase
     /// to the end of the run. Also counts live nodes that such a node considered dead or gone at the end.
-    pub false_deaths: u64,
-    /// Part of `false_deaths`: at least two nodes considered the node dead at the same time.
-    pub false_deaths_by_several: u64,
-    /// When and for how long the nodes of `false_deaths` were considered dead.
+    pub false_positives: u64,
+    /// Part of `false_positives`: at least two nodes considered the node dead at the same time.
+    pub false_positives_by_several: u64,
+    /// When and for how long the nodes of `false_positives` were considered dead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deaths_in_reach: Option<DeathsInReach>,
     /// How often a node without a fault was declared dead, counted for each observer (Lifeguard's false
     /// positives). A fault with `between` hits the nodes of one group only in the view of the other group.
-    pub false_deaths_of_healthy: u64,
-    /// Part of `false_deaths_of_healthy`: declarations by observers without a fault (Lifeguard's false
+    pub false_positives_of_healthy: u64,
+    /// Part of `false_positives_of_healthy`: declarations by observers without a fault (Lifeguard's false
     /// positives at healthy members).
-    pub false_deaths_of_healthy_at_healthy: u64,
+    pub false_positives_of_healthy_at_healthy: u64,
     /// The longest `noticed_50_us` of the partitions. Missing if there were none, or if one was not noticed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partition_50_us: Option<u64>,
@@ -80,10 +80,10 @@ pub struct Detection {
     /// The longest `noticed_us` of the partitions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partition_us: Option<u64>,
-    /// The longest `no_false_death_us` of the faults. Missing if no fault ended, or if a live node was considered dead
+    /// The longest `no_false_positive_us` of the faults. Missing if no fault ended, or if a live node was considered dead
     /// when the run ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub no_false_death_us: Option<u64>,
+    pub no_false_positive_us: Option<u64>,
     /// The longest `healed_95_us` of the faults.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovery_95_us: Option<u64>,
@@ -111,7 +111,7 @@ pub struct Detection {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct DeathsInReach {
-    /// Number of these nodes, the same as `false_deaths`. A node that was declared dead several times counts once.
+    /// Number of these nodes, the same as `false_positives`. A node that was declared dead several times counts once.
     pub nodes: u64,
     /// Part of `nodes`: no fault of the scenario hits them.
     pub healthy: u64,
@@ -173,7 +173,7 @@ const PAIR_ROW: MetricGroup = MetricGroup::new(Family::Detection, Basis::Times, 
 /// The row of `detection.failures`.
 pub const FAILURES: MetricSpec = FAILURE_ROW
     .named("failures", "Dead nodes")
-    .one(field!(detection.failures), Count, Neither, Main)
+    .one(field!(detection.failures), Count, Neither, Compared)
     .basis(Basis::Facts);
 
 /// The row of `detection.first_suspect_us`.
@@ -185,18 +185,18 @@ pub const FIRST_SUSPECT: Percentiles = FAILURE_ROW
 /// The row of `detection.first_dead_us`.
 pub const FIRST_DEAD: Percentiles = FAILURE_ROW
     .named("first-dead", "First node declares it dead")
-    .times(field!(detection.first_dead_us), Main, Full)
+    .times(field!(detection.first_dead_us), Compared, Full)
     .with_histogram();
 
 /// The row of `detection.half_dead_us`.
 pub const HALF_DEAD: Percentiles = FAILURE_ROW
     .named("detection-50", "Half of the nodes know that it is dead")
-    .times(field!(detection.half_dead_us), Subject, Full);
+    .times(field!(detection.half_dead_us), Full, Full);
 
 /// The row of `detection.most_dead_us`.
 pub const MOST_DEAD: Percentiles = FAILURE_ROW
-    .named("detection-99", "99 % of the nodes know that it is dead")
-    .times(field!(detection.most_dead_us), Subject, Full);
+    .named("detection-99", "99% of the nodes know that it is dead")
+    .times(field!(detection.most_dead_us), Full, Full);
 
 /// The row of `detection.all_dead_us`.
 pub const ALL_DEAD: Percentiles = FAILURE_ROW
@@ -219,52 +219,52 @@ pub const UNDETECTED: MetricSpec = FAILURE_ROW
 /// The row of `detection.wire_bytes_per_node_per_crash`.
 pub const CRASH_BYTES: MetricSpec = FAILURE_ROW
     .named("crash-bytes", "Bytes of a crash (sent per node)")
-    .one(field!(detection.wire_bytes_per_node_per_crash), Bytes, Lower, Main)
+    .one(field!(detection.wire_bytes_per_node_per_crash), Bytes, Lower, Compared)
     .basis(Basis::Bytes);
 
 /// The row of `detection.partition_50_us`.
 pub const PARTITION_50: MetricSpec = CLUSTER_ROW
     .named("partition-50", "Half of the views show a partition")
-    .one(field!(detection.partition_50_us), Micros, Lower, Subject);
+    .one(field!(detection.partition_50_us), Micros, Lower, Full);
 
 /// The row of `detection.partition_99_us`.
 pub const PARTITION_99: MetricSpec = CLUSTER_ROW
-    .named("partition-99", "99 % of the views show a partition")
-    .one(field!(detection.partition_99_us), Micros, Lower, Subject);
+    .named("partition-99", "99% of the views show a partition")
+    .one(field!(detection.partition_99_us), Micros, Lower, Full);
 
 /// The row of `detection.partition_us`.
 #[rustfmt::skip]
 pub const PARTITION: MetricSpec = CLUSTER_ROW
     .named("partition", "All nodes know of a partition")
-    .one(field!(detection.partition_us), Micros, Lower, Subject);
+    .one(field!(detection.partition_us), Micros, Lower, Full);
 
 /// The row of `detection.false_suspicions`.
 pub const FALSE_SUSPICIONS: MetricSpec = NODE_ROW
     .named("false-suspect", "False suspicions of live nodes")
-    .one(field!(detection.false_suspicions), Count, Lower, Main);
+    .one(field!(detection.false_suspicions), Count, Lower, Compared);
 
-/// The row of `detection.false_deaths`.
+/// The row of `detection.false_positives`.
 #[rustfmt::skip]
-pub const FALSE_DEATHS: MetricSpec = NODE_ROW
-    .named("false-dead", "False deaths of live nodes")
-    .one(field!(detection.false_deaths), Count, Lower, Matrix);
+pub const FALSE_POSITIVES: MetricSpec = NODE_ROW
+    .named("false-positives", "False positives (live nodes declared dead)")
+    .one(field!(detection.false_positives), Count, Lower, Matrix);
 
-/// The row of `detection.false_deaths_of_healthy`.
-pub const FALSE_DEATHS_OF_HEALTHY: MetricSpec = PAIR_ROW
-    .named("false-dead-healthy", "False deaths of nodes without a fault, each observer counted")
-    .one(field!(detection.false_deaths_of_healthy), Count, Lower, Main);
+/// The row of `detection.false_positives_of_healthy`.
+pub const FALSE_POSITIVES_OF_HEALTHY: MetricSpec = PAIR_ROW
+    .named("false-positives-healthy", "False positives about healthy nodes, per observer")
+    .one(field!(detection.false_positives_of_healthy), Count, Lower, Compared);
 
 /// The row of `detection.recovery_us`.
 #[rustfmt::skip]
 pub const RECOVERY: MetricSpec = CLUSTER_ROW
     .named("recovery-100", "Recovery of all views")
-    .one(field!(detection.recovery_us), Micros, Lower, Subject);
+    .one(field!(detection.recovery_us), Micros, Lower, Full);
 
-/// The row of `detection.no_false_death_us`.
+/// The row of `detection.no_false_positive_us`.
 #[rustfmt::skip]
-pub const NO_FALSE_DEATH: MetricSpec = CLUSTER_ROW
+pub const NO_FALSE_POSITIVE: MetricSpec = CLUSTER_ROW
     .named("recovery", "Recovery after the end of a fault")
-    .one(field!(detection.no_false_death_us).read_by(|variant, _| variant.detection.recovery()), Micros, Lower, Matrix);
+    .one(field!(detection.no_false_positive_us).read_by(|variant, _| variant.detection.recovery()), Micros, Lower, Matrix);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
@@ -276,6 +276,8 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(HALF_DEAD)
         .with(MOST_DEAD)
         .with(ALL_DEAD)
+        .with(FAILURE_ROW.named("detection-mean", "Detection (all nodes know of a death), mean")
+            .one(field!(detection.all_dead_us).at(crate::Statistic::Mean), Micros, Lower, Full))
         .with(PAIRS)
         .with(each_failure(variants))
         .with(CRASH_BYTES)
@@ -284,48 +286,38 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(PARTITION_99)
         .with(PARTITION)
         .with(FALSE_SUSPICIONS)
-        .with(FALSE_DEATHS)
-        .with(NODE_ROW.named("false-dead-several", "False deaths of live nodes by several nodes")
-            .one(field!(detection.false_deaths_by_several), Count, Lower, Listed))
-        .with(FALSE_DEATHS_OF_HEALTHY)
-        .with(PAIR_ROW.named("false-dead-both-healthy", "False deaths of nodes without a fault, at observers without a fault")
-            .one(field!(detection.false_deaths_of_healthy_at_healthy), Count, Lower, Full))
-        .with(CLUSTER_ROW.named("recovery-95", "Recovery of 95 % of the views")
-            .one(field!(detection.recovery_95_us), Micros, Lower, Subject))
-        .with(CLUSTER_ROW.named("recovery-99", "Recovery of 99 % of the views")
-            .one(field!(detection.recovery_99_us), Micros, Lower, Subject))
+        .with(FALSE_POSITIVES)
+        .with(NODE_ROW.named("false-positives-several", "False positives shared by several observers")
+            .one(field!(detection.false_positives_by_several), Count, Lower, Listed))
+        .with(FALSE_POSITIVES_OF_HEALTHY)
+        .with(PAIR_ROW.named("false-positives-both-healthy", "False positives about healthy nodes, at healthy observers")
+            .one(field!(detection.false_positives_of_healthy_at_healthy), Count, Lower, Full))
+        .with(CLUSTER_ROW.named("recovery-95", "Recovery of 95% of the views")
+            .one(field!(detection.recovery_95_us), Micros, Lower, Full))
+        .with(CLUSTER_ROW.named("recovery-99", "Recovery of 99% of the views")
+            .one(field!(detection.recovery_99_us), Micros, Lower, Full))
         .with(RECOVERY)
-        .with(NO_FALSE_DEATH)
+        .with(NO_FALSE_POSITIVE)
 }
-
-/// Maximum number of failures that the main table lists one by one.
-const FAILURES_LISTED: usize = 5;
 
 /// The times of single failures. Results have them if there are too few failures for percentiles.
 fn each_failure(variants: &[VariantResult]) -> Vec<Metric> {
     let all = variants.iter().map(|variant| &variant.detection.each).max_by_key(|all| all.len());
     let all = all.map_or(&[][..], Vec::as_slice);
-    let main = if (2..=FAILURES_LISTED).contains(&all.len()) { Main } else { Full };
     let mut metrics = Vec::new();
     for (index, FailureTimes { node, .. }) in all.iter().enumerate() {
         let label = format!("First node suspects node {node}");
-        metrics.push(failure_time(index, "first_suspect_us", label, Full, |times| times.first_suspect_us));
+        metrics.push(failure_time(index, "first_suspect_us", label, |times| times.first_suspect_us));
         let label = format!("First node declares node {node} dead");
-        metrics.push(failure_time(index, "first_dead_us", label, Full, |times| times.first_dead_us));
+        metrics.push(failure_time(index, "first_dead_us", label, |times| times.first_dead_us));
         let label = format!("All nodes know that node {node} is dead");
-        metrics.push(failure_time(index, "all_dead_us", label, main, |times| times.all_dead_us));
+        metrics.push(failure_time(index, "all_dead_us", label, |times| times.all_dead_us));
     }
     metrics
 }
 
 /// One time of the failure with this index.
-fn failure_time(
-    index: usize,
-    key: &str,
-    label: String,
-    level: Level,
-    time: fn(&FailureTimes) -> Option<u64>,
-) -> Metric {
+fn failure_time(index: usize, key: &str, label: String, time: fn(&FailureTimes) -> Option<u64>) -> Metric {
     let row = ItemSpec {
         item: Item::Failure,
         field: "detection.each",
@@ -334,7 +326,7 @@ fn failure_time(
         label,
         unit: Micros,
         better: Neither,
-        level,
+        level: Full,
     };
     row.metric(FAILURE_ROW, move |variant| time(variant.detection.each.get(index)?).read(None))
 }
@@ -344,10 +336,10 @@ impl Detection {
     fn recovery(&self) -> Option<MetricValue> {
         match &self.at_least {
             // A live node that is considered dead at the end keeps the views from healing.
-            Some(all) if self.no_false_death_us.is_none() => {
-                Some(MetricValue { value: all.recovery_us as f64, is_bound: true, includes_missing: true })
+            Some(all) if self.no_false_positive_us.is_none() => {
+                Some(MetricValue { value: all.recovery_us as f64, is_bound: true })
             }
-            _ => self.no_false_death_us.read(None),
+            _ => self.no_false_positive_us.read(None),
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::{
     Basis,
     Better::{Lower, Neither},
     Family,
-    Level::{Full, Subject},
+    Level::Full,
     MetricSpec, Percentiles, Section, Summary,
     field::field,
     metric::Cases,
@@ -42,24 +42,24 @@ const ROW: MetricGroup = MetricGroup::new(Family::Election, Basis::Times, Cases:
 #[rustfmt::skip]
 pub const AGREEMENT: Percentiles = ROW
     .named("leader-known", "All nodes follow a new leader")
-    .times(field!(election?.agreement_us), Subject, Full);
+    .times(field!(election?.agreement_us), Full, Full);
 
 /// The row of `election.without_leader_us`.
 #[rustfmt::skip]
 pub const WITHOUT_LEADER: MetricSpec = ROW
     .named("leaderless", "Time without a leader")
-    .one(field!(election?.without_leader_us), Micros, Lower, Subject);
+    .one(field!(election?.without_leader_us), Micros, Lower, Full);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("Election")
         .with(ROW.named("elections", "Elections")
-            .one(field!(election?.elections), Count, Neither, Subject))
+            .one(field!(election?.elections), Count, Neither, Full))
         .with(AGREEMENT)
         .with(WITHOUT_LEADER)
         .with(ROW.named("two-leaders", "Time with two leaders")
-            .one(field!(election?.two_leaders_us), Micros, Lower, Subject))
+            .one(field!(election?.two_leaders_us), Micros, Lower, Full))
         .with(ROW.named("not-following", "Nodes that did not follow the leader at the end")
             .one(field!(election?.not_following), Count, Lower, Full))
 }

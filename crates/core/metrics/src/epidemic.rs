@@ -1,24 +1,38 @@
-//! Metrics about a rumor in the epidemic model: their block of `result.json` and their rows of the catalogue.
+//! The result of an epidemic: one rumor spreading through an abstract population, without a cluster or a network.
 
-use serde::{Deserializer, Serializer};
+use std::sync::Arc;
 
-use rumormill_protocol::Unit::{Count, Precise, Share};
-use rumormill_scenario::BackendKind;
+use rumormill_protocol::Unit;
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    Basis,
-    Better::{Higher, Lower, Neither},
-    Family,
-    Level::{Full, Matrix},
-    MetricSpec, MetricValue, Section, Statistic,
-    Statistic::Mean,
-    VariantResult, Verdict,
-    field::{Readable, field},
-    metric::{Cases, ErrorEstimate::Repetitions},
-    metric_spec::MetricGroup,
-    statistics::BATCHES,
-};
+use crate::{Basis, Better, Environment, Family, Level, Metric, Section, Verdict, metric::Cases};
+
+/// One run of an epidemic, which includes all its repetitions. This is the content of its `result.json`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct EpidemicRun {
+    /// The version of the field names.
+    pub schema_version: u32,
+    /// The seed from which all repetitions derive theirs.
+    pub seed: u64,
+    /// The scenario's name.
+    pub scenario: String,
+    /// The scenario file that repeats the run.
+    pub scenario_toml: String,
+    /// The machine and the program.
+    pub environment: Environment,
+    /// Invalid if the run was interrupted.
+    pub verdict: Verdict,
+    /// The size of the population.
+    pub nodes: u64,
+    /// The rules and the statistics.
+    pub epidemic: EpidemicResult,
+}
+
+impl EpidemicRun {
+    /// The name of an epidemic's row in a summary.
+    pub const VARIANT: &str = "epidemic";
+}
 
 /// Statistics over the repetitions of an epidemic, with the values that the literature predicts. Times are in
 /// rounds. A round is one period of a node's clock.
@@ -170,132 +184,131 @@ pub fn mean(values: &[f64]) -> (f64, f64) {
     (mean, (squares / (count - 1.0).max(1.0) / count.max(1.0)).sqrt())
 }
 
-impl VariantResult {
-    /// Creates a variant for an epidemic. Its metrics about clusters stay empty and are not written.
-    pub fn from_epidemic(name: String, nodes: u64, verdict: Verdict, epidemic: EpidemicResult) -> Self {
-        let protocol = name.clone();
-        let epidemic = Some(epidemic);
-        Self { protocol, name, nodes, verdict, epidemic, ..Self::default() }
+/// A mean over the repetitions of an epidemic.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Estimate {
+    /// The mean.
+    pub mean: f64,
+    /// Its standard error, or `None` with fewer than ten repetitions, which are too few to estimate it.
+    pub standard_error: Option<f64>,
+}
+
+impl Estimate {
+    fn new(mean: f64, standard_error: f64, repetitions: u64) -> Option<Self> {
+        (repetitions > 0)
+            .then_some(Self { mean, standard_error: (repetitions >= 10).then_some(standard_error) })
+    }
+
+    fn rounds(rounds: &Rounds) -> Option<Self> {
+        Self::new(rounds.mean, rounds.standard_error, rounds.reached)
+    }
+
+    fn count(count: u64) -> Option<Self> {
+        Some(Self { mean: count as f64, standard_error: None })
     }
 }
 
-/// The part of a variant that is written for an epidemic.
-#[derive(Serialize)]
-struct SerializedEpidemic<'a> {
-    name: &'a str,
-    protocol: &'a str,
-    backend: Option<BackendKind>,
-    nodes: u64,
-    verdict: &'a Verdict,
-    #[serde(skip_serializing_if = "<[_]>::is_empty")]
-    limits: &'a [crate::LimitResult],
-    epidemic: &'a EpidemicResult,
+/// How one metric is named and read.
+struct Definition {
+    name: &'static str,
+    label: &'static str,
+    path: &'static str,
+    unit: Unit,
+    better: Better,
+    level: Level,
+    read: fn(&EpidemicResult) -> Option<Estimate>,
 }
 
-impl Serialize for VariantResult {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Some(epidemic) = &self.epidemic else { return Self::serialize(self, serializer) };
-        let Self { name, protocol, backend, nodes, verdict, limits, .. } = self;
-        SerializedEpidemic { name, protocol, backend: *backend, nodes: *nodes, verdict, limits, epidemic }
-            .serialize(serializer)
-    }
-}
-
-impl<'de> Deserialize<'de> for VariantResult {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Self::deserialize(deserializer)
-    }
-}
-
-const ROW: MetricGroup = MetricGroup::new(Family::Epidemic, Basis::Times, Cases::None);
-
-/// The row of `epidemic.rounds_to_50.mean`.
-pub const ROUNDS_TO_50: MetricSpec = ROW
-    .named("rounds-50", "Rounds until half knew, mean")
-    .one(field!(epidemic?.rounds_to_50).at(Mean), Precise, Lower, Matrix)
-    .error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_50.error()));
-
-/// The row of `epidemic.rounds_to_90.mean`.
-pub const ROUNDS_TO_90: MetricSpec = ROW
-    .named("rounds-90", "Rounds until 90 % knew, mean")
-    .one(field!(epidemic?.rounds_to_90).at(Mean), Precise, Lower, Full)
-    .error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_90.error()));
-
-/// The row of `epidemic.rounds_to_99.mean`.
-pub const ROUNDS_TO_99: MetricSpec = ROW
-    .named("rounds-99", "Rounds until 99 % knew, mean")
-    .one(field!(epidemic?.rounds_to_99).at(Mean), Precise, Lower, Matrix)
-    .error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_99.error()));
-
-/// The row of `epidemic.rounds_to_100.mean`.
-pub const ROUNDS_TO_100: MetricSpec = ROW
-    .named("rounds", "Rounds until all knew, mean")
-    .one(field!(epidemic?.rounds_to_100).at(Mean), Precise, Lower, Matrix)
-    .error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_100.error()));
-
-/// The row of `epidemic.traffic`.
-pub const TRAFFIC: MetricSpec = ROW
-    .named("traffic", "Copies per node in all")
-    .one(field!(epidemic?.traffic), Precise, Lower, Matrix)
-    .error(Repetitions(|variant| error_of_mean(variant, |errors| errors.traffic)));
-
-/// The row of `epidemic.residue`.
-pub const RESIDUE: MetricSpec = ROW
-    .named("residue", "Share that never knew")
-    .one(field!(epidemic?.residue), Precise, Lower, Matrix)
-    .error(Repetitions(|variant| error_of_mean(variant, |errors| errors.residue)));
-
-/// The rows of the family in the order of the tables.
 #[rustfmt::skip]
+const DEFINITIONS: [Definition; 12] = [
+    Definition {
+        name: "rounds-50", label: "Rounds until half knew, mean",
+        path: "epidemic.rounds_to_50.mean", unit: Unit::Precise, better: Better::Lower, level: Level::Matrix,
+        read: |result| Estimate::rounds(&result.rounds_to_50),
+    },
+    Definition {
+        name: "rounds-90", label: "Rounds until 90% knew, mean",
+        path: "epidemic.rounds_to_90.mean", unit: Unit::Precise, better: Better::Lower, level: Level::Full,
+        read: |result| Estimate::rounds(&result.rounds_to_90),
+    },
+    Definition {
+        name: "rounds-99", label: "Rounds until 99% knew, mean",
+        path: "epidemic.rounds_to_99.mean", unit: Unit::Precise, better: Better::Lower, level: Level::Matrix,
+        read: |result| Estimate::rounds(&result.rounds_to_99),
+    },
+    Definition {
+        name: "rounds", label: "Rounds until all knew, mean",
+        path: "epidemic.rounds_to_100.mean", unit: Unit::Precise, better: Better::Lower, level: Level::Matrix,
+        read: |result| Estimate::rounds(&result.rounds_to_100),
+    },
+    Definition {
+        name: "reached", label: "Repetitions in which all knew",
+        path: "epidemic.rounds_to_100.reached", unit: Unit::Count, better: Better::Neither, level: Level::Full,
+        read: |result| Estimate::count(result.rounds_to_100.reached),
+    },
+    Definition {
+        name: "complete", label: "Share of repetitions in which all knew",
+        path: "epidemic.complete", unit: Unit::Share, better: Better::Higher, level: Level::Matrix,
+        read: |result| Estimate::new(result.complete?, result.standard_errors.complete, result.repetitions),
+    },
+    Definition {
+        name: "delay", label: "Rounds until a node knew, mean over nodes",
+        path: "epidemic.rounds_to_learn.mean", unit: Unit::Precise, better: Better::Lower, level: Level::Matrix,
+        read: |result| Estimate::rounds(&result.rounds_to_learn),
+    },
+    Definition {
+        name: "delay-last", label: "Rounds until the last informed node knew",
+        path: "epidemic.rounds_to_last.mean", unit: Unit::Precise, better: Better::Lower, level: Level::Matrix,
+        read: |result| Estimate::rounds(&result.rounds_to_last),
+    },
+    Definition {
+        name: "repetitions", label: "Repetitions",
+        path: "epidemic.repetitions", unit: Unit::Count, better: Better::Neither, level: Level::Full,
+        read: |result| Estimate::count(result.repetitions),
+    },
+    Definition {
+        name: "copies", label: "Copies per node until the last node knew",
+        path: "epidemic.copies_per_node", unit: Unit::Precise, better: Better::Lower, level: Level::Matrix,
+        read: |result| Estimate::new(result.copies_per_node, result.standard_errors.copies_per_node, result.repetitions),
+    },
+    Definition {
+        name: "traffic", label: "Copies per node in all",
+        path: "epidemic.traffic", unit: Unit::Precise, better: Better::Lower, level: Level::Matrix,
+        read: |result| Estimate::new(result.traffic, result.standard_errors.traffic, result.repetitions),
+    },
+    Definition {
+        name: "residue", label: "Share that never knew",
+        path: "epidemic.residue", unit: Unit::Precise, better: Better::Lower, level: Level::Matrix,
+        read: |result| Estimate::new(result.residue, result.standard_errors.residue, result.repetitions),
+    },
+];
+
+impl EpidemicResult {
+    /// Reads a metric. Returns `None` for a cluster's metrics, and for a milestone that no repetition reached.
+    pub fn estimate(&self, metric: &Metric) -> Option<Estimate> {
+        let definition = DEFINITIONS.iter().find(|definition| definition.path == metric.path)?;
+        (definition.read)(self)
+    }
+}
+
+/// The catalog's entries, which let thresholds, plots and CSV files refer to these metrics by name.
 pub(crate) fn section() -> Section {
-    Section::new("Epidemic, in rounds")
-        .with(ROUNDS_TO_50)
-        .with(ROUNDS_TO_90)
-        .with(ROUNDS_TO_99)
-        .with(ROUNDS_TO_100)
-        .with(ROW.named("reached", "Repetitions in which all knew")
-            .one(field!(epidemic?.rounds_to_100.reached), Count, Neither, Full))
-        .with(ROW.named("complete", "Share of repetitions in which all knew")
-            .one(field!(epidemic?.complete), Share, Higher, Matrix)
-            .error(Repetitions(|variant| error_of_mean(variant, |errors| errors.complete))))
-        .with(ROW.named("delay", "Rounds until a node knew, mean over nodes")
-            .one(field!(epidemic?.rounds_to_learn).at(Mean), Precise, Lower, Matrix)
-            .error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_learn
-            .error())))
-        .with(ROW.named("delay-last", "Rounds until the last informed node knew")
-            .one(field!(epidemic?.rounds_to_last).at(Mean), Precise, Lower, Matrix)
-            .error(Repetitions(|variant| variant.epidemic.as_ref()?.rounds_to_last
-            .error())))
-        .with(ROW.named("repetitions", "Repetitions")
-            .one(field!(epidemic?.repetitions), Count, Neither, Full))
-        .with(ROW.named("copies", "Copies per node until the last node knew")
-            .one(field!(epidemic?.copies_per_node), Precise, Lower, Matrix)
-            .error(Repetitions(|variant| error_of_mean(variant, |errors| errors.copies_per_node))))
-        .with(TRAFFIC)
-        .with(RESIDUE)
-}
-
-/// The standard error of a mean over all repetitions.
-fn error_of_mean(variant: &VariantResult, error: fn(&StandardErrors) -> f64) -> Option<f64> {
-    let epidemic = variant.epidemic.as_ref()?;
-    credible(error(&epidemic.standard_errors), epidemic.repetitions)
-}
-
-impl Rounds {
-    fn error(&self) -> Option<f64> {
-        credible(self.standard_error, self.reached)
-    }
-}
-
-/// The standard error of a mean. `None` for fewer than 10 repetitions, because the estimate is then too inaccurate.
-fn credible(error: f64, repetitions: u64) -> Option<f64> {
-    (repetitions >= BATCHES as u64).then_some(error)
-}
-
-impl Readable for Rounds {
-    fn read(&self, statistic: Option<Statistic>) -> Option<MetricValue> {
-        if statistic == Some(Mean) && self.reached > 0 { self.mean.read(None) } else { None }
-    }
+    Section::new("Epidemic, in rounds").with(DEFINITIONS.map(|definition| Metric {
+        path: definition.path.to_owned(),
+        name: definition.name.to_owned(),
+        label: definition.label.to_owned(),
+        unit: definition.unit,
+        better: definition.better,
+        level: definition.level,
+        basis: Basis::Times,
+        family: Family::Epidemic,
+        statistic: None,
+        item: None,
+        field: definition.path,
+        cases: Cases::None,
+        histogram: None,
+        read: Arc::new(|_cluster| None),
+    }))
 }
 
 #[cfg(test)]
@@ -316,22 +329,27 @@ mod tests {
     }
 
     #[test]
-    fn an_epidemic_is_written_without_metrics_about_clusters() {
-        let epidemic = EpidemicResult {
-            spread: "push".into(),
-            k: Some(2),
-            residue: 0.04,
-            rounds_to_50: Rounds::over(vec![10.0, 11.0]),
-            theory: EpidemicTheory { residue: Some(0.06), ..EpidemicTheory::default() },
+    fn every_metric_reads_the_field_at_its_path() {
+        let rounds = |mean| Rounds::over(vec![mean]);
+        let result = EpidemicResult {
+            repetitions: 20,
+            rounds_to_50: rounds(2.0),
+            rounds_to_90: rounds(3.0),
+            rounds_to_99: rounds(4.0),
+            rounds_to_100: rounds(5.0),
+            rounds_to_last: rounds(6.0),
+            rounds_to_learn: rounds(7.0),
+            copies_per_node: 8.0,
+            traffic: 9.0,
+            residue: 0.1,
+            complete: Some(0.2),
             ..EpidemicResult::default()
         };
-        let variant = VariantResult::from_epidemic("epidemic".into(), 1_000, Verdict::default(), epidemic);
-        let json = serde_json::to_value(&variant).expect("a variant is plain data");
-        let keys: Vec<_> = json.as_object().expect("an object").keys().map(String::as_str).collect();
-        assert_eq!(keys, ["backend", "epidemic", "name", "nodes", "protocol", "verdict"]);
-        for key in ["mean", "sd", "p99"] {
-            assert!(json["epidemic"]["rounds_to_50"].get(key).is_some());
+        let json = serde_json::json!({ "epidemic": result });
+
+        for metric in section().metrics {
+            let written = metric.path.split('.').fold(&json, |at, key| &at[key]).as_f64();
+            assert_eq!(Some(result.estimate(&metric).expect("a value").mean), written, "{metric:?}");
         }
-        assert_eq!(serde_json::from_value::<VariantResult>(json).expect("written above"), variant);
     }
 }

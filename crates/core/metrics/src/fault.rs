@@ -58,7 +58,7 @@ pub struct FaultReport {
     /// Time from the end of the fault until no live node considered another live node dead. 0 if none did after the
     /// end. Missing if one still did when the run ended, or if the fault does not end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub no_false_death_us: Option<u64>,
+    pub no_false_positive_us: Option<u64>,
     /// Time from the end of the fault until no live node suspected another live node or considered it dead.
     /// Missing if that was not reached, or if the fault does not end.
     ///

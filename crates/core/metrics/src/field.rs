@@ -9,9 +9,6 @@ pub struct MetricValue {
     pub value: f64,
     /// Whether the number is a lower bound, because the run ended first.
     pub is_bound: bool,
-    /// Whether the number includes events that had not happened when the run ended.
-    /// It is then in the block `at_least` of `result.json`.
-    pub includes_missing: bool,
 }
 
 /// A number that describes many samples.
@@ -119,7 +116,7 @@ pub(crate) trait Readable {
 
 impl Readable for f64 {
     fn read(&self, _: Option<Statistic>) -> Option<MetricValue> {
-        self.is_finite().then_some(MetricValue { value: *self, is_bound: false, includes_missing: false })
+        self.is_finite().then_some(MetricValue { value: *self, is_bound: false })
     }
 }
 
@@ -164,8 +161,7 @@ impl Readable for Summary {
         let is_incomplete = self.at_least.is_some();
         let value = match statistic? {
             Statistic::Mean => {
-                let mean =
-                    MetricValue { value: self.mean as f64, is_bound: is_incomplete, includes_missing: false };
+                let mean = MetricValue { value: self.mean as f64, is_bound: is_incomplete };
                 return (self.count > 0).then_some(mean);
             }
             Statistic::P50 => all.p50,
@@ -174,11 +170,7 @@ impl Readable for Summary {
             Statistic::P999 => all.p999,
             Statistic::Max => all.max,
         };
-        let measured = MetricValue {
-            value: value as f64,
-            is_bound: self.is_bound(value),
-            includes_missing: is_incomplete,
-        };
+        let measured = MetricValue { value: value as f64, is_bound: self.is_bound(value) };
         (self.count > 0 || is_incomplete).then_some(measured)
     }
 

@@ -50,13 +50,7 @@ mod tests {
 
     #[test]
     fn a_path_leads_to_the_summary_in_the_written_variant() {
-        let mut variant = VariantResult::from_epidemic(
-            "one".into(),
-            1,
-            crate::Verdict::default(),
-            crate::EpidemicResult::default(),
-        );
-        variant.epidemic = None;
+        let mut variant = VariantResult::default();
         variant.convergence.t99_us.p50 = 99;
         variant.detection.all_dead_us.p50 = 100;
         variant.scheduler_lag_us.p50 = 7;

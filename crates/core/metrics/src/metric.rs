@@ -5,9 +5,7 @@ use std::sync::Arc;
 use derive_more::Debug;
 use rumormill_protocol::Unit;
 
-use crate::{
-    Basis, Family, Gap, MetricValue, Percentiles, Statistic, VariantResult, statistics::DIFFERENCE_95,
-};
+use crate::{Basis, Family, Gap, MetricValue, Percentiles, Statistic, VariantResult};
 
 /// A number that the variants of a result may have.
 #[derive(Clone, Debug)]
@@ -36,7 +34,6 @@ pub struct Metric {
     /// The path without the statistic and the item.
     pub field: &'static str,
     pub(crate) cases: Cases,
-    pub(crate) error: ErrorEstimate,
     /// Its row, if it is the median of a distribution that is stored beside a result.
     pub(crate) histogram: Option<Percentiles>,
     pub(crate) read: Arc<Read>,
@@ -71,17 +68,13 @@ pub enum Better {
 pub enum Level {
     /// `metrics.prom`.
     Exported,
-    /// The table with all metrics: in the terminal, `report.html` and `result.md`.
+    /// The table of `--all-metrics`.
     Full,
-    /// The main table of a result that has the metric. Most results do not have it, and comparisons leave it out.
-    Subject,
-    /// `metrics.csv`, `intervals.csv`, and charts of a matrix on request.
+    /// `summary.csv` and `runs.csv`.
     Listed,
     /// The charts of a matrix, and comparisons of results and of backends.
     Compared,
-    /// The main table of a result.
-    Main,
-    /// The table of a matrix, which has one column per metric.
+    /// The charts of every sweep, and the columns of an epidemic's summary.
     Matrix,
 }
 
@@ -100,15 +93,6 @@ pub(crate) enum Cases {
     NodeSeconds,
     /// Like `NodeSeconds`, but each observer counts.
     PairSeconds,
-}
-
-/// The source of the standard error of a metric.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum ErrorEstimate {
-    /// [`VariantResult::standard_errors`], if the collector of the family estimates it.
-    Recorded,
-    /// The function returns the error of a mean over the repetitions of an epidemic.
-    Repetitions(fn(&VariantResult) -> Option<f64>),
 }
 
 /// Metrics under one heading.
@@ -142,20 +126,12 @@ impl PartialEq for Metric {
 impl Metric {
     /// Reads the metric. `None` if the variant does not have it.
     pub fn get(&self, variant: &VariantResult) -> Option<MetricValue> {
-        let fits = (self.family == Family::Epidemic) == variant.epidemic.is_some();
-        if !fits || self.is_unreported(variant) { None } else { (self.read)(variant) }
+        if self.is_unreported(variant) { None } else { (self.read)(variant) }
     }
 
     /// The number, if the variant has the metric.
     pub fn value(&self, variant: &VariantResult) -> Option<f64> {
         self.get(variant).map(|measured| measured.value)
-    }
-
-    /// The path of the value that includes events which had not happened when the run ended.
-    /// See [`MetricValue::includes_missing`].
-    pub fn path_including_missing(&self) -> String {
-        let (block, key) = self.path.rsplit_once('.').unwrap_or(("", &self.path));
-        format!("{block}.at_least.{key}")
     }
 
     /// Whether the nodes of the variant do not report the metric.
@@ -184,12 +160,17 @@ impl Metric {
         self.level >= Level::Compared && self.better != Better::Neither
     }
 
+    /// Whether the metric counts something that went wrong, such as lost writes. Such counts add up over runs.
+    pub fn is_error_count(&self) -> bool {
+        self.unit == Unit::Count && self.better == Better::Lower && self.family != Family::Queues
+    }
+
     /// Whether the metric is a cost of the machine, such as CPU time, and not of the protocol.
     pub fn is_machine_cost(&self) -> bool {
         self.family == Family::Machine
     }
 
-    /// Whether the metric counts false suspicions or false deaths.
+    /// Whether the metric counts false suspicions or false positives.
     pub const fn is_false_alarm(&self) -> bool {
         matches!(self.cases, Cases::NodeSeconds | Cases::PairSeconds)
     }
@@ -210,27 +191,6 @@ impl Metric {
 
     /// The standard error, as far as the run itself knows it.
     pub fn standard_error(&self, variant: &VariantResult) -> Option<f64> {
-        match self.error {
-            ErrorEstimate::Recorded => variant.standard_errors.get(&self.path).copied(),
-            ErrorEstimate::Repetitions(error) => error(variant),
-        }
-    }
-
-    /// The standard error of a mean over the repetitions of an epidemic. `None` for other metrics, and for fewer than 10
-    /// repetitions, because the estimate is then too inaccurate.
-    pub fn error_of_repetitions(&self, variant: &VariantResult) -> Option<f64> {
-        if self.family == Family::Epidemic { self.standard_error(variant) } else { None }
-    }
-
-    /// How much the metric can differ with another seed, as a share of it. `None` if the run does not show it.
-    pub fn seed_difference(&self, variant: &VariantResult) -> Option<f64> {
-        if let Some(share) = variant.seed_differences.get(&self.path) {
-            return Some(*share);
-        }
-        // The errors of bytes belong to a fixed number of writes.
-        let is_time = self.unit == Unit::Micros && self.statistic.is_some();
-        let MetricValue { value, is_bound, .. } = self.get(variant)?;
-        let error = self.standard_error(variant)?;
-        (is_time && !is_bound && value > 0.0).then(|| DIFFERENCE_95 * error / value)
+        variant.standard_errors.get(&self.path).copied()
     }
 }

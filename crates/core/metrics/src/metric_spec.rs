@@ -6,8 +6,7 @@ use rumormill_protocol::Unit;
 
 use crate::{
     Basis, Better, Family, Gap, Item, Level, Metric, MetricValue, Statistic, Summary, VariantResult,
-    field::Field,
-    metric::{Cases, ErrorEstimate},
+    field::Field, metric::Cases,
 };
 
 /// The properties that several rows of a family share.
@@ -43,8 +42,7 @@ impl NamedRow {
     /// A row with one metric.
     pub(crate) const fn one(self, field: Field, unit: Unit, better: Better, level: Level) -> MetricSpec {
         let Self { group, name, label } = self;
-        let error = ErrorEstimate::Recorded;
-        MetricSpec { group, field, name, label, suffix: Suffix::None, unit, better, level, error }
+        MetricSpec { group, field, name, label, suffix: Suffix::None, unit, better, level }
     }
 
     /// A row with the percentiles of times, and the levels of the median and of the 99th percentile.
@@ -67,7 +65,6 @@ pub struct MetricSpec {
     unit: Unit,
     better: Better,
     level: Level,
-    error: ErrorEstimate,
 }
 
 /// The texts of a metric that end with the key of its statistic.
@@ -89,7 +86,7 @@ impl MetricSpec {
 
     /// The metric.
     pub fn metric(self) -> Metric {
-        let Self { group, field, name, label, suffix, unit, better, level, error } = self;
+        let Self { group, field, name, label, suffix, unit, better, level } = self;
         let key = field.statistic.map_or("", Statistic::key);
         Metric {
             path: self.path(),
@@ -104,7 +101,6 @@ impl MetricSpec {
             item: None,
             field: field.path,
             cases: group.cases,
-            error,
             histogram: None,
             read: Arc::new(move |variant| {
                 if (group.is_measured)(variant) { (field.read)(variant, field.statistic) } else { None }
@@ -132,11 +128,6 @@ impl MetricSpec {
     pub(crate) const fn cases(mut self, cases: Cases) -> Self {
         self.group.cases = cases;
         self
-    }
-
-    /// Sets the source of the standard error. The default is [`ErrorEstimate::Recorded`].
-    pub(crate) const fn error(self, error: ErrorEstimate) -> Self {
-        Self { error, ..self }
     }
 }
 
@@ -275,7 +266,6 @@ impl ItemSpec {
             item: Some(item),
             field,
             cases: group.cases,
-            error: ErrorEstimate::Recorded,
             histogram: None,
             read: Arc::new(read),
         }

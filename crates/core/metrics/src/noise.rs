@@ -8,7 +8,7 @@ use rumormill_protocol::{Cause, IpVersion};
 use crate::{
     Histogram, Percentiles, Statistic,
     bandwidth::{CAUSES_OF_WRITES, PACKETS, TCP, WIRE, cause_path},
-    detection::{FALSE_DEATHS, FALSE_DEATHS_OF_HEALTHY, FALSE_SUSPICIONS},
+    detection::{FALSE_POSITIVES, FALSE_POSITIVES_OF_HEALTHY, FALSE_SUSPICIONS},
     statistics::{Batch, DIFFERENCE_95, error_of_sum, quantile_error, standard_error, without_writes},
     wire_bytes_by_cause,
 };
@@ -27,9 +27,9 @@ pub(crate) struct PartCounts {
     /// Live nodes that became suspected.
     pub(crate) false_suspicions: u64,
     /// Live nodes that were declared dead.
-    pub(crate) false_deaths: u64,
+    pub(crate) false_positives: u64,
     /// Declarations about nodes without a fault.
-    pub(crate) false_deaths_of_healthy: u64,
+    pub(crate) false_positives_of_healthy: u64,
 }
 
 /// The standard errors of the bandwidth metrics, by their paths in a variant. They come from the differences
@@ -143,9 +143,9 @@ pub(crate) fn share_of_causes(counters_by_node: &[TrafficCounters], causes: &[&s
 /// bursts, so the parts of a run differ strongly.
 pub(crate) fn alarm_errors(parts: &[PartCounts]) -> BTreeMap<String, f64> {
     let suspicions = error_of_counts(parts.iter().map(|part| part.false_suspicions));
-    let deaths = error_of_counts(parts.iter().map(|part| part.false_deaths));
-    let healthy_deaths = error_of_counts(parts.iter().map(|part| part.false_deaths_of_healthy));
-    [(FALSE_SUSPICIONS, suspicions), (FALSE_DEATHS, deaths), (FALSE_DEATHS_OF_HEALTHY, healthy_deaths)]
+    let deaths = error_of_counts(parts.iter().map(|part| part.false_positives));
+    let healthy_deaths = error_of_counts(parts.iter().map(|part| part.false_positives_of_healthy));
+    [(FALSE_SUSPICIONS, suspicions), (FALSE_POSITIVES, deaths), (FALSE_POSITIVES_OF_HEALTHY, healthy_deaths)]
         .into_iter()
         .filter_map(|(row, error)| Some((row.path(), error?)))
         .collect()
@@ -227,6 +227,6 @@ mod tests {
         let burst: Vec<_> = [0, 0, 40, 0, 0].map(part).into();
         let errors = alarm_errors(&burst);
         assert!((errors[&FALSE_SUSPICIONS.path()] - 40.0).abs() < 1e-9, "{errors:?}");
-        assert!(errors[&FALSE_DEATHS.path()].abs() < 1e-9, "{errors:?}");
+        assert!(errors[&FALSE_POSITIVES.path()].abs() < 1e-9, "{errors:?}");
     }
 }

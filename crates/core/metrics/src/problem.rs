@@ -22,10 +22,10 @@ pub enum Problem {
     // Missing data.
     /// The user interrupted the run.
     Interrupted,
-    /// The run ended before this variant was measured.
-    MissingVariant { name: String },
+    /// The command ended before this run started.
+    MissingVariant,
     /// The cluster of this variant could not start or continue.
-    FailedVariant { name: String, why: String },
+    FailedVariant,
     /// The measured phase took no time, or nodes sent no packet in it.
     NothingMeasured,
     /// Only `booted` nodes knew all members when the measured phase began.
@@ -124,6 +124,8 @@ pub enum Problem {
     BootStall(LongestStall),
     /// Many short stalls changed a percentile.
     ShortStalls(StallEffect),
+    /// Steps of a load test failed because of the machine. `reason` describes the last one.
+    DisturbedSteps { steps: u64, repeated: u64, reason: String },
     /// The operating system does not report the usage of the machine.
     UnknownLoad,
     /// The cores were busy for this share of the time.
@@ -199,8 +201,8 @@ impl Problem {
     pub fn severity(&self) -> Severity {
         match self {
             Self::Interrupted
-            | Self::MissingVariant { .. }
-            | Self::FailedVariant { .. }
+            | Self::MissingVariant
+            | Self::FailedVariant
             | Self::NothingMeasured
             | Self::IncompleteBoot { .. }
             | Self::LostNodes { .. }
@@ -225,7 +227,7 @@ impl Problem {
 
     /// Whether the run ended before everything was measured.
     pub(crate) const fn is_unfinished(&self) -> bool {
-        matches!(self, Self::Interrupted | Self::LostHost { .. } | Self::MissingVariant { .. })
+        matches!(self, Self::Interrupted | Self::LostHost { .. } | Self::MissingVariant | Self::FailedVariant)
     }
 }
 

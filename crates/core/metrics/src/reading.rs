@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::{RunResult, SCHEMA_VERSION, bandwidth::WIRE};
+use crate::{EpidemicRun, Measurement, Record, RunResult, SCHEMA_VERSION, bandwidth::WIRE};
 
 /// The reason why JSON is not a result.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
@@ -47,8 +47,8 @@ impl From<serde_json::Error> for ParseResultError {
     }
 }
 
-impl RunResult {
-    /// Reads the content of `result.json`.
+impl Measurement {
+    /// Reads the content of `result.json`. The record stays empty, because its data is in other files.
     ///
     /// # Errors
     /// If the input is no result, has another schema version, or contains an impossible value.
@@ -63,7 +63,18 @@ impl RunResult {
             }
             _ => {}
         }
-        let result = Self::deserialize(json)?;
+        if let Some((path, value)) = huge_number(json, "") {
+            return Err(ParseResultError::Huge { path, value });
+        }
+
+        if json.get("epidemic").is_some() {
+            return Ok(Self::Epidemic(Box::new(EpidemicRun::deserialize(json)?)));
+        }
+
+        let result = RunResult::deserialize(json)?;
+        if result.variants.len() != 1 {
+            return Err(ParseResultError::Malformed("variants must have exactly one entry".to_owned()));
+        }
         for variant in &result.variants {
             for (path, value) in [
                 ("measured_seconds".to_owned(), variant.measured_seconds),
@@ -74,10 +85,7 @@ impl RunResult {
                 }
             }
         }
-        if let Some((path, value)) = huge_number(&serde_json::to_value(&result)?, "") {
-            return Err(ParseResultError::Huge { path, value });
-        }
-        Ok(result)
+        Ok(Self::Cluster(Box::new(result), Record::default()))
     }
 }
 

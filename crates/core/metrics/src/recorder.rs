@@ -115,9 +115,12 @@ impl<'a> Recorder<'a> {
         for member in self.truth.false_suspicions.members().collect::<Vec<_>>() {
             self.truth.false_suspicions.count(member);
         }
-        for member in self.truth.false_deaths.members().collect::<Vec<_>>() {
-            for observer in self.truth.false_deaths.holders(member) {
-                self.observe(self.truth.measured.start, Observation::FalseDeath(Pair { observer, member }));
+        for member in self.truth.false_positives.members().collect::<Vec<_>>() {
+            for observer in self.truth.false_positives.holders(member) {
+                self.observe(
+                    self.truth.measured.start,
+                    Observation::FalsePositive(Pair { observer, member }),
+                );
             }
         }
         self.observe(snapshot.at, Observation::Counted(&snapshot.snapshot));
@@ -283,7 +286,7 @@ impl<'a> Recorder<'a> {
             kind,
             was_throughout: truth.generations.is_throughout(node),
             was_suspected: !truth.false_suspicions.holders(node).is_empty(),
-            declared_dead_by: truth.false_deaths.holders(node),
+            declared_dead_by: truth.false_positives.holders(node),
         };
         truth.joins.record_down(at, node, departure.was_throughout);
         truth.generations.end(node, at);
@@ -292,12 +295,12 @@ impl<'a> Recorder<'a> {
         truth.catch_up.record_down(node);
         truth.false_suspicions.record_down(node);
         for &observer in &departure.declared_dead_by {
-            self.retract_false_death(at, Pair { observer, member: node });
+            self.retract_false_positive(at, Pair { observer, member: node });
         }
-        for member in self.truth.false_deaths.members().collect::<Vec<_>>() {
-            self.retract_false_death(at, Pair { observer: node, member });
+        for member in self.truth.false_positives.members().collect::<Vec<_>>() {
+            self.retract_false_positive(at, Pair { observer: node, member });
         }
-        self.truth.false_deaths.record_down(node);
+        self.truth.false_positives.record_down(node);
         self.observe(at, Observation::Down(&departure));
     }
 

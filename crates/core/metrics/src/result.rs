@@ -25,18 +25,17 @@ pub use self::{
 };
 use crate::{
     Bandwidth, BootResult, Churn, Conflicts, ConsensusResult, ContentResult, Convergence, Detection,
-    Difference, ElectionResult, EpidemicResult, FaultReport, Gap, LimitResult, MachineUsage,
-    MembershipResult, Metric, QueueDepths, StageResult, Throughput, Utilization, WorkloadResult,
-    statistics::Interval,
+    ElectionResult, FaultReport, Gap, MachineUsage, MembershipResult, Metric, QueueDepths, StageResult,
+    Throughput, Utilization, WorkloadResult, statistics::Interval,
 };
 
 /// Version of the field names. It increases if a field is renamed, removed or gets another unit.
-pub const SCHEMA_VERSION: u32 = 2;
+pub const SCHEMA_VERSION: u32 = 3;
 
 /// Version of the measuring method. Results with different versions are not comparable.
 pub const METHOD_VERSION: u32 = 1;
 
-/// A result, the content of `result.json`.
+/// One run of a cluster: one variant at one sweep point with one seed. This is the content of `result.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct RunResult {
@@ -48,7 +47,7 @@ pub struct RunResult {
     pub tool: String,
     /// Seed of the run.
     pub seed: u64,
-    /// Backend in which the nodes ran. If variants differ, this is the backend of the first.
+    /// Backend in which the nodes ran.
     pub backend: BackendKind,
     /// Name of the scenario.
     pub scenario: String,
@@ -60,28 +59,15 @@ pub struct RunResult {
     pub changed_settings: Option<Vec<String>>,
     /// The machine and the program that made it.
     pub environment: Environment,
-    /// The worst status of all variants, with the reasons and warnings of each.
+    /// Whether the metrics can be trusted.
     pub verdict: Verdict,
-    /// The variants in the requested order.
+    /// The metrics. A file has exactly one entry.
     pub variants: Vec<VariantResult>,
-    /// If variants differ only in their backend: the difference between each variant and the final one of the list.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub differences: Vec<Difference>,
 }
 
-impl RunResult {
-    /// Whether the run completed with all variants.
-    pub const fn is_finished(&self) -> bool {
-        !self.verdict.unfinished
-    }
-}
-
-/// One protocol with one set of settings, and its metrics. A variant of the epidemic model contains only
-/// some of the fields.
+/// One protocol with one set of settings, and its metrics.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-// The derives become inherent functions. `epidemic.rs` implements the traits, and writes fewer fields for an epidemic.
-#[serde(remote = "Self")]
 pub struct VariantResult {
     /// Name of the variant.
     pub name: String,
@@ -125,9 +111,6 @@ pub struct VariantResult {
     pub measured_seconds: f64,
     /// Whether the metrics can be trusted.
     pub verdict: Verdict,
-    /// The limits of `--require`, and whether the variant keeps them. Missing without limits.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub limits: Vec<LimitResult>,
     /// The start of the cluster.
     #[serde(default)]
     pub boot: BootResult,
@@ -223,20 +206,12 @@ pub struct VariantResult {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[cfg_attr(test, schemars(with = "Vec<String>"))]
     pub unsupported: Vec<Gap>,
-    /// The metrics of an epidemic. The metrics of a cluster are then missing.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub epidemic: Option<EpidemicResult>,
     /// The agents that ran the nodes. Missing if the backend is not `fleet`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fleet: Option<FleetResult>,
 }
 
 impl VariantResult {
-    /// The only variant of a result. `None` unless there is exactly one.
-    pub const fn only(variants: &[Self]) -> Option<&Self> {
-        if variants.len() == 1 { variants.first() } else { None }
-    }
-
     /// Whether the nodes were a library in another process. A result shows this only in the name of the protocol.
     pub fn is_library(&self) -> bool {
         NodeKind::from_name(&self.protocol) == NodeKind::Library
@@ -308,10 +283,16 @@ mod tests {
             scenario_toml: None,
             changed_settings: None,
             environment: Environment::default(),
-            verdict: Verdict::from_variants(std::slice::from_ref(&variant)),
+            verdict: variant.verdict.clone(),
             variants: vec![variant],
-            differences: Vec::new(),
         }
+    }
+
+    fn read(json: &Value) -> Result<RunResult, crate::ParseResultError> {
+        let crate::Measurement::Cluster(result, _) = crate::Measurement::read(json)? else {
+            panic!("a cluster")
+        };
+        Ok(*result)
     }
 
     fn json() -> Value {
@@ -338,26 +319,24 @@ mod tests {
         let mut result = result();
         result.variants[0].detection.at_least = Some(RecoveryAtLeast { recovery_us: 7 });
         let json = serde_json::to_value(&result).expect("a result is plain data");
-        assert_eq!(RunResult::read(&json), Ok(result));
+        assert_eq!(read(&json), Ok(result));
     }
 
     #[test]
     fn results_with_impossible_metrics_are_rejected() {
-        assert_eq!(RunResult::read(&json()), Ok(result()));
+        assert_eq!(read(&json()), Ok(result()));
         let refusal = |path: &str, value: f64| {
             let mut json = json();
             *json.pointer_mut(path).expect("the field exists") = value.into();
-            RunResult::read(&json).expect_err("an impossible value").to_string()
+            read(&json).expect_err("an impossible value").to_string()
         };
         let wire = "/variants/0/bandwidth/wire_bytes_per_node_per_second/mean";
         assert_eq!(
-            refusal(wire, -1e300),
-            "bandwidth.wire_bytes_per_node_per_second.mean of \"delta\" is -1e300, below 0"
+            refusal(wire, -1e3),
+            "bandwidth.wire_bytes_per_node_per_second.mean of \"delta\" is -1e3, below 0"
         );
         let mut later = json();
         later["schema_version"] = 99.into();
-        assert!(
-            RunResult::read(&later).is_err_and(|why| why.to_string().starts_with("schema_version is 99, "))
-        );
+        assert!(read(&later).is_err_and(|why| why.to_string().starts_with("schema_version is 99, ")));
     }
 }

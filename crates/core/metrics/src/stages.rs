@@ -84,7 +84,7 @@ impl StagesCollector {
 
     fn add(&mut self, reach: &Reach<'_>, now: Time) {
         let pairs: Vec<_> = reach.awaited().collect();
-        for at in pairs.iter().filter(|pair| !pair.is_skipped).filter_map(|pair| pair.received_at) {
+        for at in pairs.iter().filter(|pair| !pair.is_superseded).filter_map(|pair| pair.received_at) {
             if let Some(position) = self.position(at) {
                 self.stages[position].delivered_writes += 1.0 / pairs.len() as f64;
             }

@@ -11,7 +11,7 @@ use crate::{
     Basis,
     Better::{Higher, Lower, Neither},
     Family,
-    Level::{Full, Listed, Main},
+    Level::{Compared, Full, Listed},
     MetricSpec, Section,
     field::field,
     metric::Cases,
@@ -43,8 +43,8 @@ pub struct Throughput {
     /// Deliveries of the writes of the measured phase, until the end of the run.
     pub deliveries: u64,
     /// Share of the pairs of a write and a receiver in which a later write to the same key replaced the write on its way.
-    pub skipped_share: f64,
-    /// Share of the pairs of a write and a receiver that had arrived or were skipped at the end of the run.
+    pub superseded_share: f64,
+    /// Share of the pairs of a write and a receiver that had arrived or were superseded at the end of the run.
     pub arrived_share: f64,
     /// Whether the latency of writes or the number of writes on their way rose steadily, until the end of the phase.
     pub backlog_grows: bool,
@@ -64,11 +64,6 @@ impl Throughput {
         self.late_writes >= LATE_WRITES_MIN
             && self.late_writes as f64 > LATE_SHARE_MAX * self.offered_per_second * measured_seconds
     }
-
-    /// Whether the backlog is steady, no write was dropped, and few were late in a measured phase of this length.
-    pub fn has_kept_up(&self, measured_seconds: f64) -> bool {
-        !self.backlog_grows && self.dropped_writes == 0 && !self.has_many_late_writes(measured_seconds)
-    }
 }
 
 const ROW: MetricGroup = MetricGroup::new(Family::Throughput, Basis::Times, Cases::None);
@@ -76,25 +71,25 @@ const ROW: MetricGroup = MetricGroup::new(Family::Throughput, Basis::Times, Case
 /// The row of `throughput.offered_per_second`.
 pub const OFFERED: MetricSpec = ROW
     .named("offered", "Offered writes per second")
-    .one(field!(throughput?.offered_per_second), Plain, Neither, Main)
+    .one(field!(throughput?.offered_per_second), Plain, Neither, Compared)
     .basis(Basis::Facts);
 
 /// The row of `throughput.delivered_per_second`. It follows the offered rate, so comparisons do not judge it.
 pub const DELIVERED: MetricSpec = ROW
     .named("delivered", "Delivered writes per second")
-    .one(field!(throughput?.delivered_per_second), Plain, Neither, Main)
+    .one(field!(throughput?.delivered_per_second), Plain, Neither, Compared)
     .basis(Basis::Facts);
 
-/// The row of `throughput.skipped_share`.
+/// The row of `throughput.superseded_share`.
 #[rustfmt::skip]
-pub const SKIPPED: MetricSpec = ROW
-    .named("skipped", "Skipped deliveries (value replaced)")
-    .one(field!(throughput?.skipped_share), Share, Lower, Listed);
+pub const SUPERSEDED: MetricSpec = ROW
+    .named("superseded", "Superseded writes")
+    .one(field!(throughput?.superseded_share), Share, Lower, Listed);
 
 /// The row of `throughput.arrived_share`.
 #[rustfmt::skip]
 pub const ARRIVED: MetricSpec = ROW
-    .named("arrived", "Deliveries that arrived or were skipped")
+    .named("arrived", "Deliveries that arrived or were superseded")
     .one(field!(throughput?.arrived_share), Share, Higher, Listed);
 
 /// The row of `throughput.backlog_growth`.
@@ -115,7 +110,7 @@ pub(crate) fn section() -> Section {
             .basis(Basis::Facts))
         .with(ROW.named("deliveries", "Deliveries (a value arrives at a node)")
             .one(field!(throughput?.deliveries), Count, Neither, Full))
-        .with(SKIPPED)
+        .with(SUPERSEDED)
         .with(ARRIVED)
         .with(ROW.named("backlog-grows", "The backlog grows (1) or is steady (0)")
             .one(field!(throughput?.backlog_grows), Count, Lower, Full))

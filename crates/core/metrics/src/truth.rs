@@ -52,7 +52,7 @@ pub(crate) struct GroundTruth {
     /// Suspicions of live members.
     pub(crate) false_suspicions: FalseAlarms,
     /// Live members that observers consider dead.
-    pub(crate) false_deaths: FalseAlarms,
+    pub(crate) false_positives: FalseAlarms,
     pub(crate) zones: ZoneMap,
     /// Whether each node knows only some members.
     /// In that case the run does not wait until all nodes know about joins, leaves and failures.
@@ -81,7 +81,7 @@ impl GroundTruth {
             disappeared: Disappeared::default(),
             catch_up,
             false_suspicions: FalseAlarms::new(measured.clone()),
-            false_deaths: FalseAlarms::new(measured.clone()),
+            false_positives: FalseAlarms::new(measured.clone()),
             zones: ZoneMap::default(),
             has_partial_views: false,
             measured,

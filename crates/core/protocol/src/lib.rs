@@ -67,7 +67,7 @@ pub use settings::{
 };
 pub use spec::{ClusterShape, LIBRARY, ProtocolSpec, Unsupported};
 pub use stored::{KeyExpiry, StoredContent};
-pub use sync::{HeadlineRole, SyncTraits};
+pub use sync::SyncTraits;
 pub use time::Time;
 pub use unit::Unit;
 pub use unreported::Unreported;

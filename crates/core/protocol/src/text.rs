@@ -21,12 +21,17 @@ pub fn list(words: &[String]) -> String {
 /// Breaks a text into lines of at most 100 columns. The first line begins with `first`, and the others are
 /// indented by its width. A longer word is not broken.
 pub fn paragraph(first: &str, text: &str) -> String {
+    paragraph_within(WIDTH, first, text)
+}
+
+/// Like [`paragraph`], for lines of at most `columns`.
+pub fn paragraph_within(columns: usize, first: &str, text: &str) -> String {
     let indent = width(first);
     let mut lines = first.to_owned();
     let mut column = indent;
     let text = printable(&text.replace(['\n', '\t'], " "));
     for word in text.split_whitespace() {
-        if column > indent && column + 1 + width(word) > WIDTH {
+        if column > indent && column + 1 + width(word) > columns {
             lines += &format!("\n{:indent$}", "");
             column = indent;
         }

@@ -1,7 +1,10 @@
+use serde::{Deserialize, Serialize};
+
 use crate::{ParseNumberError, parse, units};
 
 /// The unit of a number in `result.json`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub enum Unit {
     /// Bytes.
     Bytes,

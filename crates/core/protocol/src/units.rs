@@ -39,12 +39,12 @@ pub fn count(count: u64) -> String {
     grouped
 }
 
-/// A share from 0 to 1 in percent: `12.3 %`.
+/// A share from 0 to 1 in percent: `12.3%`.
 pub fn percent(share: f64) -> String {
-    format!("{} %", significant(share * 100.0))
+    format!("{}%", significant(share * 100.0))
 }
 
-/// A relative change in percent: `+12.3 %`.
+/// A relative change in percent: `+12.3%`.
 pub fn change(share: f64) -> String {
     format!("{}{}", if share > 0.0 { "+" } else { "" }, percent(share))
 }
@@ -140,8 +140,8 @@ mod tests {
 
     #[test]
     fn shares_are_shown_in_percent() {
-        assert_eq!(percent(0.1234), "12.3 %");
-        assert_eq!(percent(1.0), "100 %");
-        assert_eq!(percent(0.0004), "0.040 %");
+        assert_eq!(percent(0.1234), "12.3%");
+        assert_eq!(percent(1.0), "100%");
+        assert_eq!(percent(0.0004), "0.040%");
     }
 }

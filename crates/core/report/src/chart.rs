@@ -1,48 +1,52 @@
 //! Charts as SVG. The style sheet of the page sets their colours, and files get plain attributes.
 //!
-//! `study` chooses the charts of a study. Each is a [`Drawing`], so that a page, a phone and a [`slide`] get their own size.
+//! `sweep` chooses the charts of a summary. Each is a [`Drawing`], so that a page, a phone and a [`slide`] get their own size.
 
-mod answer;
 mod bytes;
 mod colours;
 mod convergence;
 mod distribution;
-pub(crate) mod frame;
+mod frame;
 mod lines;
-mod map;
+mod pareto;
 mod percentiles;
 mod plain;
+mod plot;
 mod rounds;
 mod rows;
-mod scale;
 mod slide;
-mod study;
 mod svg;
+mod sweep;
 mod timeline;
 mod trade_off;
 
 use rumormill_metrics::{Record, VariantResult};
 
-pub(crate) use answer::answer;
 pub(crate) use bytes::{by_cause, by_layer};
-pub use colours::own_colour;
 pub(crate) use colours::{colour, colours, variant_colours};
 pub(crate) use convergence::convergence;
-pub(crate) use distribution::distribution;
-pub(crate) use frame::time;
-pub use lines::LineChart;
+pub use lines::{Line, LineChart, Mark};
 pub(crate) use percentiles::percentiles;
-pub(crate) use rounds::rounds;
-pub use scale::Scale;
+pub use plot::Plot;
+pub(crate) use plot::histogram_charts;
 pub use slide::slide;
-pub(crate) use study::{histogram_charts, is_informative, main_charts, metric_charts};
+pub(crate) use sweep::Sweep;
+
+use crate::scale;
+pub use crate::scale::Scale;
 pub use svg::Svg;
 pub(crate) use svg::escape;
 pub(crate) use timeline::{causes_over_time, timelines};
-pub(crate) use trade_off::trade_off_charts;
 
+/// The colors for light mode, dark mode and paper.
+pub(crate) const COLOURS: &str = include_str!("chart/colours.css");
+/// The style sheet of charts.
+pub(crate) const CHARTS: &str = include_str!("chart/charts.css");
+
+/// Values that differ by less than this factor aren't worth a chart.
+const FLAT_FACTOR: f64 = 1.05;
 /// The maximum number of variants in a chart, which is the number of colours.
-pub const VARIANTS_MAX: usize = 16;
+const VARIANTS_MAX: usize = 16;
 
 /// The width of a small chart, in CSS pixels.
 const WIDTH: f64 = 340.0;
@@ -74,7 +78,7 @@ pub struct Chart {
     /// The line above the chart.
     pub title: String,
     /// The sentences below the chart.
-    pub caption: String,
+    pub captions: Vec<String>,
     /// CSS class of a colour, and its meaning.
     pub legend: Vec<(String, String)>,
     /// The drawing.
@@ -98,4 +102,21 @@ fn drawn_variants<'a, T>(
 fn legend<T>(variants: &[VariantResult], drawn: &[Drawn<'_, T>]) -> Vec<(String, String)> {
     let colours = variant_colours(variants);
     drawn.iter().map(|(index, variant, _)| (colour(colours[*index]), variant.name.clone())).collect()
+}
+
+fn is_flat(values: impl Iterator<Item = f64> + Clone) -> bool {
+    values.clone().fold(0.0, f64::max) <= FLAT_FACTOR * values.fold(f64::INFINITY, f64::min)
+}
+
+/// Groups items in the order in which their keys first appear.
+fn group_by<T, K: PartialEq>(items: impl IntoIterator<Item = T>, key: impl Fn(&T) -> K) -> Vec<(K, Vec<T>)> {
+    let mut groups: Vec<(K, Vec<T>)> = Vec::new();
+    for item in items {
+        let own = key(&item);
+        match groups.iter_mut().find(|(known, _)| *known == own) {
+            Some((_, group)) => group.push(item),
+            None => groups.push((own, vec![item])),
+        }
+    }
+    groups
 }

@@ -3,12 +3,10 @@
 
 use std::ops::Range;
 
-use rumormill_metrics::{
-    Histogram, Percentiles, Record, Statistic, VariantResult, bandwidth, convergence, detection,
-};
+use rumormill_metrics::{Histogram, Percentiles, bandwidth, convergence, detection};
 use rumormill_protocol::Unit;
 
-use crate::{chart::Scale, metrics::format_metric};
+use crate::scale::Scale;
 
 /// From this ratio of the largest to the smallest value on, bins have a logarithmic scale.
 const LOG_SCALE_RATIO: f64 = 20.0;
@@ -49,9 +47,9 @@ impl Distribution {
     /// The name with the meaning of a sample.
     pub(crate) const fn title(self) -> &'static str {
         match self {
-            Self::Bandwidth => "Bandwidth: bytes that one node sends in one second",
+            Self::Bandwidth => "Bandwidth per node, in one-second samples",
             Self::Convergence => "Convergence: time until all nodes have a write",
-            Self::Detection => "Detection: time until a node knows that another one is dead",
+            Self::Detection => "Detection per observer: time until one node knows of a crash",
         }
     }
 
@@ -68,27 +66,6 @@ impl Distribution {
             Self::Bandwidth => Unit::Rate,
             Self::Convergence | Self::Detection => Unit::Micros,
         }
-    }
-
-    pub(crate) fn histogram(self, record: &Record) -> Option<&Histogram> {
-        record.histograms.get(self.metric())
-    }
-
-    /// The median, p90, p99 and the maximum as text. They include events that the run did not wait for.
-    /// `None` without any events.
-    pub(crate) fn percentiles(self, variant: &VariantResult) -> Option<Vec<String>> {
-        let mut texts = Vec::new();
-        for statistic in [Statistic::P50, Statistic::P90, Statistic::P99, Statistic::Max] {
-            let metric = self.metric().at(statistic).metric();
-            metric.get(variant)?;
-            texts.push(format!("{} {}", statistic.key(), format_metric(variant, &metric)));
-        }
-        Some(texts)
-    }
-
-    /// The number of events that had not happened when the run ended. The histogram does not contain them.
-    pub(crate) fn missing_count(self, variant: &VariantResult) -> u64 {
-        self.metric().summary(variant).at_least.map_or(0, |all| all.missing)
     }
 }
 

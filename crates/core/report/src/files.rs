@@ -1,49 +1,228 @@
-//! Creates file names from the names of variants.
+//! Which files a result consists of, and reading back those that charts need.
 
-/// The maximum length of a variant's name in a file name.
-const STEM_MAX: usize = 64;
+use std::io;
 
-/// The file name prefixes of variants with these names, in the same order. They contain only letters, digits, `-`,
-/// `_` and `.`. The prefixes are unique even if upper and lower case are the same.
-pub(crate) fn stems<'a>(variants: impl IntoIterator<Item = &'a str>) -> Vec<String> {
-    let mut stems: Vec<String> = Vec::new();
-    for name in variants {
-        let wanted = stem(name);
-        let mut unique = wanted.clone();
-        let mut suffix = 2;
-        while stems.iter().any(|other| other.eq_ignore_ascii_case(&unique)) {
-            unique = format!("{wanted}-{suffix}");
-            suffix += 1;
-        }
-        stems.push(unique);
-    }
-    stems
+use rumormill_metrics::{
+    EpidemicRun, Histogram, Histograms, Measurement, Percentiles, Record, RunResult, StageResult,
+    VariantResult, bandwidth, convergence, detection, usage,
+};
+
+use crate::{
+    export::{
+        FileProblem, SavedFileError, curve, events, hgrm, hlog, markdown, nodes, over_time, prometheus,
+        series, tables,
+    },
+    html,
+    layout::Layout,
+    summary::{Report, Row, Summary, stem},
+};
+
+/// The HTML report.
+pub const HTML: &str = "report.html";
+/// The summary as Markdown.
+pub const MARKDOWN: &str = "summary.md";
+/// The table with one line per row.
+pub const SUMMARY_CSV: &str = "summary.csv";
+/// The subdirectory for histograms.
+const HISTOGRAMS: &str = "histograms";
+
+const RUNS_CSV: &str = "runs.csv";
+const SERIES: &str = "series.csv";
+const ROUNDS: &str = "rounds.csv";
+const CURVE: &str = "convergence.csv";
+const WRITES: &str = "writes.csv";
+const EVENTS: &str = "events.csv";
+const NODES: &str = "nodes.csv";
+const GAUGES: &str = "metrics.prom";
+
+/// The distributions that get a percentile file. The log has all of them.
+const PLOTTED: [(Percentiles, &str); 5] = [
+    (bandwidth::PER_SECOND, "bandwidth"),
+    (convergence::T100, "convergence"),
+    (convergence::DELIVERY, "delivery"),
+    (detection::PAIRS, "detection"),
+    (usage::SCHEDULER_LAG, "lag"),
+];
+
+/// A file of a result.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Export {
+    /// The path relative to the result's directory.
+    pub name: String,
+    /// The content.
+    pub content: Vec<u8>,
 }
 
-fn stem(name: &str) -> String {
-    let name: String = name.chars().take(STEM_MAX).collect();
-    let stem = name.replace(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '-' | '_' | '.'), "-");
-    let stem = stem.trim_start_matches(['.', '-']).trim_end_matches('.');
-    if stem.is_empty() { "variant-".to_owned() } else { stem.to_owned() }
+impl Export {
+    /// Creates a file in memory.
+    pub fn new(name: impl Into<String>, content: impl Into<Vec<u8>>) -> Self {
+        Self { name: name.into(), content: content.into() }
+    }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn names_contain_only_plain_characters() {
-        for (name, expected) in [
-            ("delta", "delta"),
-            ("nodes=100,loss=0.01", "nodes-100-loss-0.01"),
-            ("../../etc/passwd", "etc-passwd"),
-            ("a\\b:c*?\"<>|", "a-b-c------"),
-            ("", "variant-"),
-            ("ende.", "ende"),
-        ] {
-            assert_eq!(stem(name), expected);
+/// The files that are rendered from a summary.
+pub fn summary_files(report: &Report, layout: &Layout) -> Vec<Export> {
+    // Charts use the series as it is saved, so that `report DIR` reproduces the HTML byte for byte.
+    let mut report = report.clone();
+    for run in &mut report.first_runs {
+        if let Measurement::Cluster(result, record) = run
+            && let Some(text) = series::write(&result.variants[0], record)
+        {
+            record.spans = series::read(&text).unwrap_or_default();
         }
-        assert_eq!(stem(&"ä".repeat(500)).len(), "variant-".len());
-        assert_eq!(stem(&"x".repeat(500)).len(), STEM_MAX);
     }
+
+    vec![
+        Export::new(SUMMARY_CSV, tables::rows(&report.summary)),
+        Export::new(RUNS_CSV, tables::runs(&report.summary)),
+        Export::new(MARKDOWN, markdown::render(layout)),
+        Export::new(HTML, html::report(&report, layout)),
+    ]
+}
+
+/// The names of `summary.json`, the files rendered from it, and the merged histograms that its rows may have.
+pub fn summary_file_names(summary: &Summary) -> Vec<String> {
+    let mut names = Vec::from([Summary::FILE, SUMMARY_CSV, RUNS_CSV, MARKDOWN, HTML].map(str::to_owned));
+    names.extend(summary.stems().iter().flat_map(|stem| histogram_names(stem)));
+    names
+}
+
+/// The files next to a run's `result.json`. Those without data are left out.
+pub fn run_files(run: &Measurement) -> Vec<Export> {
+    let (result, record) = match run {
+        Measurement::Cluster(result, record) => (result, record),
+        Measurement::Epidemic(run) => return vec![Export::new(ROUNDS, rounds(run))],
+    };
+    let variant = &result.variants[0];
+
+    let mut files = histograms_with_stages(
+        &stem(&variant.name),
+        variant.measured_seconds,
+        &variant.stages,
+        &record.histograms,
+    );
+    for (name, text) in [
+        (SERIES, series::write(variant, record)),
+        (CURVE, curve::write(variant, record)),
+        (WRITES, over_time::write(variant)),
+        (EVENTS, events::write(variant, record)),
+        (NODES, nodes::write(variant, record)),
+        (GAUGES, Some(prometheus::write(result))),
+    ] {
+        files.extend(text.map(|text| Export::new(name, text)));
+    }
+    files
+}
+
+/// The names of all files that may lie next to the `result.json` of this variant.
+pub fn run_file_names(variant: &str) -> Vec<String> {
+    let mut names =
+        Vec::from([SERIES, CURVE, WRITES, EVENTS, NODES, GAUGES, ROUNDS, HTML].map(str::to_owned));
+    names.extend(histogram_names(&stem(variant)));
+    names
+}
+
+/// The log and the percentile files of each row's merged histograms.
+pub fn histogram_files(
+    summary: &Summary,
+    histograms: impl Iterator<Item = Histograms>,
+) -> impl Iterator<Item = Export> {
+    let seconds =
+        |row: &Row| row.cluster().map_or(0.0, |cluster| cluster.measured_seconds * row.samples.runs as f64);
+    let rows = summary.rows.iter().zip(summary.stems()).zip(histograms);
+    rows.flat_map(move |((row, stem), histograms)| {
+        histograms_with_stages(&stem, seconds(row), &[], &histograms)
+    })
+}
+
+fn histograms_with_stages(
+    stem: &str,
+    seconds: f64,
+    stages: &[StageResult],
+    histograms: &Histograms,
+) -> Vec<Export> {
+    let log = hlog::write(stem, seconds, stages, histograms);
+    let plots = PLOTTED.map(|(metric, _)| Some(hgrm::write(histograms.get(metric)?, metric).into_bytes()));
+
+    let files = histogram_names(stem).into_iter().zip([log].into_iter().chain(plots));
+    files.filter_map(|(name, content)| Some(Export::new(name, content?))).collect()
+}
+
+/// The name of the log, followed by those of the percentile files.
+fn histogram_names(stem: &str) -> Vec<String> {
+    let mut names = vec![log_name(stem)];
+    names.extend(PLOTTED.map(|(_, plot)| format!("{HISTOGRAMS}/{stem}.{plot}.hgrm")));
+    names
+}
+
+fn log_name(stem: &str) -> String {
+    format!("{HISTOGRAMS}/{stem}.hlog")
+}
+
+/// `rounds.csv`: the mean fraction of nodes that knew the rumor after each round.
+fn rounds(run: &EpidemicRun) -> String {
+    let mut table = "variant,round,share\n".to_owned();
+    for (round, share) in run.epidemic.known_by_round.iter().enumerate() {
+        table += &format!("{},{round},{share:.6}\n", EpidemicRun::VARIANT);
+    }
+    table
+}
+
+/// Whether a file begins like the one that we write under this name, so that a user's file is never taken for ours.
+pub fn is_export(name: &str, content: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(content);
+    match name.rsplit_once('.').map_or("", |(_, extension)| extension) {
+        "hlog" => text.starts_with("#[rumormill: "),
+        "hgrm" => text.starts_with("       Value     Percentile "),
+        "md" => text.starts_with(markdown::BEGINNING),
+        "prom" => text.starts_with("# HELP rumormill_"),
+        "html" => text.starts_with(html::BEGINNING),
+        "csv" => text.lines().next().is_some_and(|head| head.split(',').any(|column| column == "variant")),
+        _ => true,
+    }
+}
+
+/// Returns the content of a file by its relative path, or `None` if it doesn't exist.
+pub type ReadFile<'a> = &'a dyn Fn(&str) -> io::Result<Option<Vec<u8>>>;
+
+/// Reads the histograms with this stem. They are empty if the file is missing.
+///
+/// # Errors
+/// If the file is unreadable or corrupt.
+pub fn read_histograms(stem: &str, read: ReadFile<'_>) -> Result<Histograms, SavedFileError> {
+    parse(&log_name(stem), read, hlog::read)
+}
+
+/// Reads the histograms and the time series of a run. Missing files leave their part empty.
+///
+/// # Errors
+/// If a file is unreadable or corrupt, or the histograms belong to another run.
+pub fn read_record(result: &RunResult, read: ReadFile<'_>) -> Result<Record, SavedFileError> {
+    let variant = &result.variants[0];
+    let histograms = parse(&log_name(&stem(&variant.name)), read, |log| {
+        let histograms = hlog::read(log)?;
+        if are_histograms_of(&histograms, variant) { Ok(histograms) } else { Err(FileProblem::OtherRun) }
+    })?;
+    let spans = parse(SERIES, read, |table| series::read(&String::from_utf8_lossy(table)))?;
+    Ok(Record { histograms, spans, ..Record::default() })
+}
+
+/// Whether these histograms have exactly the percentiles that a run reports.
+pub fn are_histograms_of(histograms: &Histograms, run: &VariantResult) -> bool {
+    // Histograms don't contain events that were still outstanding when the run ended.
+    let observed = |summary| rumormill_metrics::Summary { at_least: None, ..summary };
+    Histograms::rows().all(|metric| {
+        observed(histograms.get(metric).map(Histogram::summary).unwrap_or_default())
+            == observed(metric.summary(run))
+    })
+}
+
+fn parse<T: Default>(
+    name: &str,
+    read: ReadFile<'_>,
+    parse: impl Fn(&[u8]) -> Result<T, FileProblem>,
+) -> Result<T, SavedFileError> {
+    let content = read(name).map_err(|error| FileProblem::Unreadable(error).in_file(name))?;
+    content
+        .map_or_else(|| Ok(T::default()), |content| parse(&content).map_err(|problem| problem.in_file(name)))
 }

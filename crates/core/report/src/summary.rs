@@ -1,68 +1,251 @@
-//! `summary.csv`: one row for each variant and cell.
-//!
-//! The columns are the parameters, `variant`, and the short names of the metrics. All numbers have base units: bytes,
-//! seconds, and shares from 0 to 1. A field is empty if its metric is missing, not valid, or only a lower bound.
+//! The result of a command as plain data. A run, a comparison and a sweep differ only in their number of rows.
 
-use rumormill_metrics::{Level, Metric};
-use rumormill_protocol::Unit;
+mod aggregate;
+mod collector;
+mod conditions;
+mod invocation;
+mod parameter;
+mod point;
+mod status;
+mod stems;
+mod thresholds;
+mod values;
+mod warnings;
 
-use crate::{
-    Index,
-    csv::field,
-    estimates::cells,
-    parameter::{Quantity, settings},
+use std::collections::BTreeMap;
+
+use rumormill_metrics::{
+    Difference, Family, Histograms, Level, Measurement, Metric, NotChecked, Record, Remark, StageResult,
+    Threshold, VariantResult, VerdictStatus, metrics,
+};
+use serde::{Deserialize, Serialize};
+
+pub use self::{
+    collector::{Collector, Reference},
+    conditions::{Cluster, Conditions, Epidemic, Network, Workload},
+    invocation::{Invocation, command_line, is_secret, redact_setting},
+    parameter::{Parameter, last_key_segment},
+    point::Point,
+    status::Status,
+    thresholds::{Check, ThresholdResult, UnmatchedSelector, check_selector},
+    values::{P99_SAMPLES_MIN, Samples, Value, Values},
+    warnings::{Warning, is_sync_behind, merge_warnings},
+};
+pub(crate) use self::{
+    parameter::Quantity,
+    stems::{stem, stems},
 };
 
-/// The name of the file.
-pub const NAME: &str = "summary.csv";
-
-/// One variant in one cell.
-pub struct Row<'a> {
-    /// The name of the cell, such as `cluster.nodes=100`. Empty without lists.
-    pub cell: &'a str,
-    /// The name of the variant.
-    pub variant: &'a str,
-    /// One value for each metric, in its base unit.
-    pub values: Vec<Option<f64>>,
+/// The content of `summary.json`. Numbers are in base units: bytes, seconds and fractions from 0 to 1.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Summary {
+    /// The version of this format.
+    pub schema_version: u32,
+    /// When, how and where the command ran.
+    #[serde(flatten)]
+    pub invocation: Invocation,
+    /// The scenario's name.
+    pub scenario: String,
+    /// Whether the rows are the two sides of a `diff`, whose runs are saved elsewhere.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_diff: bool,
+    /// The worst status of any row.
+    pub status: Status,
+    /// The main ratio, if the result has a single point and both rows are fit for comparison.
+    pub headline: Option<Headline>,
+    /// The outcome of each threshold.
+    pub thresholds: Vec<ThresholdResult>,
+    /// The warnings of all runs, one per code.
+    pub warnings: Vec<Warning>,
+    /// One row per variant and sweep point.
+    pub rows: Vec<Row>,
+    /// Every planned run, including those that haven't finished.
+    pub runs: Vec<Run>,
 }
 
-/// The text of the file, with a column for each of these metrics.
-pub fn table(metrics: &[&str], rows: &[Row<'_>]) -> String {
-    let keys = rows.iter().take(1).flat_map(|row| settings(row.cell)).map(|(key, _)| key);
-    let head: Vec<_> = keys.chain(["variant"]).chain(metrics.iter().copied()).map(field).collect();
-    let mut text = head.join(",") + "\n";
-    for row in rows {
-        let mut fields: Vec<_> = settings(row.cell).map(|(key, value)| in_base_unit(key, value)).collect();
-        fields.push(field(row.variant));
-        fields
-            .extend(row.values.iter().map(|value| value.map(|value| value.to_string()).unwrap_or_default()));
-        text += &(fields.join(",") + "\n");
+/// The bandwidth of one variant as a multiple of another's, with the workload that determines it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Headline {
+    /// The numerator's variant.
+    pub subject: String,
+    /// The denominator's variant.
+    pub baseline: String,
+    /// The mean of the per-seed ratios.
+    pub ratio: f64,
+    /// The fraction of state that changes per second.
+    pub state_changes: f64,
+}
+
+/// One variant at one sweep point, aggregated over its seeds.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Row {
+    /// The name of the strategy, protocol, program or backend.
+    pub variant: String,
+    /// The values of the swept parameters.
+    pub point: Point,
+    /// `INVALID` if any run is, and otherwise the outcome of the row's thresholds.
+    pub status: Status,
+    /// The warning codes of its runs.
+    pub warnings: Vec<String>,
+    /// What was measured, or `None` if no run produced a result.
+    pub conditions: Option<Conditions>,
+    /// The sample counts, summed over the runs.
+    pub samples: Samples,
+    /// The bandwidth as a multiple of the baseline row's.
+    pub relative: Option<f64>,
+    /// Every named metric that the runs have.
+    #[serde(flatten)]
+    pub values: Values,
+    /// Why the replicas of some run weren't compared at the end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub not_checked: Option<NotChecked>,
+    /// Whether some run has an anomaly that `explain` can trace.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_anomaly: bool,
+    /// The stages of the first seed, in the units of `result.json`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub stages: Vec<StageResult>,
+    /// When backends are compared, the first seed's differences from the last backend, in the units of `result.json`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub differences: Vec<Difference>,
+}
+
+/// One variant at one sweep point with one seed.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Run {
+    /// The subdirectory with its `result.json`.
+    pub directory: String,
+    /// The variant of its row.
+    pub variant: String,
+    /// The point of its row.
+    pub point: Point,
+    /// The number of the repetition, from 1.
+    pub repetition: u64,
+    /// The seed.
+    pub seed: u64,
+    /// The hash of all events, if the run was simulated.
+    pub event_hash: Option<String>,
+    /// Whether the metrics can be trusted, or `None` if the run has no result.
+    pub verdict: Option<VerdictStatus>,
+    /// Its warnings, starting with those that make it invalid.
+    pub warnings: Vec<Remark>,
+    /// The metrics that are columns of `runs.csv`.
+    #[serde(flatten)]
+    pub values: Values,
+    /// The standard errors of an epidemic's means over its repetitions.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub standard_errors: BTreeMap<String, f64>,
+}
+
+/// A summary with the bulk data that charts need. A sweep has none, because its charts show only aggregates.
+#[derive(Clone, Debug, Default)]
+pub struct Report {
+    /// The summary.
+    pub summary: Summary,
+    /// The merged histograms of each row.
+    pub histograms: Vec<Histograms>,
+    /// The runs with the first seed, as far as they exist.
+    pub first_runs: Vec<Measurement>,
+}
+
+impl Summary {
+    /// The name of the file.
+    pub const FILE: &str = "summary.json";
+    /// Incremented whenever a field is renamed, removed or changes its unit.
+    pub const SCHEMA_VERSION: u32 = 1;
+
+    /// The text of the file.
+    pub fn json(&self) -> String {
+        serde_json::to_string_pretty(self).expect("a summary is plain data") + "\n"
     }
-    text
+
+    /// Whether the rows have more than one point.
+    pub fn is_sweep(&self) -> bool {
+        self.rows.iter().any(|row| row.point != self.rows[0].point)
+    }
+
+    /// Whether the rows are epidemics rather than clusters.
+    pub fn is_epidemic(&self) -> bool {
+        self.rows.iter().any(|row| matches!(row.conditions, Some(Conditions::Epidemic(_))))
+    }
+
+    /// Whether any row has this metric.
+    pub fn has(&self, metric: &Metric) -> bool {
+        self.rows.iter().any(|row| row.values.get(metric).is_some())
+    }
+
+    /// Whether some point has several variants.
+    pub(crate) fn has_variants(&self) -> bool {
+        let mut seen = std::collections::BTreeSet::new();
+        self.rows.iter().any(|row| !seen.insert(row.point.to_string()))
+    }
+
+    pub(crate) fn parameters(&self) -> Vec<Parameter> {
+        Parameter::varied_by(self.rows.iter().map(|row| &row.point))
+    }
+
+    /// The absolute thresholds, for charts and tables that show their metrics.
+    pub(crate) fn parsed_thresholds(&self) -> Vec<Threshold> {
+        self.thresholds.iter().filter_map(|result| Threshold::parse(&result.threshold, false).ok()).collect()
+    }
+
+    /// The catalog's metrics of at least this level that apply to this kind of result.
+    pub(crate) fn catalog(&self, least: Level) -> impl Iterator<Item = &'static Metric> {
+        let is_epidemic = self.is_epidemic();
+        metrics()
+            .iter()
+            .filter(move |metric| metric.level >= least && (metric.family == Family::Epidemic) == is_epidemic)
+    }
+
+    /// The prefix of each row's run directories and histogram files.
+    pub fn stems(&self) -> Vec<String> {
+        stems(self.rows.iter().map(Row::name))
+    }
 }
 
-/// A value of a parameter. Names and relative values, such as `10%`, stay texts.
-fn in_base_unit(key: &str, value: &str) -> String {
-    let quantity = Quantity::read(key, value).filter(|quantity| quantity.suffix.is_empty());
-    quantity.map_or_else(|| field(value), |quantity| quantity.number.to_string())
+impl Row {
+    /// The name by which warnings and thresholds refer to the row, such as `delta nodes=100`.
+    pub fn name(&self) -> String {
+        self.point.row_name(&self.variant)
+    }
+
+    pub(crate) fn cluster(&self) -> Option<&Cluster> {
+        self.conditions.as_ref()?.cluster()
+    }
 }
 
-pub(crate) fn write(index: &Index) -> String {
-    let is_listed = |metric: &&Metric| metric.level >= Level::Listed || index.limited.contains(&metric.path);
-    let metrics: Vec<_> =
-        index.metrics(Level::Exported).filter(is_listed).filter(|metric| !metric.name.is_empty()).collect();
-    let cells = cells(index);
-    let mut rows = Vec::new();
-    for row in cells.iter().flatten() {
-        let value = |metric: &&Metric| {
-            let mean = row.valid_estimate(metric).filter(|estimate| !estimate.is_bound)?.interval.mean;
-            Some(if metric.unit == Unit::Micros { mean / 1e6 } else { mean })
+impl Run {
+    /// `OK` or `INVALID`. Thresholds judge rows, not runs.
+    pub fn status(&self) -> Status {
+        if self.verdict == Some(VerdictStatus::Valid) { Status::Ok } else { Status::Invalid }
+    }
+}
+
+impl Report {
+    /// Whether the data for all charts is present. It isn't if files of a saved result were deleted.
+    pub fn has_all_chart_data(&self) -> bool {
+        let has_series = |run: &Measurement| match run {
+            Measurement::Cluster(_, record) => {
+                !record.spans.is_empty() && record.histograms.iter().next().is_some()
+            }
+            Measurement::Epidemic(_) => true,
         };
-        rows.push(Row {
-            cell: row.cell(),
-            variant: row.variant,
-            values: metrics.iter().map(value).collect(),
-        });
+        let has_histograms =
+            self.summary.is_epidemic() || self.histograms.iter().all(|all| all.iter().next().is_some());
+        self.summary.is_sweep()
+            || has_histograms
+                && self.first_runs.iter().filter(|run| has_series(run)).count() == self.summary.rows.len()
     }
-    table(&metrics.iter().map(|metric| metric.name.as_str()).collect::<Vec<_>>(), &rows)
+
+    /// The results and records of the first seed's clusters.
+    pub(crate) fn first_clusters(&self) -> (Vec<VariantResult>, Vec<Record>) {
+        let clusters = self.first_runs.iter().filter_map(|run| match run {
+            Measurement::Cluster(result, record) => Some((result.variants[0].clone(), record.clone())),
+            Measurement::Epidemic(_) => None,
+        });
+        clusters.unzip()
+    }
 }

@@ -229,6 +229,8 @@ impl ScenarioBuilder {
     pub fn set_list(&mut self, path: &str, texts: &[&str]) -> Result<(), ScenarioError> {
         let path = path.strip_prefix("matrix.").unwrap_or(path).to_owned();
         let values = Value::Array(texts.iter().map(|text| parse_value(text)).collect());
+        // Checked here first, so that errors name the key as the user typed it.
+        matrix::axis(&path, path.clone(), values.clone(), &self.protocols)?;
         self.set_value("matrix", Table::from_iter([(path, values)]).into())
     }
 

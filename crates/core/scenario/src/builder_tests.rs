@@ -341,14 +341,14 @@ fn a_number_can_have_the_form_in_which_it_is_printed() {
         ("cluster.value_bytes", "1.50 kB", "1500"),
         ("workload.writes_per_second", "1.5k", "1500"),
         ("network.loss", "5%", "0.05"),
-        ("network.loss", "0.700 %", "0.007"),
+        ("network.loss", "0.700%", "0.007"),
         ("network.rate", "10.0 Mbit/s", "10mbit"),
         ("network.rate", "125 kB/s", "1mbit"),
         ("network.latency", "85.0 µs", "85us"),
         ("network.latency", "1.05 s", "1050ms"),
         ("phases.measure", "2 min 5 s", "125s"),
         ("node.fanout", "\"4\"", "4"),
-        ("fault.nodes", "5.00 %", "5%"),
+        ("fault.nodes", "5.00%", "5%"),
         ("fault.nodes", "0.01k", "10"),
     ] {
         assert_eq!(scenario(&format!("{key}={printed}")), scenario(&format!("{key}={plain}")), "{printed}");

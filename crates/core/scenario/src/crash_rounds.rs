@@ -38,6 +38,14 @@ impl Scenario {
             .collect()
     }
 
+    /// The typical time from the warm-up to the end of a run, for progress estimates. The cool-down and the waits of
+    /// a crash round end as soon as the cluster has settled, usually long before their timeout.
+    pub fn expected_duration(&self) -> Duration {
+        const TYPICAL_WAIT: Duration = Duration::from_secs(10);
+        let waits = 1 + 2 * self.crash_rounds().len() as u32;
+        self.phases.warm_up + self.phases.measure + self.phases.cool_down.min(TYPICAL_WAIT) * waits
+    }
+
     /// The longest time of all crash rounds. Each waits for steady traffic, and then for the detection.
     pub fn crash_rounds_duration_max(&self) -> Duration {
         2 * self.phases.cool_down * self.crash_rounds().len() as u32

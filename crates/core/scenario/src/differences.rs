@@ -48,6 +48,7 @@ impl KeyDifference {
 /// `[node]`.
 pub fn changed(text: &str, protocols: &Protocols) -> Vec<String> {
     let mut table: Table = toml::from_str(text).unwrap_or_default();
+    table.remove(crate::thresholds::KEY);
     let faults = table.remove("fault");
     let writes = table.remove("write");
     let stages = table.remove("stage");
@@ -106,7 +107,7 @@ fn defaults(table: &Table, protocols: &Protocols) -> Table {
 }
 
 /// The keys in which two scenario files differ, such as `node.fanout is 3 there and 4 here`. `places` has the
-/// words for the old and the new file. Names are ignored, and so are seeds unless `with_seed` is set. `protocols`
+/// words for the old and the new file. Names and thresholds are ignored, and so are seeds unless `with_seed` is set. `protocols`
 /// has the defaults of `[node]`.
 pub fn differences(
     old: &str,
@@ -121,7 +122,9 @@ pub fn differences(
     let defaults = keys(protocols);
     let mut differences = Vec::new();
     for path in paths {
-        if path == "name" || path == REMOVED_KEY || path == "seed" && !with_seed {
+        if ["name", crate::thresholds::KEY, REMOVED_KEY].contains(&path.as_str())
+            || path == "seed" && !with_seed
+        {
             continue;
         }
         // If a file lacks a key, it used the default.

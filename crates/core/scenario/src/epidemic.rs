@@ -121,7 +121,7 @@ pub(crate) fn refuse_foreign(explicit: &Table) -> Result<(), ScenarioError> {
 fn first_cluster_key(prefix: &str, table: &Table) -> Option<String> {
     table.iter().find_map(|(name, value)| {
         let path = if prefix.is_empty() { name.clone() } else { format!("{prefix}.{name}") };
-        let is_own = ["name", "seed", "on", "cluster.nodes"].contains(&path.as_str())
+        let is_own = ["name", "seed", "on", crate::thresholds::KEY, "cluster.nodes"].contains(&path.as_str())
             || EpidemicSettings::SETTINGS.iter().any(|setting| setting.name == path);
         match value {
             _ if is_own => None,

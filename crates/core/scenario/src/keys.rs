@@ -11,7 +11,7 @@ use crate::{
     protocols::PRESET,
     regions, seeds,
     settings::RunSettings,
-    stages, topology, trace, values,
+    stages, thresholds, topology, trace, values,
     workload::{self, WorkloadKey, rate},
     writes, zones,
 };
@@ -106,7 +106,7 @@ pub(crate) fn is_key(path: &str, protocols: &Protocols) -> bool {
         Some(("stage", name)) => stages::setting(name).is_some(),
         Some(("write", name)) => writes::range(name).is_some(),
         _ => {
-            ["name", "protocol", "topology", regions::KEY, trace::KEY].contains(&path)
+            ["name", "protocol", "topology", thresholds::KEY, regions::KEY, trace::KEY].contains(&path)
                 || setting(path).is_some()
                 || WorkloadKey::find(path).is_some()
         }
@@ -141,6 +141,7 @@ pub(crate) fn accept(
         _ if path == "name" => {
             (value.as_str().filter(|text| values::is_name(text)).map(Value::from), NAME.to_owned())
         }
+        _ if path == thresholds::KEY => (thresholds::accept(&value), thresholds::WANTED.to_owned()),
         _ if path == rate::KEY => (rate::accept(&value), rate::WANTED.to_owned()),
         _ if path == "topology" => return topology::keys(&value).map(|_| value),
         // The builder has checked the table when it read the file.
@@ -280,6 +281,7 @@ pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
                 &topology::expected_text(),
             )
         },
+        ScenarioKey::new(thresholds::KEY, thresholds::MEANING, thresholds::WANTED),
         ScenarioKey::new(
             "matrix",
             "Runs each combination of these values, such as `nodes = [50, 200]`.",

@@ -36,6 +36,7 @@ mod stages;
 mod table;
 #[cfg(test)]
 mod testing;
+mod thresholds;
 mod topology;
 mod trace;
 mod values;

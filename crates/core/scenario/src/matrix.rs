@@ -20,9 +20,6 @@ const CELLS_MAX: usize = 1_000;
 /// The maximum number of runs: cells × repetitions.
 const RUNS_MAX: u64 = 10_000;
 
-/// The maximum length of a cell's directory name. File systems allow 255 bytes.
-const DIRECTORY_BYTES_MAX: usize = 120;
-
 /// The keys whose values in a cell can follow from other keys.
 const DERIVED: [&str; 6] = [
     "phases.warm_up",
@@ -98,16 +95,6 @@ impl MatrixCell {
         let pairs: Vec<_> = self.values.iter().map(|(key, value)| format!("{key}={value}")).collect();
         pairs.join(", ")
     }
-
-    /// The directory name of the cell with this index. It is valid on all file systems.
-    pub fn directory(&self, index: usize) -> String {
-        let pairs: Vec<_> =
-            self.values.iter().map(|(key, value)| format!("{}={value}", keys::last(key))).collect();
-        let name = format!("{:03}-{}", index + 1, pairs.join("-"));
-        let mut name = name.replace(|c: char| !c.is_ascii_alphanumeric() && !"=.-_".contains(c), "_");
-        name.truncate(DIRECTORY_BYTES_MAX);
-        name
-    }
 }
 
 impl Scenario {
@@ -132,6 +119,12 @@ impl Scenario {
 }
 
 impl Matrix {
+    /// Records that every cell runs with each of these values, so that the saved scenario repeats all of them.
+    /// This is the inverse of [`ScenarioBuilder::take_list`].
+    pub fn restore_list(&mut self, key: &str, values: &[&str]) {
+        self.matrix.insert(key.to_owned(), values.to_vec().into());
+    }
+
     /// The table `[matrix]` of a scenario file. Empty without one.
     pub fn lists_toml(&self) -> String {
         if self.matrix.is_empty() { String::new() } else { format!("\n[matrix]\n{}", self.matrix) }
@@ -203,7 +196,7 @@ fn add_axes(
             add_axes(added, &path, inner, protocols)?;
             continue;
         }
-        let axis = axis(&path, value, protocols)?;
+        let axis = axis(&path, join("matrix", &path), value, protocols)?;
         if added.iter().any(|other| other.has_key(&axis.key)) {
             let key = join("matrix", &path);
             let problem = format!("repeats {}", axis.key);
@@ -214,11 +207,25 @@ fn add_axes(
     Ok(())
 }
 
-fn axis(path: &str, value: Value, protocols: &Protocols) -> Result<Axis, ScenarioError> {
-    let key = key(path, protocols)?;
-    let shown = join("matrix", path);
-    if ["name", "seed", "repetitions", "on", regions::KEY, trace::KEY, named::KEY.path]
-        .contains(&key.as_str())
+/// Checks one key's list of values. Errors call the key `shown`.
+pub(crate) fn axis(
+    path: &str,
+    shown: String,
+    value: Value,
+    protocols: &Protocols,
+) -> Result<Axis, ScenarioError> {
+    let key = key(path, shown.clone(), protocols)?;
+    if [
+        "name",
+        "seed",
+        "repetitions",
+        "on",
+        crate::thresholds::KEY,
+        regions::KEY,
+        trace::KEY,
+        named::KEY.path,
+    ]
+    .contains(&key.as_str())
     {
         let fix = match key.as_str() {
             "seed" | "repetitions" => "set repetitions = 5 at the top level to use different seeds",
@@ -270,7 +277,7 @@ fn in_list(key: &str) -> Option<(&'static str, usize, &str)> {
 }
 
 /// The key that a path of the matrix refers to.
-fn key(path: &str, protocols: &Protocols) -> Result<String, ScenarioError> {
+fn key(path: &str, shown: String, protocols: &Protocols) -> Result<String, ScenarioError> {
     if keys::is_key(&path_without_index(path), protocols) {
         return Ok(path.to_owned());
     }
@@ -282,7 +289,6 @@ fn key(path: &str, protocols: &Protocols) -> Result<String, ScenarioError> {
     fitting.retain(|key| keys::is_key(key, protocols));
     fitting.sort();
     fitting.dedup();
-    let shown = join("matrix", path);
     match fitting.as_slice() {
         [] => Err(keys::unknown_key_error(shown, keys::nearest(path, protocols))),
         [only] => Ok(only.clone()),
@@ -295,6 +301,12 @@ fn key(path: &str, protocols: &Protocols) -> Result<String, ScenarioError> {
 }
 
 impl ScenarioBuilder {
+    /// Removes a key from the matrix and returns its names, for a caller that compares them within each cell.
+    pub fn take_list(&mut self, key: &str) -> Vec<String> {
+        let Some(position) = self.axes.iter().position(|axis| axis.has_key(key)) else { return Vec::new() };
+        self.axes.remove(position).values.iter().filter_map(Value::as_str).map(str::to_owned).collect()
+    }
+
     /// Creates all scenarios of the matrix. [`ScenarioBuilder::finish`] ignores the matrix.
     ///
     /// # Errors
@@ -305,6 +317,10 @@ impl ScenarioBuilder {
         self.shorten_usual_size()?;
         if self.has_usual_size && self.axes.iter().any(|axis| axis.has_key(sizes::VALUE_BYTES)) {
             self.remove(sizes::WRITE_BYTES);
+        }
+        // As in a comparison, `[node]` may have settings that only some of the protocols know.
+        if let Some(protocols) = self.axes.iter().find_map(Axis::protocols) {
+            self.compared_protocols = protocols;
         }
         let given = DERIVED.map(|path| self.get(path).cloned());
         let axes = std::mem::take(&mut self.axes);
@@ -399,7 +415,6 @@ mod tests {
             ]
         );
         assert_eq!(series.cells[2].scenario.cluster.nodes, 20);
-        assert_eq!(series.cells[2].directory(2), "003-nodes=20-sync=full");
         assert_eq!(series.repetitions, 2);
     }
 

@@ -12,7 +12,7 @@ use crate::{
     group,
     limits::WRITE_BYTES_MAX,
     seeds::{self, SEEDS_MAX},
-    trace, values,
+    thresholds, trace, values,
     workload::{rate, writers},
     writes,
 };
@@ -22,6 +22,8 @@ use crate::{
 pub struct Scenario {
     /// Name of the scenario.
     pub name: String,
+    /// The pass/fail criteria, as written. They don't affect the runs.
+    pub thresholds: Vec<String>,
     /// Settings of the whole run.
     pub run: RunSettings,
     /// Whether the scenario has the key `clock`. Otherwise a command may choose the clock.
@@ -306,6 +308,7 @@ impl Scenario {
         let between = explicit.get("network").and_then(|network| network.get("between"));
         let mut scenario = Self {
             name,
+            thresholds: thresholds::read(explicit),
             names_clock: explicit.contains_key("clock"),
             has_fixed_warm_up: value_at(explicit, "phases.warm_up").is_some(),
             epidemic: explicit
@@ -433,6 +436,9 @@ impl Scenario {
 
     fn write(&self, node: impl IntoIterator<Item = (String, Value)>) -> String {
         let mut text = format!("name = {}\n", Value::from(self.name.as_str()));
+        if !self.thresholds.is_empty() {
+            text += &format!("{} = {}\n", thresholds::KEY, Value::from(self.thresholds.clone()));
+        }
         if let Some(epidemic) = &self.epidemic {
             let seed = self.run.seed;
             text += &format!("seed = {seed}\n{}", lines(epidemic));

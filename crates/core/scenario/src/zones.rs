@@ -214,11 +214,11 @@ impl Scenario {
         if !self.zones.is_empty()
             && let Err(share) = sizes(&self.zones, self.cluster.nodes)
         {
-            let problem = format!("adds up to {share} % of {} nodes", self.cluster.nodes);
+            let problem = format!("adds up to {share}% of {} nodes", self.cluster.nodes);
             return Err(ScenarioError::conflict(
                 "zones.nodes",
                 problem,
-                "change the sizes so that all zones together have 100 %",
+                "change the sizes so that all zones together have 100%",
             ));
         }
         for (index, pair) in self.between.iter().enumerate() {
@@ -338,7 +338,7 @@ mod tests {
 
     #[test]
     fn shares_that_do_not_add_up_to_all_nodes_are_refused() {
-        for (sizes, sum) in [("\"40%\",\"50%\"", "90 %"), ("60,\"50%\"", "110 %"), ("60,39", "99 %")] {
+        for (sizes, sum) in [("\"40%\",\"50%\"", "90%"), ("60,\"50%\"", "110%"), ("60,39", "99%")] {
             let sizes: Vec<_> = sizes.split(',').collect();
             let zones =
                 format!("zones=[{{name=\"a\", nodes={}}}, {{name=\"b\", nodes={}}}]", sizes[0], sizes[1]);

@@ -2,15 +2,17 @@
 
 use std::path::{Path, PathBuf};
 
-use rumormill_harness::{Error, Experiment};
-use rumormill_report::{Index, histogram_names, possible_names};
+use rumormill_harness::Error;
+use rumormill_report::{run_file_names, summary_file_names};
 
 use crate::{
     files::{
         Existing, RunDirectory, inventory, logs,
         result::{RESULT, SCENARIO},
+        summary,
     },
-    plan::{Plan, Run},
+    plan::Plan,
+    resume,
 };
 
 /// The directory for the results of a sweep. It is locked until this value is dropped.
@@ -25,9 +27,25 @@ impl Destination {
     /// # Errors
     /// If the directory cannot be used, or if the plan would replace a file that is no part of an earlier result.
     pub fn claim(plan: &Plan<'_>, requested: Option<&Path>, existing: Existing) -> Result<Self, Error> {
-        let home = RunDirectory::claim(requested, existing, &plan.first().scenario.name)?;
-        inventory::refuse_foreign_files(&home, &output_paths(&plan.runs(), &home))?;
+        let home = RunDirectory::claim(requested, existing, &plan.scenario().name)?;
+        // Without a readable summary, we can't tell which files are ours.
+        summary::read(home.path()).map_err(|error| {
+            Error::BadInput(format!(
+                "in {}: {error}; remove the result, or choose another --out",
+                home.path().display()
+            ))
+        })?;
+        inventory::refuse_foreign_files(&home, &output_paths(plan, home.path()))?;
         Ok(Self { home, existing })
+    }
+
+    /// Where the runs go. With `--overwrite`, that is a subdirectory until all of them have finished.
+    pub(crate) fn working_directory(&self, plan: &Plan<'_>) -> Result<RunDirectory, Error> {
+        match self.existing {
+            Existing::Resume => resume::latest_directory(plan, &self.home),
+            Existing::Overwrite if !inventory::files(&self.home).is_empty() => self.home.aside(),
+            Existing::Refuse | Existing::Overwrite => Ok(RunDirectory::existing(self.path())),
+        }
     }
 
     /// The path of the directory.
@@ -37,22 +55,16 @@ impl Destination {
 }
 
 /// The paths of all files that the runs may write.
-fn output_paths(runs: &[Run<'_>], home: &RunDirectory) -> Vec<PathBuf> {
-    let mut written = Vec::new();
-    if runs.len() > 1 {
-        let names = [Index::NAME, SCENARIO].into_iter().chain(Index::MADE);
-        written.extend(names.map(|name| home.path().join(name)));
-        let merged = histogram_names(runs[0].cell.experiment.variants.iter().map(|variant| variant.name));
-        written.extend(merged.iter().map(|name| home.path().join(name)));
-    }
-    for run in runs {
-        let Experiment { scenario, variants } = &run.cell.experiment;
-        let variant_names = variants.iter().map(|variant| variant.name);
-        let mut names = possible_names(variant_names, scenario.epidemic.is_some());
+fn output_paths(plan: &Plan<'_>, home: &Path) -> Vec<PathBuf> {
+    let collector = plan.collector();
+    let mut paths = vec![home.join(SCENARIO)];
+    paths.extend(summary_file_names(collector.outline()).iter().map(|name| home.join(name)));
+
+    for (run, planned) in plan.runs().iter().zip(&collector.outline().runs) {
+        let mut names = run_file_names(&planned.variant);
         names.extend([RESULT, SCENARIO].map(str::to_owned));
-        names.extend(variants.iter().flat_map(logs::possible_paths));
-        let directory = home.path().join(&run.directory);
-        written.extend(names.iter().map(|name| directory.join(name)));
+        names.extend(run.variant().into_iter().flat_map(logs::possible_paths));
+        paths.extend(names.iter().map(|name| home.join(&planned.directory).join(name)));
     }
-    written
+    paths
 }

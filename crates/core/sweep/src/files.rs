@@ -2,13 +2,13 @@
 
 mod directory;
 mod failure;
-pub mod index;
 pub mod inside;
 pub mod inventory;
 pub(crate) mod logs;
 mod new_directory;
 pub mod result;
 pub mod save;
+pub mod summary;
 mod text;
 
 pub use directory::{Existing, RunDirectory, write};

@@ -1,129 +1,185 @@
-//! The list of all runs of a scenario file, with its matrix and repetitions.
+//! The list of all runs of a scenario: one per variant, sweep point and seed.
 
-use rumormill_harness::{Error, Experiment, Registry, Variant};
-use rumormill_metrics::{Limit, LimitResult, RunResult};
-use rumormill_report::{Index, IndexEntry};
+use rumormill_harness::{Error, Experiment, Progress, Registry, Variant};
+use rumormill_metrics::{EpidemicRun, Threshold};
+use rumormill_report::{
+    Collector,
+    summary::{Invocation, Point, Reference, check_selector},
+};
 use rumormill_scenario::{Matrix, Scenario};
 
-/// All runs of a sweep. The public fields are options, and start empty.
+/// The wall time that an epidemic needs per node and repetition, for progress estimates.
+const EPIDEMIC_NODE_SECONDS: f64 = 2e-7;
+
+/// Runs all repetitions of an epidemic.
+pub type SimulateEpidemic = fn(&Scenario, &mut dyn Progress) -> EpidemicRun;
+
+/// All runs of a command. The public fields are optional.
 pub struct Plan<'a> {
-    /// The limits that each result should keep.
-    pub limits: Vec<Limit>,
-    /// The number of simulated variants that run at the same time. `None` means one per core, or fewer if memory is short.
+    /// How many simulations run at once. The default is one per core, or fewer if memory is short.
     pub jobs: Option<usize>,
-    /// The commit of the measuring program. Results name it, and only the same commit can resume a sweep.
-    pub commit: &'a str,
+    /// The origin of the result. Only the same version and commit can resume it.
+    pub invocation: Invocation,
+    /// The rows that ratios refer to.
+    pub reference: Option<Reference>,
+    thresholds: Vec<Threshold>,
     /// Never empty.
     pub(crate) cells: Vec<Cell>,
-    pub(crate) repetitions: u64,
-    /// The scenario file that repeats the sweep.
+    repetitions: u64,
+    /// The scenario file that repeats all runs.
     pub(crate) file: String,
     pub(crate) registry: &'a Registry,
 }
 
-/// One combination of the values of a matrix.
+/// What runs at one point of the sweep.
 pub(crate) struct Cell {
-    /// The keys and values that distinguish the cell. Empty without a matrix.
-    pub(crate) name: String,
-    directory: String,
-    pub(crate) experiment: Experiment,
+    pub(crate) point: Point,
+    pub(crate) subject: Subject,
 }
 
-/// One run of a sweep.
+pub(crate) enum Subject {
+    Cluster(Experiment),
+    Epidemic(Scenario, SimulateEpidemic),
+}
+
+/// One run of a plan.
+#[derive(Clone, Copy)]
 pub(crate) struct Run<'a> {
+    /// Its position in the plan and in the summary.
+    pub(crate) index: usize,
     pub(crate) cell: &'a Cell,
+    /// The position of its variant in the cell.
+    pub(crate) variant_index: usize,
+    /// Counted from 0.
     pub(crate) repetition: u64,
-    /// Relative to the directory of the sweep. Empty if there is only one run.
-    pub(crate) directory: String,
 }
 
 impl<'a> Plan<'a> {
-    /// Creates the experiment of each cell.
+    /// Plans the runs of a matrix. `experiment` chooses the variants of each point that is a cluster.
     ///
     /// # Errors
-    /// If `experiment` fails for a cell.
+    /// If `experiment` fails for some point.
     pub fn new(
-        series: &Matrix,
+        matrix: &Matrix,
         registry: &'a Registry,
+        epidemic: SimulateEpidemic,
         experiment: impl Fn(Scenario) -> Result<Experiment, Error>,
     ) -> Result<Self, Error> {
         let mut cells = Vec::new();
-        for (place, cell) in series.cells.iter().enumerate() {
-            let name = cell.name();
-            let experiment = match experiment(cell.scenario.clone()) {
-                Err(Error::BadInput(problem)) if !name.is_empty() => {
-                    return Err(Error::BadInput(format!("in the cell {name}: {problem}")));
-                }
-                other => other?,
+        for (cell, point) in matrix.cells.iter().zip(Point::all(matrix)) {
+            let scenario = cell.scenario.clone();
+            let subject = if scenario.epidemic.is_some() {
+                Subject::Epidemic(scenario, epidemic)
+            } else {
+                Subject::Cluster(experiment(scenario).map_err(|error| match error {
+                    Error::BadInput(problem) if !cell.values.is_empty() => {
+                        Error::BadInput(format!("in the cell {point}: {problem}"))
+                    }
+                    other => other,
+                })?)
             };
-            cells.push(Cell { directory: cell.directory(place), name, experiment });
+            cells.push(Cell { point, subject });
         }
-        let file = cells[0].experiment.head() + &series.to_toml();
-        let repetitions = series.repetitions;
-        Ok(Self { limits: Vec::new(), jobs: None, commit: "", cells, repetitions, file, registry })
+
+        let head = cells[0].experiment().map(Experiment::head).unwrap_or_default();
+        Ok(Self {
+            jobs: None,
+            invocation: Invocation::default(),
+            reference: None,
+            thresholds: Vec::new(),
+            cells,
+            repetitions: matrix.repetitions,
+            file: head + &matrix.to_toml(),
+            registry,
+        })
     }
 
-    /// The experiment of the first cell.
-    pub fn first(&self) -> &Experiment {
-        &self.cells[0].experiment
+    /// Sets the thresholds that the summary judges.
+    ///
+    /// # Errors
+    /// If one of them selects no row.
+    pub fn set_thresholds(&mut self, thresholds: Vec<Threshold>) -> Result<(), Error> {
+        let runs = self.runs();
+        for threshold in &thresholds {
+            let rows = runs.iter().map(|run| (&run.cell.point, run.variant_name()));
+            check_selector(threshold, threshold.selector(), rows).map_err(Error::bad_input)?;
+        }
+        self.thresholds = thresholds;
+        Ok(())
     }
 
-    /// Whether any run uses programs as nodes.
-    pub fn has_programs(&self) -> bool {
-        self.cells.iter().flat_map(|cell| &cell.experiment.variants).any(Variant::has_programs)
+    /// The scenario of the first point.
+    pub fn scenario(&self) -> &Scenario {
+        self.cells[0].scenario()
     }
 
-    /// All runs: each cell once, then each cell again. So slow changes of the machine affect all cells alike.
+    /// The variants of all points. Epidemics have none.
+    pub fn variants(&self) -> impl Iterator<Item = &Variant> {
+        self.cells.iter().filter_map(Cell::experiment).flat_map(|experiment| &experiment.variants)
+    }
+
+    /// All points with the first seed, then all with the next, so that a drifting machine affects them alike.
     pub(crate) fn runs(&self) -> Vec<Run<'_>> {
-        let several = self.repetitions > 1;
-        let matrix = self.cells.len() > 1 || !self.cells[0].name.is_empty();
         let mut runs = Vec::new();
         for repetition in 0..self.repetitions {
-            let subdirectory = if several { format!("r{:02}", repetition + 1) } else { String::new() };
             for cell in &self.cells {
-                let directory = match (matrix, several) {
-                    (true, true) => format!("{}/{subdirectory}", cell.directory),
-                    (true, false) => cell.directory.clone(),
-                    (false, _) => subdirectory.clone(),
-                };
-                runs.push(Run { cell, repetition, directory });
+                for variant_index in 0..cell.experiment().map_or(1, |experiment| experiment.variants.len()) {
+                    runs.push(Run { index: runs.len(), cell, variant_index, repetition });
+                }
             }
         }
         runs
     }
 
-    /// The index of all runs, without metrics.
-    pub fn index(&self) -> Index {
-        let mut index = Index {
-            scenario: self.first().scenario.name.clone(),
-            repetitions: self.repetitions,
-            limited: self.limits.iter().map(|limit| limit.metric().path.clone()).collect(),
-            ..Index::default()
+    /// A collector that expects the runs of this plan.
+    pub fn collector(&self) -> Collector {
+        let runs = self.runs().into_iter().map(|run| {
+            (
+                run.cell.point.clone(),
+                run.variant_name().to_owned(),
+                run.cell.scenario().seed_of_repetition(run.repetition),
+            )
+        });
+        let mut collector = Collector::new(&self.scenario().name, self.invocation.clone(), runs);
+        collector.thresholds.clone_from(&self.thresholds);
+        collector.reference = self.reference;
+        collector
+    }
+}
+
+impl Cell {
+    pub(crate) const fn experiment(&self) -> Option<&Experiment> {
+        match &self.subject {
+            Subject::Cluster(experiment) => Some(experiment),
+            Subject::Epidemic(..) => None,
+        }
+    }
+
+    const fn scenario(&self) -> &Scenario {
+        match &self.subject {
+            Subject::Cluster(Experiment { scenario, .. }) | Subject::Epidemic(scenario, _) => scenario,
+        }
+    }
+}
+
+impl<'a> Run<'a> {
+    /// The variant with the first seed, or `None` for an epidemic.
+    pub(crate) fn variant(&self) -> Option<&'a Variant> {
+        Some(&self.cell.experiment()?.variants[self.variant_index])
+    }
+
+    pub(crate) fn variant_name(&self) -> &'static str {
+        self.variant().map_or(EpidemicRun::VARIANT, |variant| variant.name)
+    }
+
+    /// The estimated wall time, which is never 0.
+    pub(crate) fn wall_seconds(&self) -> f64 {
+        let scenario = self.cell.scenario();
+        let repetitions = scenario.epidemic.as_ref().map_or(0, |epidemic| epidemic.repetitions);
+        let seconds = match self.variant() {
+            Some(variant) => variant.backend.wall_time(variant).as_secs_f64(),
+            None => scenario.cluster.nodes as f64 * repetitions as f64 * EPIDEMIC_NODE_SECONDS,
         };
-        for Run { cell, repetition, directory } in self.runs() {
-            let seed = cell.experiment.scenario.seed_of_repetition(repetition);
-            index.runs.push(IndexEntry::new(directory, cell.name.clone(), repetition + 1, seed));
-        }
-        index
-    }
-
-    /// Notes in each variant whether it keeps the limits.
-    pub(crate) fn judge_limits(&self, result: &mut RunResult) {
-        for variant in &mut result.variants {
-            variant.limits = self
-                .limits
-                .iter()
-                .map(|limit| LimitResult::new(limit, limit.problem_with(variant)))
-                .collect();
-        }
-    }
-
-    /// A sentence for each limit that a variant of the result exceeds.
-    pub(crate) fn broken_limits(&self, result: &RunResult) -> Vec<String> {
-        let mut sentences = Vec::new();
-        for limit in &self.limits {
-            sentences.extend(result.variants.iter().filter_map(|variant| limit.broken_by(variant, None)));
-        }
-        sentences
+        seconds.max(0.01)
     }
 }

@@ -2,21 +2,20 @@
 
 use std::{path::Path, time::Duration};
 
-use rumormill_harness::{Error, Experiment, Progress};
-use rumormill_protocol::{text::list, units};
-use rumormill_report::Parameter;
+use rumormill_harness::{Error, Progress, Variant};
+use rumormill_protocol::units;
 
 /// Receives the progress of many runs, besides that of each run.
 pub trait SweepProgress: Progress {
     /// A run begins that has the machine for itself. [`Progress::directory`] must return `directory` until the run
-    /// ends. The receiver can add observers to the experiment.
-    fn begin_run(&mut self, experiment: &mut Experiment, directory: &Path);
+    /// ends. The receiver can add observers to the variant.
+    fn begin_run(&mut self, _variant: &mut Variant, _directory: &Path) {}
 
     /// The run of [`begin_run`](Self::begin_run) has ended.
     fn end_run(&mut self) {}
 
     /// The share of all work that is done, from 0 to 1, while several variants run at the same time.
-    fn share(&mut self, _done: f64, _left: Option<Duration>, _elapsed: Duration) {}
+    fn share(&mut self, _done: f64, _elapsed: Duration) {}
 
     /// No more progress follows for now. A terminal removes its progress bar.
     fn clear(&mut self) {}
@@ -24,8 +23,11 @@ pub trait SweepProgress: Progress {
     /// A sentence that the user must see even without progress.
     fn warn(&mut self, _sentence: &str) {}
 
-    /// The next variants run one after the other. Each ends at one of these shares of all work, from 0 to 1.
-    fn plan_shares(&mut self, _ends: &[f64]) {}
+    /// The next run ends at this fraction of all work.
+    fn plan_share(&mut self, _end: f64) {}
+
+    /// The latest estimate of the time until all runs have ended.
+    fn expect_end_in(&mut self, _left: Duration) {}
 
     /// Checks whether the work may go on.
     ///
@@ -36,27 +38,13 @@ pub trait SweepProgress: Progress {
     }
 }
 
-/// The sentences before a study: the values of its lists, the number of its runs, and their estimated time.
-pub fn announcement<'a>(
-    cells: impl IntoIterator<Item = &'a str>,
-    seeds: u64,
-    variants: usize,
-    runs: usize,
-    seconds: f64,
-) -> String {
-    let mut sentences = Vec::new();
-    for parameter in Parameter::of_cells(cells) {
-        let labels: Vec<_> = parameter.values.iter().map(|value| parameter.label(value)).collect();
-        sentences.push(format!("{} is {}. ", parameter.key, list(&labels)));
-    }
-    if seeds > 1 {
-        sentences.push(format!("There are {seeds} seeds. "));
-    }
-    let of_variants = if variants > 1 { format!(" of {variants} variants") } else { String::new() };
+/// The first line of progress: the number of runs and their estimated wall time.
+pub fn announcement(scenario: &str, runs: usize, seconds: f64) -> String {
     let time = match seconds {
         ..100.0 => format!("{} s", seconds.ceil()),
         ..7_200.0 => format!("{:.0} min", seconds / 60.0),
         _ => format!("{:.0} h", seconds / 3_600.0),
     };
-    format!("{}{} runs{of_variants} take about {time}.", sentences.concat(), units::count(runs as u64))
+    let plural = if runs == 1 { "" } else { "s" };
+    format!("{scenario}: {} run{plural}, about {time}", units::count(runs as u64))
 }

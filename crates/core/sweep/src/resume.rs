@@ -3,35 +3,27 @@
 use std::{env, fs, io::ErrorKind, path::Path};
 
 use rumormill_harness::Error;
-use rumormill_metrics::{Record, RunResult};
-use rumormill_report::read_exports;
+use rumormill_metrics::Measurement;
 use rumormill_scenario::differences;
 
 use crate::{
     Plan,
     files::{
-        RunDirectory, inside, read_text_inside,
+        RunDirectory, inside,
         result::{self, RESULT, SCENARIO},
-        save,
     },
 };
 
-/// The result and the records of a run that finished earlier. If the plan has other limits, the files of the run follow them.
-pub(crate) fn finished_result(
-    plan: &Plan<'_>,
-    directory: &RunDirectory,
-    run: &str,
-) -> Result<Option<(RunResult, Vec<Record>)>, Error> {
-    let file = inside::path(directory.path(), run)
-        .map_err(|error| cannot_resume(directory.path(), &error.to_string()))?
-        .join(RESULT);
+/// The run in this directory, if it has finished and its files are intact.
+pub(crate) fn finished_run(plan: &Plan<'_>, directory: &Path) -> Result<Option<Measurement>, Error> {
+    let file = directory.join(RESULT);
     if !file.exists() {
         return Ok(None);
     }
     let mut result = result::read(&file).map_err(|error| cannot_resume(&file, &error.to_string()))?;
     let version = env!("CARGO_PKG_VERSION");
-    let commit = plan.commit;
-    let environment = &result.environment;
+    let commit = plan.invocation.machine.commit.as_str();
+    let environment = result.environment();
     if (environment.version.as_str(), environment.commit.as_str()) != (version, commit) {
         let problem = format!(
             "was measured by rumormill {} (commit {}), but this is {version} (commit {commit}): use --overwrite, or \
@@ -46,39 +38,15 @@ pub(crate) fn finished_result(
                            --overwrite, or another --out";
         return Err(cannot_resume(&file, problem));
     }
-    if !result.is_finished() {
-        return Ok(None);
-    }
 
-    let directory = directory.within(run)?;
-    let read = |name: &str| Ok(read_text_inside(directory.path(), name).ok().map(String::into_bytes));
-    let exports = read_exports(&result, read);
-    let is_complete = exports.as_ref().is_ok_and(|exports| exports.missing.is_empty());
-    let records = match exports {
-        Ok(exports) => exports.records,
-        Err(_) => vec![Record::default(); result.variants.len()],
-    };
-
-    let earlier = result.clone();
-    plan.judge_limits(&mut result);
-    if result != earlier {
-        if is_complete {
-            save::update(&directory, &result, &records)?;
-        } else {
-            // Files from incomplete records would replace intact ones.
-            directory.write(RESULT, result::json(&result)?.as_bytes())?;
-        }
-    }
-    Ok(Some((result, records)))
+    let is_reusable = !result.verdict().unfinished && result::load_record(&mut result, directory).is_ok();
+    Ok(is_reusable.then_some(result))
 }
 
 /// The directory that a resumed sweep continues: the latest one in `home` with the same scenario.
 pub(crate) fn latest_directory(plan: &Plan<'_>, home: &RunDirectory) -> Result<RunDirectory, Error> {
     for aside in home.all_aside().into_iter().rev() {
-        if inside::path(aside.path(), SCENARIO)
-            .and_then(fs::read_to_string)
-            .is_ok_and(|saved_scenario| saved_scenario == plan.file)
-        {
+        if aside.path().join(SCENARIO).exists() && check_same_scenario(plan, &aside).is_ok() {
             return Ok(aside);
         }
     }

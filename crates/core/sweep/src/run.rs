@@ -1,77 +1,223 @@
-//! A sweep whose results the user keeps.
+//! Measures a plan and collects its summary.
 
-use rumormill_harness::Error;
-use rumormill_metrics::{Record, RunResult};
-use tracing::info;
-
-use crate::{
-    Destination, Plan, SweepProgress, SweepSummary,
-    files::{
-        Existing,
-        save::{self, Saved},
-    },
-    resume, summary,
-    task::{self, Task},
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
 };
 
-/// The results of a sweep.
-pub enum Outcome {
-    /// The plan has one run.
-    One(Box<OneRun>),
-    /// The plan has a matrix or repetitions.
-    Several(Box<SweepSummary>),
+use rumormill_harness::Error;
+use rumormill_metrics::{Measurement, Metric, VariantResult, differences};
+use rumormill_report::{Collector, Detail, Layout, Report, Summary};
+
+use crate::{
+    Destination, SweepProgress,
+    files::{Existing, RunDirectory, logs, result::SCENARIO, save, summary},
+    plan::{Plan, Run},
+    resume,
+    schedule::{self, Task},
+};
+
+/// Rewriting `summary.json` during a sweep may take one part in this many of its time.
+const CHECKPOINT_SPACING: u32 = 50;
+
+/// The result of a command, even if it ended early.
+pub struct Outcome {
+    /// The summary of all runs.
+    pub report: Report,
+    /// Where it was saved, if it could be. An unfinished result that must not replace an earlier one lies below it.
+    pub directory: Option<PathBuf>,
+    /// The error that ended the command.
+    pub failure: Option<Error>,
 }
 
-/// The only run of a sweep.
-pub struct OneRun {
-    /// The result. After an interruption, it can lack variants.
-    pub result: RunResult,
-    /// The recorded data of each variant. Empty if the run had finished before it was resumed.
-    pub records: Vec<Record>,
-    /// The place of the files, or the reason why not even the result could be written.
-    pub saved: Result<Saved, Error>,
-    /// A sentence for each limit of the plan that the result exceeds.
-    pub broken_limits: Vec<String>,
-}
-
-/// Measures all runs that did not finish earlier, and writes their files.
+/// Measures all runs without writing files. Each run of the summary also lists the `extra_metrics`.
 ///
 /// # Errors
-/// If there is nothing to show. Later failures are a part of the outcome, so that measured metrics are not lost.
+/// If a run fails, or the user interrupts.
+pub fn measure(
+    plan: &Plan<'_>,
+    extra_metrics: Vec<Metric>,
+    progress: &mut dyn SweepProgress,
+) -> Result<Summary, Error> {
+    let mut collector = plan.collector();
+    collector.extra_metrics = extra_metrics;
+
+    let tasks = tasks(plan, &collector, Path::new(""));
+    schedule::execute(plan, tasks, progress, &mut |task, result| {
+        collector.add(task.run.index, result?);
+        Ok(())
+    })?;
+    progress.check_interruption()?;
+    Ok(collector.summary())
+}
+
+/// Measures the runs that haven't finished earlier, and saves them with their summary.
+///
+/// # Errors
+/// If there is nothing to show. Later errors are part of the outcome, so that finished runs aren't lost.
 pub fn measure_and_save(
     plan: &Plan<'_>,
     destination: &Destination,
     progress: &mut dyn SweepProgress,
 ) -> Result<Outcome, Error> {
-    let runs = plan.runs();
-    let home = &destination.home;
-    info!(cells = plan.cells.len(), runs = runs.len(), directory = %home.path().display(), "the sweep begins");
-    if runs.len() > 1 {
-        let summary = summary::collect(plan, &runs, destination, progress);
-        progress.clear();
-        return Ok(Outcome::Several(Box::new(summary?)));
+    let mut sweep = Sweep {
+        plan,
+        directory: destination.working_directory(plan)?,
+        collector: plan.collector(),
+        finished_runs: 0,
+        measured_variants: BTreeSet::new(),
+        failures: BTreeMap::new(),
+        backends: BTreeMap::new(),
+        next_checkpoint: None,
+    };
+    let waiting = sweep.waiting_tasks(destination.existing)?;
+    if sweep.finished_runs > 0 {
+        progress.say(&format!(
+            "resuming: {} of {} runs finished earlier",
+            sweep.finished_runs,
+            sweep.finished_runs + waiting.len()
+        ));
     }
-    if destination.existing == Existing::Resume {
-        let directory = resume::latest_directory(plan, home)?;
-        if let Some((result, records)) = resume::finished_result(plan, &directory, "")? {
-            let broken_limits = plan.broken_limits(&result);
-            let saved = Ok(Saved { directory, files: Ok(()) });
-            return Ok(Outcome::One(Box::new(OneRun { result, records, saved, broken_limits })));
+
+    let ended =
+        schedule::execute(plan, waiting, progress, &mut |task, result| sweep.end_run(task.run, result));
+    let mut failure = ended.err();
+    for (variant, error) in std::mem::take(&mut sweep.failures) {
+        if sweep.measured_variants.is_empty() {
+            return Err(error);
+        }
+        // If another variant works, the comparison is merely incomplete.
+        if sweep.measured_variants.iter().any(|other| *other != variant) {
+            progress.warn(&format!("{variant}: {error}"));
+        } else {
+            failure.get_or_insert(error);
         }
     }
-    let mut measured = None;
-    let task = Task { run_index: 0, directory: "", experiment: plan.first().clone() };
-    let ended = task::schedule(plan, &[task], home, progress, |_, result, records, _| {
-        measured = Some((result, records));
-        Ok(())
-    });
-    progress.clear();
-    ended?;
-    // An early interruption leaves no measured variant.
-    let (mut result, records) = measured.unwrap_or_else(|| plan.first().result(plan.registry, Vec::new()));
-    plan.commit.clone_into(&mut result.environment.commit);
-    plan.judge_limits(&mut result);
-    let saved = save::save(home, &plan.file, &result, &records);
-    let broken_limits = plan.broken_limits(&result);
-    Ok(Outcome::One(Box::new(OneRun { result, records, saved, broken_limits })))
+
+    let report = sweep.collector.report();
+    let is_complete = failure.is_none() && sweep.finished_runs == report.summary.runs.len();
+    Ok(match sweep.save(&report, &destination.home, is_complete) {
+        Ok(directory) => Outcome { report, directory: Some(directory), failure },
+        Err(error) => Outcome { report, directory: None, failure: failure.or(Some(error)) },
+    })
+}
+
+fn tasks<'a>(plan: &'a Plan<'_>, collector: &Collector, home: &Path) -> Vec<Task<'a>> {
+    let runs = plan.runs().into_iter().zip(&collector.outline().runs);
+    runs.map(|(run, planned)| Task { run, directory: home.join(&planned.directory) }).collect()
+}
+
+/// A sweep in progress.
+struct Sweep<'a> {
+    plan: &'a Plan<'a>,
+    directory: RunDirectory,
+    collector: Collector,
+    finished_runs: usize,
+    measured_variants: BTreeSet<&'static str>,
+    /// The first error of each variant.
+    failures: BTreeMap<&'static str, Error>,
+    /// When backends are compared, the first seed's results by the index of their run.
+    backends: BTreeMap<usize, VariantResult>,
+    /// `None` until the first checkpoint.
+    next_checkpoint: Option<Instant>,
+}
+
+impl<'a> Sweep<'a> {
+    /// Collects the runs that can be reused, and returns the others.
+    fn waiting_tasks(&mut self, existing: Existing) -> Result<Vec<Task<'a>>, Error> {
+        if existing == Existing::Resume
+            && let Ok(Some(earlier)) = summary::read(self.directory.path())
+        {
+            self.collector.continue_from(&earlier);
+        }
+
+        let mut waiting = Vec::new();
+        for task in tasks(self.plan, &self.collector, self.directory.path()) {
+            logs::forget_new(&task.directory)?;
+            if existing == Existing::Resume
+                && let Some(measurement) = resume::finished_run(self.plan, &task.directory)?
+            {
+                self.add(task.run, measurement);
+            } else {
+                waiting.push(task);
+            }
+        }
+        Ok(waiting)
+    }
+
+    fn end_run(&mut self, run: Run<'_>, result: Result<Measurement, Error>) -> Result<(), Error> {
+        let measurement = match result {
+            Ok(measurement) => measurement,
+            Err(error) => {
+                if error != Error::Interrupted {
+                    self.collector.add_failure(run.index);
+                }
+                self.failures.entry(run.variant_name()).or_insert(error);
+                return Ok(());
+            }
+        };
+
+        // The run is collected first, so that its figures are printed even if the disk is full. The summary is
+        // saved before the run, because it proves that the other files are ours.
+        self.add(run, measurement.clone());
+        if self.next_checkpoint.is_none_or(|due| Instant::now() >= due) {
+            let began_at = Instant::now();
+            self.checkpoint(&self.collector.summary())?;
+            self.next_checkpoint =
+                Some(began_at + Duration::from_secs(1).max(CHECKPOINT_SPACING * began_at.elapsed()));
+        }
+        save::run(&self.directory.within(&self.collector.outline().runs[run.index].directory)?, &measurement)
+    }
+
+    fn add(&mut self, run: Run<'_>, measurement: Measurement) {
+        self.finished_runs += usize::from(!measurement.verdict().unfinished);
+        self.measured_variants.insert(run.variant_name());
+        if let Measurement::Cluster(result, _) = &measurement
+            && run.repetition == 0
+        {
+            self.compare_backends(run, &result.variants[0]);
+        }
+        self.collector.add(run.index, measurement);
+    }
+
+    /// Computes the differences between the backends of a point as soon as all of them have run.
+    fn compare_backends(&mut self, run: Run<'_>, result: &VariantResult) {
+        let Some(experiment) =
+            run.cell.experiment().filter(|all| all.crosses_backends() && all.has_one_protocol())
+        else {
+            return;
+        };
+        self.backends.insert(run.index, result.clone());
+
+        let first = run.index - run.variant_index;
+        let results: Option<Vec<_>> = (first..first + experiment.variants.len())
+            .map(|index| self.backends.get(&index).cloned())
+            .collect();
+        if let Some(results) = results {
+            let gossip_interval_us = experiment.scenario.node.traits.gossip_interval.as_micros() as u64;
+            self.collector.add_differences(&run.cell.point, &differences(&results, gossip_interval_us));
+        }
+    }
+
+    /// Writes what `--resume` and `report` need.
+    fn checkpoint(&self, summary: &Summary) -> Result<(), Error> {
+        self.directory.write(Summary::FILE, summary.json().as_bytes())?;
+        self.directory.write(SCENARIO, self.plan.file.as_bytes())
+    }
+
+    /// Writes the final files and returns their directory. Only a complete result replaces an earlier one.
+    fn save(&self, report: &Report, home: &RunDirectory, is_complete: bool) -> Result<PathBuf, Error> {
+        self.checkpoint(&report.summary)?;
+        self.directory
+            .write_all(rumormill_report::summary_files(report, &Layout::new(report, Detail::Summary)))?;
+        self.directory
+            .write_all(rumormill_report::histogram_files(&report.summary, self.collector.histograms()))?;
+
+        if is_complete && self.directory.path() != home.path() {
+            save::replace(home, &self.directory)?;
+            return Ok(home.path().to_owned());
+        }
+        Ok(self.directory.path().to_owned())
+    }
 }

@@ -243,7 +243,6 @@ impl Settings for NodeSettings {
                 strategy: self.sync.name(),
                 description: definition.description,
                 interval: definition.is_periodic.then_some(self.sync_interval),
-                headline_role: self.sync.headline_role(),
             }),
             period: self.protocol_period,
             probe_timeout: Some(self.probe_timeout),

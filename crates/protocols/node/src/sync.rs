@@ -15,7 +15,7 @@ mod rumor;
 
 use std::{fmt, time::Duration};
 
-use rumormill_protocol::{ClusterShape, HeadlineRole, Range, SettingType, SettingValue, StateExchange};
+use rumormill_protocol::{ClusterShape, Range, SettingType, SettingValue, StateExchange};
 
 use crate::{
     config::{Config, Peers, SyncStrategy},
@@ -136,16 +136,6 @@ impl SyncStrategy {
     /// Whether every round transfers the whole state, even without writes.
     pub fn sends_full_state(self) -> bool {
         self.definition().reconciliation == Reconciliation::FullState
-    }
-
-    pub(crate) fn headline_role(self) -> Option<HeadlineRole> {
-        if self == full::DEFINITION.id() {
-            Some(HeadlineRole::Subject)
-        } else if self == delta::DEFINITION.id() {
-            Some(HeadlineRole::Baseline)
-        } else {
-            None
-        }
     }
 
     pub(crate) fn definition(self) -> &'static Definition {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use rumormill_metrics::{
-    FEW_FAILURES, Family, Metric, RunResult, Statistic, VariantResult,
+    EpidemicResult, FEW_FAILURES, Family, Metric, RunResult, Statistic, VariantResult,
     bandwidth::{CAUSES_OF_WRITES, WIRE},
     statistics::{BATCHES, error_of_sum, median, total_without},
 };
@@ -71,6 +71,20 @@ pub(super) enum Kind {
 pub(super) type Side<'a> = [(&'a RunResult, &'a VariantResult)];
 
 impl Samples {
+    /// The means of two epidemics, or `None` unless both have the metric.
+    pub(super) fn of_epidemics(metric: &Metric, sides: Sides<&EpidemicResult>) -> Option<Self> {
+        let estimates = sides.map(|epidemic| epidemic.estimate(metric)).transpose()?;
+        let values = estimates.map(|estimate| {
+            vec![SampleValue {
+                measured: estimate.mean,
+                adjusted: estimate.mean,
+                error: estimate.standard_error,
+                is_bound: false,
+            }]
+        });
+        Some(Self { metric: metric.clone(), values, kind: Kind::Size, parts_variance: None, in_pairs: false })
+    }
+
     /// Collects a metric from the runs of both sides. `None` if a run lacks it.
     pub(super) fn new(metric: Metric, runs: Sides<&Side<'_>>) -> Option<Self> {
         let sides = runs.map(|side| side.iter().map(|(_, variant)| *variant).collect::<Vec<_>>());

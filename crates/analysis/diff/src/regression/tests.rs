@@ -42,12 +42,11 @@ fn run(seed: u64, delta: f64, probe: f64, error: f64, applied: u64) -> RunResult
         environment: Environment::default(),
         verdict: Verdict::default(),
         variants: vec![variant],
-        differences: Vec::new(),
     }
 }
 
 fn cell(runs: Vec<RunResult>) -> Vec<ComparedCell> {
-    vec![ComparedCell { name: String::new(), runs }]
+    vec![ComparedCell { runs, ..ComparedCell::default() }]
 }
 
 fn compare(
@@ -76,7 +75,10 @@ fn a_result_equals_itself() {
     let result = run(1, 500.0, 100.0, 5.0, 900);
     let diff = done(vec![result.clone()], vec![result], None);
     assert_eq!(diff.method, Method::Exact);
-    assert!(diff.is_same() && diff.regressions().next().is_none());
+    assert!(
+        diff.rows.iter().all(|row| row.finding == Finding::Same || row.metric.is_machine_cost())
+            && diff.regressions().next().is_none()
+    );
 }
 
 #[test]
@@ -146,7 +148,7 @@ fn causes_with_a_tiny_share_are_not_compared() {
     let mut new = run(2, 500.0, 100.0, 2.0, 900);
     new.variants[0].bandwidth.by_cause_bytes_per_node_per_second.insert("news".into(), 1.0);
     let diff = done(vec![old], vec![new], None);
-    assert!(diff.rows.iter().all(|row| !row.metric.path.ends_with(".news")), "it has 0.2 % of the bytes");
+    assert!(diff.rows.iter().all(|row| !row.metric.path.ends_with(".news")), "it has 0.2% of the bytes");
 }
 
 #[test]
@@ -207,25 +209,26 @@ fn undetected_failures_are_a_regression() {
 
 #[test]
 fn a_count_that_is_significant_only_by_itself_is_unclear() {
-    let measured_run = |seed, false_deaths| {
+    let measured_run = |seed, false_positives| {
         let mut result = run(seed, 500.0, 100.0, 2.0, 900);
-        result.variants[0].detection.false_deaths = false_deaths;
+        result.variants[0].detection.false_positives = false_positives;
         result
     };
     let finding = |new| {
         let diff = done(vec![measured_run(1, 0)], vec![measured_run(2, new)], None);
-        find(&diff, "detection.false_deaths").finding
+        find(&diff, "detection.false_positives").finding
     };
     // By chance, 5 false alarms are all on one side in 6 % of comparisons, and 6 false alarms in 3 %.
     assert_eq!([5, 6].map(finding), [Finding::Chance, Finding::CannotTell]);
     // With the advised number of repetitions, the same change is significant.
     let once = done(vec![measured_run(1, 0)], vec![measured_run(2, 6)], None);
-    let needed = find(&once, "detection.false_deaths").repetitions_needed;
+    let needed = find(&once, "detection.false_positives").repetitions_needed;
     let needed = needed.expect("diff cannot tell") as u64;
-    let repeated =
-        |first, false_deaths| (first..first + needed).map(|seed| measured_run(seed, false_deaths)).collect();
+    let repeated = |first, false_positives| {
+        (first..first + needed).map(|seed| measured_run(seed, false_positives)).collect()
+    };
     let diff = done(repeated(1, 0), repeated(100, 6), None);
-    let row = find(&diff, "detection.false_deaths");
+    let row = find(&diff, "detection.false_positives");
     assert_eq!((row.finding, row.repetitions_needed), (Finding::Worse, None));
 }
 
@@ -248,7 +251,9 @@ fn different_experiments_and_invalid_results_are_not_judged() {
         lines[0].starts_with("method_version is ")
             && lines[1].contains("nodes of \"delta\" is 10 in OLD and 20")
     );
-    let named = |name: &str| vec![ComparedCell { name: name.into(), runs: vec![old.clone()] }];
+    let named = |name: &str| {
+        vec![ComparedCell { name: name.into(), runs: vec![old.clone()], ..ComparedCell::default() }]
+    };
     let lines =
         reasons([named("cluster.nodes=10"), named("cluster.nodes=20")].concat(), named("cluster.nodes=20"));
     assert_eq!(lines, ["only OLD has the cell cluster.nodes=10"]);
@@ -358,13 +363,13 @@ fn a_fault_that_does_not_heal_is_a_regression() {
         let mut result = run(seed, 500.0, 100.0, 5.0, 900);
         let faults = [FaultReport { until_us: Some(10_000_000), healed_us, ..FaultReport::default() }];
         let detection = &mut result.variants[0].detection;
-        detection.no_false_death_us = healed_us;
+        detection.no_false_positive_us = healed_us;
         detection.at_least = FaultReport::recovery_at_least(&faults, 70_000_000);
         result
     };
     let side = |from: u64, healed_us| (from..from + 8).map(|seed| measured_run(seed, healed_us)).collect();
     let diff = done(side(0, Some(5_000_000)), side(10, None), None);
-    let row = find(&diff, "detection.no_false_death_us");
+    let row = find(&diff, "detection.no_false_positive_us");
     assert_eq!((row.finding, row.new, row.new_is_bound), (Finding::Worse, 60e6, true));
     assert!(!row.old_is_bound);
 }

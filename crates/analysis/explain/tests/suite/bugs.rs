@@ -20,7 +20,7 @@ fn story(settings: &[&str]) -> Option<(Anomaly, Story)> {
     }
     let experiment =
         rumormill_sim::simulated(builder.finish().expect("a valid scenario"), &registry).expect("it can run");
-    let (result, _) = experiment.measure_variants(&registry, &mut Silent).expect("it runs");
+    let (result, _) = experiment.measure(0, &registry, &mut Silent).expect("it runs");
     let variant = &result.variants[0];
     let is_told = |anomaly: &&Anomaly| anomaly.is_bad() || anomaly.kind == AnomalyKind::DeathByPartition;
     let anomaly = variant.anomalies.first().filter(is_told)?.clone();

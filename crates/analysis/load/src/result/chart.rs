@@ -1,31 +1,36 @@
 //! The charts of a load test: the sustained rate over a parameter, or latency and bandwidth over the rate of writes.
 
-use rumormill_metrics::{Limit, Statistic, bandwidth::WIRE, convergence::T100};
+use rumormill_metrics::{Statistic, Threshold, bandwidth::WIRE, convergence::T100};
 use rumormill_protocol::Unit;
 use rumormill_report::{
-    Line, Parameter, Point,
-    chart::{Drawing, LineChart},
-    estimates::Estimate,
+    chart::{Drawing, Line, LineChart, Mark},
+    summary::{Parameter, Value},
 };
 
-use super::{LoadResult, LoadStep};
+use super::{LoadResult, LoadStep, VariantLoad};
 
 impl LoadResult {
     /// The sustained rate of each variant over a parameter.
-    pub(super) fn lines(&self, axis: &Parameter) -> Vec<Line> {
+    fn lines(&self, axis: &Parameter) -> Vec<Line> {
         let others: Vec<_> = self.parameters().into_iter().filter(|other| other.key != axis.key).collect();
-        Line::group(self.answered_variants().filter_map(|variant| {
+        Line::group(self.variants.iter().filter(|variant| variant.has_answer()).filter_map(|variant| {
             let rate = variant.sustained_writes_per_second;
-            let estimate = Estimate::single(
-                rate,
-                variant.breaks_between.map_or(rate, |[_, high]| high),
-                variant.is_lower_bound(),
-            );
-            Some((
-                self.name_among(variant, &others),
-                Point::new(axis.number(axis.value_in(&variant.cell))?, estimate),
-            ))
+            let value = Value { is_lower_bound: variant.is_lower_bound(), ..Value::exact(rate) };
+            let mut mark = Mark::new(axis.position(&variant.point)?, value);
+            mark.range[1] = variant.breaks_between.map_or(rate, |[_, high]| high);
+            Some((self.line_name(variant, &others), mark))
         }))
+    }
+
+    /// The values of these parameters, after the variant's name if that is needed to tell lines apart.
+    fn line_name(&self, variant: &VariantLoad, parameters: &[Parameter]) -> String {
+        let mut parts: Vec<_> = parameters.iter().map(|parameter| parameter.phrase(&variant.point)).collect();
+        if parts.is_empty()
+            || self.variants.iter().any(|other| other.point == variant.point && other.name != variant.name)
+        {
+            parts.insert(0, variant.name.clone());
+        }
+        parts.join(", ")
     }
 
     /// The curve of a list of numbers. Empty without one.
@@ -36,7 +41,7 @@ impl LoadResult {
             LineChart::over(axis, "Sustained writes per second".to_owned(), Unit::Plain, self.lines(axis));
         vec![
             LineChart {
-                caption: "A thin line reaches up to the rate that breaks the cluster.".to_owned(),
+                captions: vec!["A thin line reaches up to the rate that breaks the cluster.".to_owned()],
                 ..chart
             }
             .drawing(),
@@ -63,13 +68,15 @@ impl LoadResult {
             ..LineChart::new("offered writes per second", WIRE.metric().label, Unit::Rate, sent)
         };
         let charts = [(latency, T100.at(Statistic::P99)), (bandwidth, WIRE)].map(|(chart, metric)| {
-            let limits = self
-                .limits
+            let thresholds = self
+                .step_thresholds
                 .iter()
-                .filter_map(|text| Limit::parse(text, false).ok())
-                .filter(|limit| limit.metric().is(metric));
-            let limits = limits.filter_map(|limit| Some((limit.value()?, limit.to_string()))).collect();
-            LineChart { limits, ..chart }.drawing()
+                .filter_map(|text| Threshold::parse(text, false).ok())
+                .filter(|threshold| threshold.metric().is(metric));
+            let thresholds = thresholds
+                .filter_map(|threshold| Some((threshold.value()?, threshold.to_string())))
+                .collect();
+            LineChart { thresholds, ..chart }.drawing()
         });
         charts.into()
     }
@@ -78,12 +85,12 @@ impl LoadResult {
     fn step_lines(&self, place: fn(&LoadStep) -> Option<(f64, f64)>) -> Vec<Line> {
         let point = |step: &LoadStep| {
             let (x, y) = place(step)?;
-            let mut point = Point::new(x, Estimate::single(y, y, false));
-            point.is_broken = !step.kept;
+            let mut point = Mark::new(x, Value::exact(y));
+            point.has_failed = !step.kept;
             Some(point)
         };
         let line = |variant| Line {
-            name: self.name(variant),
+            name: self.line_name(variant, &self.parameters()),
             points: variant.steps_by_rate().into_iter().filter_map(point).collect(),
         };
         self.variants.iter().map(line).collect()

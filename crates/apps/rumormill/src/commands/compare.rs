@@ -12,7 +12,7 @@ use crate::{
     backends::{Backends, fleet::FleetOptions},
     clock::ClockRule,
     exit_code::DONE,
-    options::{RunOptions, limits, refuse_epidemic},
+    options::{RunOptions, refuse_epidemic},
     sweep,
     terminal::output,
     variants::VariantOptions,
@@ -22,8 +22,8 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill compare
   rumormill compare --sync full,delta
-  rumormill compare --on sim --nodes 100,1k,10k             a list gives a curve
-  rumormill compare --on sim --nodes 10,100 --rate 1,100,1k two lists give a map
+  rumormill compare --on sim --nodes 100,1k,10k             a parameter sweep
+  rumormill compare --on sim --nodes 10,100 --rate 1,100,1k a sweep over two parameters
   rumormill compare --nodes 50 --values mine.jsonl --state-size 10kB --rate 2/min/node
   rumormill compare --workload heartbeats
   rumormill compare --nodes 100 --on sim --protocols rumormill,foca
@@ -35,12 +35,12 @@ Examples:
   rumormill compare
   rumormill compare --sync full,delta
   rumormill compare --nodes 300 --duration 1m --out compare-300
-  rumormill compare --on sim --nodes 100,1k,10k             a list gives a curve
-  rumormill compare --on sim --nodes 10,100 --rate 1,100,1k two lists give a map
+  rumormill compare --on sim --nodes 100,1k,10k             a parameter sweep
+  rumormill compare --on sim --nodes 10,100 --rate 1,100,1k a sweep over two parameters
   rumormill compare --nodes 200 --hosts a,b,c
   rumormill compare --nodes 50 --values mine.jsonl --state-size 10kB --rate 2/min/node
   rumormill compare --workload heartbeats
-  rumormill compare --values random --value-size 1kB --writers 10% --json > result.json
+  rumormill compare --values random --value-size 1kB --writers 10% --json > summary.json
   rumormill compare --set network.latency=20ms --set network.loss=0.01
   rumormill compare --nodes 100 --on sim --protocols rumormill,all-to-all,central
 
@@ -76,7 +76,9 @@ pub(crate) fn run(mut args: CompareArgs, registry: &Registry) -> Result<u8, Erro
     if let Some(commands) = args.fleet.check_and_preview(&matrix.cells[0].scenario)? {
         return output::print(&commands).map(|()| DONE);
     }
-    let plan = Plan::new(&matrix, registry, |scenario| args.experiment(scenario, registry))?;
+    let plan = Plan::new(&matrix, registry, rumormill_epidemic::simulate, |scenario| {
+        args.experiment(scenario, registry)
+    })?;
     sweep::measure_and_print(plan, &args.options)
 }
 
@@ -91,22 +93,25 @@ impl CompareArgs {
         }
         self.fleet.imply_backend(&mut self.options.backend);
         let mut builder = self.variants.builder(&mut self.options, ClockRule::Stepped, registry)?;
+        if self.variants.is_empty() && self.options.sync.len() <= 1 {
+            self.variants.adopt_protocol_list(&mut builder)?;
+        }
         if is_built_in {
-            built_in::fit_phases(&mut builder, &limits(&self.options.require, false)?)?;
+            built_in::fit_phases(&mut builder)?;
         }
 
-        let matrix = builder.into_matrix()?;
-        let sweeps_sync = matrix.cells[0].values.iter().any(|(key, _)| key == "node.sync");
-        let has_chosen =
-            !self.options.sync.is_empty() || self.options.scenario.sets("node.sync") || sweeps_sync;
+        let mut matrix = builder.into_matrix()?;
+        refuse_epidemic(&matrix.cells[0].scenario, "compare")?;
+        let has_chosen = !self.options.sync.is_empty() || self.options.scenario.sets("node.sync");
         if self.variants.is_empty() && !has_chosen {
             self.options.sync = default_strategies(&matrix);
         }
+        self.options.save_sync_list(&mut matrix);
+        self.variants.save_protocol_list(&mut matrix);
         Ok(matrix)
     }
 
     fn experiment(&self, scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
-        refuse_epidemic(&scenario, "compare")?;
         let backends = Backends { options: &self.options.backend, fleet: &self.fleet };
         let variants = self.variants.create(&self.options.sync, &scenario, backends, registry)?;
         Experiment::new(scenario, variants)

@@ -8,51 +8,56 @@ use rumormill_diff::{
     split,
 };
 use rumormill_harness::{Error, Registry};
-use rumormill_load::{LoadResult, SustainedLimit, files};
+use rumormill_load::{LoadResult, RateThreshold, files};
 use rumormill_protocol::parse_share;
-use rumormill_report::Index;
-use rumormill_sweep::files::{Existing, RunDirectory, index, save::save_files};
+use rumormill_report::{
+    Export, Layout, Report, Status, Summary, export::markdown, histogram_files, summary::check_selector,
+    summary_files,
+};
+use rumormill_sweep::files::{Existing, RunDirectory, result::load_record, save::save_files, summary};
 use serde::Serialize;
 use serde_json::json;
 
 use crate::{
-    exit_code::{DONE, LIMIT_BROKEN, NOT_COMPARABLE, NOT_VALID},
-    options::{limits, metrics},
-    results::{read_cells, read_records},
+    exit_code::{CHECK_FAILED, DONE, NOT_COMPARABLE, NOT_VALID},
+    invocation,
+    options::{metrics, thresholds},
+    results::{self, SavedRuns},
+    sweep,
     terminal::output,
 };
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill diff runs/before runs/after
-  rumormill diff before/result.json after/result.json --json > diff.json
+  rumormill diff before after --json > diff.json
   rumormill diff before after --min-effect 0.1
   rumormill diff before after --markdown > comment.md
   rumormill diff runs/matrix --across node.sync=rumor,delta-tree
   rumormill diff runs/compare --across variant=full,delta
 
-diff shows any two results: the settings that differ, both values, and their ratio. Its page has both histograms in one
+diff shows any two results: the settings that differ, both values, and their change. Its page has both histograms in one
 chart. It judges other settings of the nodes, another protocol, and another version.
 
 Two simulated runs with the same scenario and seed are compared exactly. Any metric that became worse is a regression.
 Other runs are compared statistically. More --repetitions make smaller changes visible.
 
-With --require, these metrics count beside the limits: bandwidth, the medians of convergence, detection and joins, the recovery
-from a fault, missing writes, undetected crashes and false deaths. --only replaces this list.
+With --threshold, these metrics count as well: bandwidth, the medians of convergence, detection and joins, the recovery
+from a fault, undelivered writes, undetected crashes and false positives. --only replaces this list.
 
-Two results of load are compared by their sustained rates. A drop of more than 15 % is a regression, or of 25 % with real nodes.
+Two results of load are compared by their sustained rates. A drop of more than 15% is a regression, or of 25% with real nodes.
 
---across compares two settings within one result. The first value is the old one. It says what changed, and only --require
+--across compares two settings within one result. The first value is the old one. It says what changed, and only --threshold
 and --only judge the changes.
 
 Exit codes: 0 no regression, 1 a regression, 2 bad input, 3 a result is not valid, 4 another cluster, network or workload.";
 
 #[derive(Debug, Args)]
 pub(crate) struct DiffArgs {
-    /// Directory or result.json of the old run
+    /// Directory of the old result, or of one of its runs
     #[arg(value_name = "OLD")]
     pub(crate) old: PathBuf,
-    /// Directory or result.json of the new run
+    /// Directory of the new result, or of one of its runs
     #[arg(value_name = "NEW", required_unless_present = "across")]
     pub(crate) new: Option<PathBuf>,
     /// Compares two settings within OLD, such as node.fanout=3,4 or variant=full,delta
@@ -61,11 +66,11 @@ pub(crate) struct DiffArgs {
     /// Smallest relative change that counts [default: 0.05, or any change if runs are compared exactly]
     #[arg(long, value_name = "SHARE", allow_negative_numbers = true)]
     pub(crate) min_effect: Option<String>,
-    /// Sets the limit of a metric, such as 'bandwidth <= +10%' or 'detection-p99 <= 15s'. Of the other
+    /// Fails (exit code 1) unless the new result meets this threshold, such as 'bandwidth <= +10%' or 'detection-p99 <= 15s'. Of the other
     /// metrics, only the main ones then count; may be repeated
-    #[arg(long, value_name = "LIMIT")]
-    pub(crate) require: Vec<String>,
-    /// Counts only these metrics and those of --require, such as bandwidth,detection
+    #[arg(long, value_name = "THRESHOLD")]
+    pub(crate) threshold: Vec<String>,
+    /// Counts only these metrics and those of --threshold, such as bandwidth,detection
     #[arg(long, value_name = "METRIC,...", value_delimiter = ',')]
     pub(crate) only: Vec<String>,
     /// Directory for the page [default: a new one in runs/, or none with --json and --markdown]
@@ -92,49 +97,98 @@ pub(crate) fn run(args: &DiffArgs, registry: &Registry) -> Result<u8, Error> {
 
 /// Compares two results of `run` or `compare`, or the two settings of `--across`.
 fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -> Result<u8, Error> {
-    let criteria =
-        Criteria { min_effect, limits: limits(&args.require, true)?, only: metrics("--only", &args.only)? };
-    let old = read_runs("OLD", &args.old)?;
+    let criteria = Criteria {
+        min_effect,
+        thresholds: thresholds(&args.threshold, true)?,
+        only: metrics("--only", &args.only)?,
+    };
+    let mut saved = vec![read_runs("OLD", &args.old)?];
+    saved.extend(args.new.as_deref().map(|path| read_runs("NEW", path)).transpose()?);
+    if let Some((_, side)) = saved.iter().zip(["OLD", "NEW"]).find(|(runs, _)| !runs.is_complete) {
+        return refuse(
+            args,
+            &NotValid(vec![format!(
+                "{side} is invalid, because some of its runs are missing. Finish it with --resume."
+            )]),
+        );
+    }
+
+    let old = cells(&saved[0], &criteria);
     let compared = if let Some(settings) = &args.across {
         let sides = split(&old, settings)
             .map_err(|problem| Error::BadInput(format!("--across {settings}: {problem}")))?;
         Comparison::of_settings(&sides, &criteria, registry.protocols())
     } else {
-        let new = read_runs("NEW", args.new.as_deref().expect("the parser requires NEW or --across"))?;
-        Comparison::of_results(&Sides { old, new }, &criteria, registry.protocols())
+        Comparison::of_results(
+            &Sides { old, new: cells(&saved[1], &criteria) },
+            &criteria,
+            registry.protocols(),
+        )
     };
     let comparison = match compared {
         Ok(comparison) => comparison,
         Err(refusal) => return refuse(args, &refusal),
     };
-    let page = match &args.out {
-        Some(_) => save_page(args, &comparison)?,
+    for threshold in &criteria.thresholds {
+        let rows =
+            comparison.sides.new.iter().flat_map(|cell| cell.variant_names().map(|name| (&cell.point, name)));
+        check_selector(threshold, threshold.selector(), rows).map_err(Error::bad_input)?;
+    }
+
+    let report = comparison.report(invocation::current());
+    let layout = comparison.layout(&report.summary);
+    let location = match &args.out {
+        Some(_) => save(args, &report, &layout)?,
         None if args.json || args.markdown => String::new(),
         // The comparison also works in a directory that cannot be written.
-        None => save_page(args, &comparison).unwrap_or_else(|error| format!("There is no page: {error}\n")),
+        None => save(args, &report, &layout).unwrap_or_else(|error| format!("(no report: {error})")),
     };
+
     if args.json {
-        let broken_limits = comparison.broken_limits.as_deref().unwrap_or_default();
-        print_json(comparison.conclusion, &comparison.diff, broken_limits, &comparison.settings)?;
+        print_json(comparison.conclusion, &comparison.diff, &layout, &comparison.settings)?;
     } else if args.markdown {
-        output::print(&comparison.markdown())?;
+        output::print(&comparison.markdown(&report.summary))?;
     } else {
-        output::print_answer(&(comparison.text() + &page))?;
+        output::print_summary(&layout, Vec::new(), location)?;
     }
     Ok(exit_code(comparison.conclusion))
 }
 
-/// Writes the page and its files, and returns the line that names it. Only an earlier comparison is replaced.
-fn save_page(args: &DiffArgs, comparison: &Comparison) -> Result<String, Error> {
+fn cells(saved: &SavedRuns, criteria: &Criteria) -> Vec<ComparedCell> {
+    // The histograms of a sweep can take gigabytes, and its charts don't use them.
+    let needs_histograms =
+        saved.runs.iter().all(|run| run.point == saved.runs[0].point) || !criteria.thresholds.is_empty();
+
+    ComparedCell::group(saved.runs.iter().map(|run| {
+        let mut measurement = run.measurement.clone();
+        if needs_histograms && let Err(error) = load_record(&mut measurement, &run.directory) {
+            output::print_error(&format!("ignoring the histograms in {}: {error}", run.directory.display()));
+        }
+        (run.point.clone(), measurement)
+    }))
+}
+
+/// Saves the report and returns its location. Only an earlier comparison is replaced.
+fn save(args: &DiffArgs, report: &Report, layout: &Layout) -> Result<String, Error> {
     let home = RunDirectory::claim(args.out.as_deref(), Existing::Overwrite, "diff")?;
-    let is_diff = index::read(home.path()).ok().flatten().is_some_and(|index| index.diff_answer.is_some());
+    let is_diff = summary::read(home.path()).ok().flatten().is_some_and(|summary| summary.is_diff);
     if !is_diff && home.path().read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
         return Err(Error::BadInput(format!("--out {} is not empty: choose another", home.path().display())));
     }
-    let records: Vec<_> =
-        [&args.old].into_iter().chain(&args.new).flat_map(|path| read_records(path)).collect();
-    save_files(&home, comparison.exports(&records))?;
-    Ok(format!("Report with charts: {}\n", home.path().join(Index::PAGE).display()))
+
+    let mut files = vec![Export::new(Summary::FILE, report.summary.json())];
+    files.extend(summary_files(report, layout));
+    files.extend(histogram_files(&report.summary, report.histograms.iter().cloned()));
+    save_files(&home, files)?;
+    Ok(sweep::location(Some(home.path())))
+}
+
+fn print(args: &DiffArgs, layout: &Layout) -> Result<(), Error> {
+    if args.markdown {
+        output::print(&markdown::render(layout))
+    } else {
+        output::print_summary(layout, Vec::new(), String::new())
+    }
 }
 
 /// Compares the sustained rates of two load tests.
@@ -147,11 +201,16 @@ fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>) -> Result<u8, Er
             return Err(Error::BadInput(problem.to_owned()));
         }
     };
-    let limits =
-        args.require.iter().map(|text| SustainedLimit::parse(text, true)).collect::<Result<Vec<_>, _>>()?;
+    let thresholds =
+        args.threshold.iter().map(|text| RateThreshold::parse(text, true)).collect::<Result<Vec<_>, _>>()?;
     let old = read_load_test(&args.old)?;
     let new = read_load_test(new_path)?;
-    let comparison = match LoadComparison::new(&old, &new, min_effect, &limits) {
+    for threshold in &thresholds {
+        let rows = new.variants.iter().map(|row| (&row.point, row.name.as_str()));
+        check_selector(threshold, &threshold.selector, rows).map_err(Error::bad_input)?;
+    }
+
+    let comparison = match LoadComparison::new(&old, &new, min_effect, &thresholds) {
         Ok(comparison) => comparison,
         Err(refusal) => return refuse(args, &refusal),
     };
@@ -160,16 +219,16 @@ fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>) -> Result<u8, Er
             of_experiment: comparison.diff.reasons.clone(),
             ..SettingDifferences::default()
         };
-        print_json(comparison.conclusion, &comparison.diff, &comparison.broken_limits, &settings)?;
+        print_json(comparison.conclusion, &comparison.diff, &comparison.layout, &settings)?;
     } else {
-        output::print_answer(&comparison.text())?;
+        print(args, &comparison.layout)?;
     }
     Ok(exit_code(comparison.conclusion))
 }
 
 const fn exit_code(conclusion: Conclusion) -> u8 {
     match conclusion {
-        Conclusion::Regression => LIMIT_BROKEN,
+        Conclusion::Regression => CHECK_FAILED,
         Conclusion::NotComparable => NOT_COMPARABLE,
         Conclusion::NoRegression | Conclusion::NotJudged => DONE,
     }
@@ -178,13 +237,15 @@ const fn exit_code(conclusion: Conclusion) -> u8 {
 fn print_json(
     conclusion: Conclusion,
     diff: &impl Serialize,
-    broken_limits: &[String],
+    layout: &Layout,
     settings: &SettingDifferences,
 ) -> Result<(), Error> {
     output::print_json(&json!({
         "verdict": conclusion,
         "diff": diff,
-        "broken_limits": broken_limits,
+        "status": layout.status,
+        "thresholds": layout.thresholds,
+        "warnings": layout.warnings,
         "reasons": settings.of_experiment,
         "different_settings": settings.of_nodes,
         "different_defaults": settings.of_defaults,
@@ -195,10 +256,10 @@ fn print_json(
 fn refuse(args: &DiffArgs, refusal: &NotValid) -> Result<u8, Error> {
     if args.json {
         output::print_json(
-            &json!({"verdict": "not_valid", "reasons": refusal.0, "broken_limits": [], "different_defaults": []}),
+            &json!({"verdict": "not_valid", "reasons": refusal.0, "status": Status::Invalid, "thresholds": [], "different_defaults": []}),
         )?;
     } else {
-        output::print(&refusal.to_string())?;
+        print(args, &refusal.layout())?;
     }
     Ok(NOT_VALID)
 }
@@ -211,8 +272,8 @@ fn parse_min_effect(text: &str) -> Result<f64, Error> {
 }
 
 /// Reads one side of the comparison.
-fn read_runs(side: &str, path: &Path) -> Result<Vec<ComparedCell>, Error> {
-    read_cells(path).map_err(|problem| Error::BadInput(format!("{side} {}: {problem}", path.display())))
+fn read_runs(side: &str, path: &Path) -> Result<SavedRuns, Error> {
+    results::read_runs(path).map_err(|problem| Error::BadInput(format!("{side} {problem}")))
 }
 
 fn read_load_test(path: &Path) -> Result<LoadResult, Error> {

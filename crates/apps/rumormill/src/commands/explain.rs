@@ -11,15 +11,10 @@ use clap::Args;
 use rumormill_explain::{Subject, chart, explain};
 use rumormill_harness::{Error, Registry};
 use rumormill_hunt::KeptFind;
-use rumormill_metrics::{Anomaly, RunResult, VariantResult};
+use rumormill_metrics::{Anomaly, Measurement, VariantResult};
 use rumormill_protocol::{NodeId, Unreported};
-use rumormill_sweep::{
-    SweepProgress,
-    files::{
-        read_text_inside,
-        result::{self, RESULT},
-    },
-};
+use rumormill_scenario::BackendKind;
+use rumormill_sweep::{SweepProgress, files::read_text_inside};
 use serde::Serialize;
 use serde_json::json;
 
@@ -27,7 +22,7 @@ use crate::{
     exit_code::DONE,
     monitor::Monitor,
     options::{JobsOption, value_file, values},
-    picture::save_chart,
+    plot::save_chart,
     replay, results,
     terminal::{interruption, output},
 };
@@ -36,7 +31,7 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill explain runs/20260101T120000Z-restart
   rumormill explain runs/20260101T120000Z-restart --node 10
-  rumormill explain runs/20260101T120000Z-writes --write 12 --picture why.svg
+  rumormill explain runs/20260101T120000Z-writes --write 12 --plot why.svg
 
 The command explains the find of hunt, or else the worst thing in the result.
 It simulates the run again, because the same seed gives the same run.
@@ -66,7 +61,7 @@ pub(crate) struct ExplainArgs {
     pub(crate) values: Option<PathBuf>,
     /// Also draws the story as a message diagram in this file (.svg, .pdf or .png)
     #[arg(long, value_name = "FILE")]
-    pub(crate) picture: Option<PathBuf>,
+    pub(crate) plot: Option<PathBuf>,
     /// Prints only the result, as JSON
     #[arg(long)]
     pub(crate) json: bool,
@@ -80,18 +75,17 @@ pub(crate) struct ExplainArgs {
 /// Explains a result, and returns the exit code.
 pub(crate) fn run(args: &ExplainArgs, registry: &Registry) -> Result<u8, Error> {
     args.parallel.apply();
-    let directory = run_in(results::directory(&args.directory, "explain")?);
-    let result = results::read_run(&directory)?;
-    let Some((variant, subject)) = kept_find(args, &directory, &result).or_else(|| choose(args, &result))
-    else {
+    let runs = cluster_runs(results::directory(&args.directory, "explain")?)?;
+    let recorded = runs.iter().find_map(|run| Some((run, kept_find(args, run)?)));
+    let Some((SavedRun { directory, variant }, subject)) = recorded.or_else(|| choose(args, &runs)) else {
         let problem = "nothing went wrong in this run: choose a node with --node, or a write with --write";
         return Err(Error::BadInput(problem.to_owned()));
     };
-    if !result.backend.has_virtual_time() {
-        return print_beliefs(&directory, variant, &subject, args.json).map(|()| DONE);
+    if !variant.backend.is_some_and(BackendKind::has_virtual_time) {
+        return print_beliefs(directory, variant, &subject, args.json).map(|()| DONE);
     }
     let registry = &registry.with_values(args.values.as_deref().map(value_file::read).transpose()?);
-    let scenario = replay::scenario(&directory, &result, variant, registry)?;
+    let scenario = replay::scenario(directory, variant, registry)?;
     let experiment = rumormill_sim::simulated(scenario, registry)?;
     let mut monitor = Monitor::open(args.quiet || args.json || !io::stderr().is_terminal())?;
     let (story, repeated) = explain(&experiment.variants[0], &subject, registry, &mut monitor)?;
@@ -102,7 +96,7 @@ pub(crate) fn run(args: &ExplainArgs, registry: &Registry) -> Result<u8, Error> 
             if variant.lacks(Unreported::Hashes) { "the library" } else { "this version of rumormill" };
         output::print_error(&format!("{culprit} runs differently this time, so the story can differ too"));
     }
-    if let Some(file) = &args.picture {
+    if let Some(file) = &args.plot {
         save_chart(file, &chart(&story))?;
     }
     if args.json {
@@ -111,53 +105,44 @@ pub(crate) fn run(args: &ExplainArgs, registry: &Registry) -> Result<u8, Error> 
     output::print(&story.to_string()).map(|()| DONE)
 }
 
-/// The directory of the run to explain. Among several runs, it is the first one in which something went wrong.
-fn run_in(directory: &Path) -> PathBuf {
-    let mut runs = Vec::new();
-    collect_runs(directory, &mut runs);
-    let went_wrong = |run: &&PathBuf| {
-        let result = result::read(&run.join(RESULT)).ok();
-        let mut variants = result.iter().flat_map(|result| &result.variants);
-        variants.any(|variant| variant.anomalies.first().is_some_and(Anomaly::is_bad))
-    };
-    runs.iter().find(went_wrong).or(runs.first()).cloned().unwrap_or_else(|| directory.to_owned())
+/// A run that can be explained.
+struct SavedRun {
+    directory: PathBuf,
+    variant: VariantResult,
 }
 
-/// Adds the directories of runs in this one, in the order of their names.
-fn collect_runs(directory: &Path, runs: &mut Vec<PathBuf>) {
-    if directory.join(RESULT).exists() {
-        return runs.push(directory.to_owned());
+/// The runs of a result, in the order of its summary. The result may also be the one that `hunt` saved below `home`.
+fn cluster_runs(home: &Path) -> Result<Vec<SavedRun>, Error> {
+    let below = fs::read_dir(home).into_iter().flatten().flatten().map(|entry| entry.path());
+    let find = below.filter(|path| !path.is_symlink() && path.join(KeptFind::NAME).exists()).min();
+
+    let mut runs = Vec::new();
+    for run in results::read_runs(find.as_deref().unwrap_or(home))?.runs {
+        let Measurement::Cluster(mut result, _) = run.measurement else {
+            return Err(Error::BadInput(
+                "an epidemic has no messages to trace: give the result of a cluster".to_owned(),
+            ));
+        };
+        runs.push(SavedRun { directory: run.directory, variant: result.variants.remove(0) });
     }
-    let inside = fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
-    let mut inside: Vec<_> = inside.filter(|path| path.is_dir() && !path.is_symlink()).collect();
-    inside.sort();
-    for path in &inside {
-        collect_runs(path, runs);
-    }
+    Ok(runs)
 }
 
 /// The anomaly that `hunt` has recorded beside the result, unless the user chooses something.
-fn kept_find<'a>(
-    args: &ExplainArgs,
-    directory: &Path,
-    result: &'a RunResult,
-) -> Option<(&'a VariantResult, Subject)> {
+fn kept_find(args: &ExplainArgs, SavedRun { directory, variant }: &SavedRun) -> Option<Subject> {
     if args.node.is_some() || args.write.is_some() || args.at.is_some() {
         return None;
     }
     let text = read_text_inside(directory, KeptFind::NAME).ok()?;
     let anomaly = serde_json::from_str::<KeptFind>(&text).ok()?.anomaly?;
     // Another run can have replaced the result.
-    let variant = result.variants.iter().find(|variant| variant.anomalies.contains(&anomaly))?;
-    Some((variant, Subject::Anomaly(anomaly)))
+    variant.anomalies.contains(&anomaly).then_some(Subject::Anomaly(anomaly))
 }
 
-/// The variant and the part of it that the user wants to understand. Without a choice, this is the worst anomaly.
-fn choose<'a>(args: &ExplainArgs, result: &'a RunResult) -> Option<(&'a VariantResult, Subject)> {
-    let anomalies = result
-        .variants
-        .iter()
-        .flat_map(|variant| variant.anomalies.iter().map(move |anomaly| (variant, anomaly)));
+/// The run and the part of it that the user wants to understand. Without a choice, this is the worst anomaly.
+fn choose<'a>(args: &ExplainArgs, runs: &'a [SavedRun]) -> Option<(&'a SavedRun, Subject)> {
+    let anomalies =
+        runs.iter().flat_map(|run| run.variant.anomalies.iter().map(move |anomaly| (run, anomaly)));
     let fits = |anomaly: &Anomaly| match (args.node, args.write) {
         (Some(node), _) => anomaly.is_bad() && (anomaly.node == node || anomaly.first == node),
         (_, Some(write)) => anomaly.write == Some(write),
@@ -169,9 +154,9 @@ fn choose<'a>(args: &ExplainArgs, result: &'a RunResult) -> Option<(&'a VariantR
     let best = anomalies
         .filter(|(_, anomaly)| fits(anomaly))
         .min_by_key(|(_, anomaly)| (distance(anomaly), anomaly.kind));
-    let first = result.variants.first()?;
+    let first = runs.first()?;
     match (best, args.node, args.write) {
-        (Some((variant, anomaly)), ..) => Some((variant, Subject::Anomaly(anomaly.clone()))),
+        (Some((run, anomaly)), ..) => Some((run, Subject::Anomaly(anomaly.clone()))),
         (None, Some(node), _) => Some((first, Subject::Node(NodeId(node)))),
         (None, None, Some(write)) => Some((first, Subject::Write(write))),
         (None, None, None) => None,

@@ -5,9 +5,9 @@ use std::{path::Path, time::Duration};
 use clap::Args;
 use rumormill_harness::{Error, Progress, Registry};
 use rumormill_hunt::{Find, Hunt, HuntReport, Invariant, KeptFind, News, Outcome, kinds};
-use rumormill_metrics::RunResult;
+use rumormill_metrics::{ContentResult, Measurement, VariantResult};
 use rumormill_protocol::{LIBRARY, text::paragraph};
-use rumormill_report::{damage_sentence, worst_anomaly_sentence};
+use rumormill_report::{Detail, HTML, Layout, Report, html};
 use rumormill_scenario::{FaultKind, ScenarioBuilder};
 use rumormill_sweep::{
     SweepProgress,
@@ -16,11 +16,11 @@ use rumormill_sweep::{
 use serde_json::{Value, json};
 
 use crate::{
-    exit_code::{DONE, LIMIT_BROKEN, NOT_VALID},
+    exit_code::{CHECK_FAILED, DONE, NOT_VALID},
     monitor::Monitor,
     options::{
-        JobsOption, OutputOptions, PrintOption, ScenarioOptions, Source, limits, new_builder,
-        refuse_epidemic, refuse_option, set_if_given, values,
+        JobsOption, OutputOptions, PrintOption, ScenarioOptions, Source, new_builder, refuse_epidemic,
+        refuse_option, set_if_given, thresholds, values,
     },
     terminal::{interruption, output},
 };
@@ -39,7 +39,7 @@ const LONG_BUDGET: Duration = Duration::from_secs(180);
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   rumormill hunt --protocol memberlist --set node.preset=consul --nodes 50 --out hunt
-  rumormill hunt --nodes 100 --require 'convergence-99-max <= 4s' --faults partition,loss
+  rumormill hunt --nodes 100 --threshold 'convergence-99-max <= 4s' --faults partition,loss
   rumormill hunt incident.toml --budget 10m
 
 The command simulates hundreds of clusters, and tries short faults of one node first. \
@@ -74,8 +74,8 @@ pub(crate) struct HuntArgs {
     invariants: Vec<String>,
     /// Adds an invariant, such as 'convergence-99-max <= 4s'.
     /// Its metric counts only writes between nodes that no fault hits; may be repeated
-    #[arg(long, value_name = "LIMIT")]
-    require: Vec<String>,
+    #[arg(long, value_name = "THRESHOLD")]
+    threshold: Vec<String>,
     #[command(flatten)]
     parallel: JobsOption,
     #[command(flatten)]
@@ -103,14 +103,14 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
         conditions,
         nodes,
         kinds: fault_kinds(&args.faults)?,
-        invariants: invariants(args)?,
+        invariants: invariants(args, &scenario.thresholds)?,
         budget: args.budget.unwrap_or(if is_slow { LONG_BUDGET } else { BUDGET }),
         goes_on: args.budget.is_some(),
         interrupted: monitor.interruption(),
     };
     let directory = NewDirectory::claim(args.output.out.as_deref(), "hunt")?;
     let report = hunt.run(&mut |news| match news {
-        News::Progress(share, elapsed) => monitor.share(share, None, elapsed),
+        News::Progress(share, elapsed) => monitor.share(share, elapsed),
         News::Found(sentence) => monitor.say(sentence),
     });
     monitor.clear();
@@ -139,7 +139,7 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
     }
     let (verdict, code) = match report.outcome() {
         _ if interruption::is_requested() => ("interrupted", NOT_VALID),
-        Outcome::Found => ("found", LIMIT_BROKEN),
+        Outcome::Found => ("found", CHECK_FAILED),
         Outcome::Clean => ("clean", DONE),
         Outcome::Undecided => ("undecided", NOT_VALID),
     };
@@ -158,7 +158,7 @@ fn file_name(index: usize) -> String {
 
 /// Tells what happened in the run that is kept at `path`, and names the commands that repeat and explain it.
 /// `result` is `None` after an interruption, and if the library fails.
-fn next_steps(args: &HuntArgs, smallest: &Find, result: Option<&RunResult>, path: &Path) -> String {
+fn next_steps(args: &HuntArgs, smallest: &Find, result: Option<&VariantResult>, path: &Path) -> String {
     let path = path.display();
     let library = args.library.as_ref().map_or_else(String::new, |library| format!(" --library {library:?}"));
     let repeat = format!("\nRepeat: rumormill run {path}.toml{library}\n");
@@ -166,17 +166,19 @@ fn next_steps(args: &HuntArgs, smallest: &Find, result: Option<&RunResult>, path
         return paragraph("", &format!("In the kept scenario, {failure}.")) + &repeat;
     }
     let Some(result) = result else { return repeat };
-    if let (Invariant::Content, Some(damage)) = (&smallest.invariant, damage_sentence(result)) {
+    if matches!(smallest.invariant, Invariant::Content) {
         // `explain` follows events, and no event shows a wrong value.
-        return paragraph("", &format!("In the kept run, this happened: {damage}")) + &repeat;
+        let ContentResult { diverged, lost_keys, .. } = result.content;
+        let [diverged, lost_keys] = [diverged, lost_keys].map(Option::unwrap_or_default);
+        return format!("In the saved run: diverged nodes {diverged}, lost keys {lost_keys}.\n{repeat}");
     }
-    let mut text = String::new();
-    let anomaly = result.variants.first().and_then(|run| smallest.kept(run).anomaly);
-    // The first sentence of a result about false deaths also tells when they happened.
-    let anomaly = anomaly.filter(|anomaly| !anomaly.kind.is_death()).map(|anomaly| format!("{anomaly}."));
-    if let Some(worst) = anomaly.or_else(|| worst_anomaly_sentence(result)) {
-        text += &paragraph("", &format!("In the kept run, this happened: {worst}"));
-    }
+
+    let anomaly = smallest
+        .kept(result)
+        .anomaly
+        .or_else(|| result.anomalies.iter().find(|anomaly| anomaly.is_bad()).cloned());
+    let text =
+        anomaly.map(|anomaly| paragraph("", &format!("In the saved run: {anomaly}."))).unwrap_or_default();
     text + &format!("{repeat}Why:    rumormill explain {path}{library}\n")
 }
 
@@ -217,27 +219,30 @@ fn keep(
     directory: &NewDirectory,
     registry: &Registry,
     monitor: &mut Monitor,
-) -> Result<Option<RunResult>, Error> {
+) -> Result<Option<VariantResult>, Error> {
     if interruption::is_requested() || find.failure.is_some() {
         return Ok(None);
     }
     let experiment = rumormill_sim::simulated(find.scenario.clone(), registry)?;
-    let outcome = experiment.measure_variants(registry, monitor);
+    let outcome = experiment.measure(0, registry, monitor);
     monitor.clear();
     if interruption::is_requested() {
         return Ok(None);
     }
-    let (result, records) = outcome?;
+    let (result, record) = outcome?;
+    let variant = result.variants[0].clone();
+    let run = Measurement::Cluster(Box::new(result), record);
+
     let home = directory.staging.within(name)?;
-    save::save(&home, &experiment.scenario_toml(), &result, &records)?.files?;
-    if let Some(run) = result.variants.first() {
-        home.write(KeptFind::NAME, find.kept(run).json().as_bytes())?;
-    }
-    Ok(Some(result))
+    save::run(&home, &run)?;
+    home.write(KeptFind::NAME, find.kept(&variant).json().as_bytes())?;
+    let report = Report::from(run);
+    home.write(HTML, html::report(&report, &Layout::new(&report, Detail::Summary)).as_bytes())?;
+    Ok(Some(variant))
 }
 
-/// The invariants that the user named, or all, and the limits of the user.
-fn invariants(args: &HuntArgs) -> Result<Vec<Invariant>, Error> {
+/// The invariants that the user named, or all, and the thresholds.
+fn invariants(args: &HuntArgs, of_scenario: &[String]) -> Result<Vec<Invariant>, Error> {
     if let Some(name) =
         args.invariants.iter().find(|name| Invariant::USUAL.iter().all(|(known, _)| known != name))
     {
@@ -246,7 +251,14 @@ fn invariants(args: &HuntArgs) -> Result<Vec<Invariant>, Error> {
     }
     let mut invariants = Invariant::defaults();
     invariants.retain(|invariant| args.invariants.is_empty() || args.invariants.contains(&invariant.name()));
-    invariants.extend(limits(&args.require, false)?.into_iter().map(Invariant::Limit));
+    for threshold in thresholds(&[of_scenario, &args.threshold].concat(), false)? {
+        if !threshold.selector().0.is_empty() {
+            return Err(Error::BadInput(format!(
+                "the threshold \"{threshold}\" has a selector, but hunt has no rows to select: leave it out"
+            )));
+        }
+        invariants.push(Invariant::Threshold(threshold));
+    }
     Ok(invariants)
 }
 

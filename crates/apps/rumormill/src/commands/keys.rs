@@ -20,7 +20,7 @@ Set a key in a scenario file, or with --set KEY=VALUE. rumormill run --preset NA
 #[derive(Debug, Args)]
 pub(crate) struct KeysArgs {
     /// Lists only keys that contain this word, or that mean the same, such as `bandwidth` or `firewall`.
-    /// The word `metrics` lists the short names for --require
+    /// The word `metrics` lists the short names for --threshold
     #[arg(value_name = "WORD")]
     pub(crate) word: Option<String>,
     /// Prints the tables of docs/reference/scenario.md
@@ -55,7 +55,7 @@ pub(crate) fn text(args: &KeysArgs, protocols: &Protocols) -> Result<String, Err
 }
 
 const METRICS_HEAD: &str = "\
-Short names of metrics, as in --require 'convergence-p99 <= 1s'. Their paths in result.json work too.
+Short names of metrics, as in --threshold 'convergence-p99 <= 1s'. Their paths in result.json work too.
 
   bandwidth    bytes that a node sends per second
   convergence  time until all nodes have a write

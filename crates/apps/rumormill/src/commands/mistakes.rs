@@ -4,7 +4,7 @@ use std::{ffi::OsString, path::Path};
 
 use clap::{
     Command,
-    error::{ContextKind, ErrorKind},
+    error::{ContextKind, ContextValue, ErrorKind},
 };
 use rumormill_harness::Registry;
 use rumormill_node::SyncStrategy;
@@ -26,7 +26,7 @@ const COMMAND_SYNONYMS: [(&str, &str); 10] = [
 ];
 
 /// Options of other tools, and ours with the same meaning.
-const OPTION_SYNONYMS: [(&str, &str); 20] = [
+const OPTION_SYNONYMS: [(&str, &str); 19] = [
     ("variants", "sync"),
     ("strategy", "sync"),
     ("z", "duration"),
@@ -45,7 +45,6 @@ const OPTION_SYNONYMS: [(&str, &str); 20] = [
     ("threads", "jobs"),
     ("format", "json"),
     ("dry-run", "print"),
-    ("threshold", "require"),
     ("iterations", "repetitions"),
 ];
 
@@ -56,7 +55,8 @@ pub(super) fn explain(
     parser: &Command,
     registry: &Registry,
 ) -> String {
-    let UsageError { problem, mut tips } = UsageError::parse(&error.render().to_string());
+    let problem = problem(error);
+    let mut tips = similar_names(error);
     let command = line.iter().skip(1).find_map(|word| parser.find_subcommand(word));
     let context = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
     match (error.kind(), command) {
@@ -85,7 +85,11 @@ pub(super) fn explain(
                 tips.insert(0, advice);
             }
         }
-        (ErrorKind::ArgumentConflict, _) if problem.contains("[SCENARIO.toml]") => {
+        (ErrorKind::ArgumentConflict, _)
+            if [ContextKind::InvalidArg, ContextKind::PriorArg]
+                .map(context)
+                .contains(&"[SCENARIO.toml]".to_owned()) =>
+        {
             tips.push(
                 "a word without an option is a scenario file: leave one out, or use --set KEY=VALUE"
                     .to_owned(),
@@ -191,43 +195,58 @@ pub(super) fn has_option(command: &Command, name: &str) -> bool {
     })
 }
 
-/// The parser's message without label, usage and the hint about --help.
-#[derive(Debug, PartialEq, Eq)]
-struct UsageError {
-    problem: String,
-    tips: Vec<String>,
-}
+/// What is wrong, on one line. The parser's own rendering has several, with a label and the usage.
+fn problem(error: &clap::Error) -> String {
+    let context = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
+    let [argument, value, other] =
+        [ContextKind::InvalidArg, ContextKind::InvalidValue, ContextKind::PriorArg].map(context);
 
-impl UsageError {
-    fn parse(text: &str) -> Self {
-        let mut problem = Vec::new();
-        let mut tips = Vec::new();
-        for line in text.lines().map(str::trim).filter(|line| !line.is_empty()) {
-            if line.starts_with("Usage:") || line.starts_with("For more information") {
-                break;
-            }
-            match line.strip_prefix("tip: ") {
-                // An unknown option is hardly ever the name of a file.
-                Some(tip) if tip.starts_with("to pass") => {}
-                Some(tip) => tips.push(tip.to_owned()),
-                None => problem.push(line.strip_prefix("error: ").unwrap_or(line)),
-            }
+    let mut problem = match error.kind() {
+        ErrorKind::InvalidSubcommand => {
+            format!("unrecognized subcommand '{}'", context(ContextKind::InvalidSubcommand))
         }
-        Self { problem: problem.join(" "), tips }
+        ErrorKind::UnknownArgument => format!("unexpected argument '{argument}' found"),
+        ErrorKind::InvalidValue if value.is_empty() => {
+            format!("a value is required for '{argument}' but none was supplied")
+        }
+        ErrorKind::InvalidValue | ErrorKind::ValueValidation => {
+            format!("invalid value '{value}' for '{argument}'")
+        }
+        ErrorKind::TooManyValues => format!("unexpected value '{value}' for '{argument}'"),
+        ErrorKind::ArgumentConflict if argument == other => {
+            format!("the argument '{argument}' cannot be used multiple times")
+        }
+        ErrorKind::ArgumentConflict => format!("the argument '{argument}' cannot be used with '{other}'"),
+        ErrorKind::MissingRequiredArgument => {
+            format!("the following required arguments were not provided: {argument}")
+        }
+        kind if argument.is_empty() => kind.to_string(),
+        kind => format!("{kind}: '{argument}'"),
+    };
+
+    problem.extend(std::error::Error::source(error).map(|cause| format!(": {cause}")));
+    let choices = context(ContextKind::ValidValue);
+    if !choices.is_empty() {
+        problem += &format!(" [possible values: {choices}]");
     }
+    problem
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn parser_messages_lose_their_label_and_usage() {
-        let text = "error: unexpected argument '--nodse' found\n\n  tip: a similar argument exists: '--nodes'\n  \
-                    tip: to pass '--nodse' as a value, use '-- --nodse'\n\n\
-                    Usage: rumormill compare --nodes <N>\n\nFor more information, try '--help'.\n";
-        let message = UsageError::parse(text);
-        assert_eq!(message.problem, "unexpected argument '--nodse' found");
-        assert_eq!(message.tips, ["a similar argument exists: '--nodes'"]);
+/// The parser's suggestions for a typo.
+fn similar_names(error: &clap::Error) -> Vec<String> {
+    let kinds = [
+        (ContextKind::SuggestedSubcommand, "subcommand"),
+        (ContextKind::SuggestedArg, "argument"),
+        (ContextKind::SuggestedValue, "value"),
+    ];
+    let mut tips = Vec::new();
+    for (kind, noun) in kinds {
+        let closest = match error.get(kind) {
+            Some(ContextValue::String(name)) => Some(name),
+            Some(ContextValue::Strings(names)) => names.last(),
+            _ => None,
+        };
+        tips.extend(closest.map(|name| format!("a similar {noun} exists: '{name}'")));
     }
+    tips
 }

@@ -8,7 +8,7 @@ use rumormill_protocol::text::paragraph;
 use rumormill_reproduce::{Agreement, Store, agreeing, papers};
 
 use crate::{
-    exit_code::{DONE, LIMIT_BROKEN},
+    exit_code::{CHECK_FAILED, DONE},
     monitor::Monitor,
     options::JobsOption,
     terminal::output,
@@ -71,7 +71,7 @@ pub(crate) fn run(args: &ReproduceArgs, registry: &Registry) -> Result<u8, Error
         output::print(&paragraph("", &agreeing(&results)))?;
     }
     let is_fine = results.iter().all(|result| result.agreement() < Agreement::Outside);
-    Ok(if is_fine { DONE } else { LIMIT_BROKEN })
+    Ok(if is_fine { DONE } else { CHECK_FAILED })
 }
 
 /// The published results with their findings.

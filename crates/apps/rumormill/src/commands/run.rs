@@ -8,7 +8,7 @@ use rumormill_sweep::Plan;
 
 use super::presets;
 use crate::{
-    backends::{self, BackendChoice, Backends, fleet::FleetOptions, programs},
+    backends::{BackendChoice, Backends, fleet::FleetOptions, programs},
     clock::{self, ClockRule},
     exit_code::DONE,
     options::RunOptions,
@@ -22,7 +22,7 @@ Examples:
   rumormill run --nodes 100 --duration 30s --rate 100
   rumormill run --nodes 50 --values mine.jsonl --state-size 10kB --rate 2/min/node
   rumormill run --preset idle --on sim --nodes 100,1k,10k
-  rumormill run --preset crash --on sim --set node.protocol_period=1s,2s,4s --require 'detection <= 20s'
+  rumormill run --preset crash --on sim --set node.protocol_period=1s,2s,4s --threshold 'detection <= 20s'
   rumormill run --preset crash --print > crash.toml
   rumormill run crash.toml --set network.loss=0.01
   rumormill run --preset crash --on sim --protocol memberlist --set node.preset=consul
@@ -34,7 +34,7 @@ Examples:
   rumormill run --nodes 100 --duration 30s --rate 100
   rumormill run --nodes 50 --values mine.jsonl --state-size 10kB --rate 2/min/node
   rumormill run --preset idle --on sim --nodes 100,1k,10k
-  rumormill run --preset crash --on sim --set node.protocol_period=1s,2s,4s --require 'detection <= 20s'
+  rumormill run --preset crash --on sim --set node.protocol_period=1s,2s,4s --threshold 'detection <= 20s'
   rumormill run --preset crash --print > crash.toml
   rumormill run crash.toml --set node.protocol_period=500ms --set node.probe_timeout=200ms
   rumormill run --preset crash --on sim --protocol memberlist --set node.preset=consul
@@ -43,7 +43,7 @@ Examples:
   rumormill run --preset epidemic --nodes 1000000 --set spread=push-pull --set repetitions=10
   rumormill run --preset writes --set network.latency=20ms --set network.loss=0.01
 
-Faults are lists in a scenario file. This example cuts off 5 nodes for 20 s, and restarts 1 % of the nodes:
+Faults are lists in a scenario file. This example cuts off 5 nodes for 20 s, and restarts 1% of the nodes:
   [[fault]]
   at = \"5s\"
   kind = \"partition\"
@@ -62,9 +62,6 @@ const DEFAULT_SCENARIO: &str = "\
 name = \"default\"
 phases = { measure = \"10s\", cool_down = \"1m\" }
 workload.writes_per_second = 10.0";
-
-/// The last line after the default scenario.
-const NO_FAULTS: &str = "No node failed in this run. To measure detection, add --preset crash\n";
 
 #[derive(Debug, Args)]
 pub(crate) struct RunArgs {
@@ -92,7 +89,6 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
     if args.list {
         return output::print(&presets::list()).map(|()| DONE);
     }
-    let is_default = !args.options.source.is_given();
     let Prepared { matrix, chosen_clock } = args.prepare_matrix(registry)?;
     if args.options.preview.print {
         return output::print(&matrix.to_toml()).map(|()| DONE);
@@ -103,15 +99,16 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
     }
     args.options.backend.force |=
         matrix.cells.iter().all(|cell| was_sustained(&args.options, &cell.scenario));
-    let plan = Plan::new(&matrix, registry, |scenario| args.experiment(scenario, registry))?;
+    if first.epidemic.is_some() {
+        refuse_cluster_options(&args.options)?;
+    }
+    let plan = Plan::new(&matrix, registry, rumormill_epidemic::simulate, |scenario| {
+        args.experiment(scenario, registry)
+    })?;
     if chosen_clock == Some(Clock::Stepped) && !args.options.output.quiet {
         output::print_notes(clock::TOO_SMALL);
     }
-    let code = sweep::measure_and_print(plan, &args.options)?;
-    if is_default && !args.options.output.json && first.faults.is_empty() && first.epidemic.is_none() {
-        output::print(NO_FAULTS)?;
-    }
-    Ok(code)
+    sweep::measure_and_print(plan, &args.options)
 }
 
 /// The scenarios of a command line.
@@ -136,16 +133,15 @@ impl RunArgs {
         self.fleet.imply_backend(&mut self.options.backend);
         self.options.source.built_in = Some(DEFAULT_SCENARIO);
         let mut builder = self.options.builder(self.protocol.as_slice(), registry)?;
+        self.options.adopt_sync_list(&mut builder)?;
         let clock_rule = if self.options.sync.len() > 1 { ClockRule::Stepped } else { ClockRule::ByMachine };
         let chosen_clock = clock::choose(clock_rule, false, &mut builder, &self.options.backend, registry)?;
-        Ok(Prepared { matrix: builder.into_matrix()?, chosen_clock })
+        let mut matrix = builder.into_matrix()?;
+        self.options.save_sync_list(&mut matrix);
+        Ok(Prepared { matrix, chosen_clock })
     }
 
     fn experiment(&self, scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
-        if scenario.epidemic.is_some() {
-            refuse_cluster_options(&self.options)?;
-            return backends::simulated_experiment(scenario, registry);
-        }
         let backends = Backends { options: &self.options.backend, fleet: &self.fleet };
         // A single strategy is already part of the scenario.
         let compared = if self.options.sync.len() > 1 { &self.options.sync[..] } else { &[] };

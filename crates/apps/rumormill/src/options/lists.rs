@@ -38,7 +38,7 @@ pub(super) fn set(
         ));
     }
     builder.set_list(key, items).map_err(|error| {
-        let problem = error.to_string().replace("matrix.", "").replace(&format!("{key:?}"), key);
+        let problem = error.to_string();
         let has_thousands =
             items.concat().parse::<u64>().is_ok() && items[1..].iter().all(|group| group.len() == 3);
         refuse(if has_thousands {

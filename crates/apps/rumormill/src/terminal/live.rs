@@ -115,7 +115,7 @@ fn machine(status: &LiveStatus, strain: &Strain) -> String {
         Light::Warning => format!("strained: {}", names.join(", ")),
         Light::Saturated => format!("saturated: {}", names.join(", ")),
     };
-    let busy = strain.busy_share.map(|share| format!("CPU {:.0} %, ", share * 100.0)).unwrap_or_default();
+    let busy = strain.busy_share.map(|share| format!("CPU {:.0}%, ", share * 100.0)).unwrap_or_default();
     let host = status.busiest_host.as_ref().map(|host| format!("busiest host {host}: ")).unwrap_or_default();
     format!("{host}{busy}lag p99 {}, {rating}", units::duration_us(status.lag_p99_us))
 }

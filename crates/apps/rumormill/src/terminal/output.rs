@@ -1,10 +1,11 @@
 //! Output to standard output and standard error. Control characters are escaped here, because texts can come from
 //! programs, files and other hosts.
 
-use std::io::{self, ErrorKind, IsTerminal, Write};
+use std::io::{self, ErrorKind, Write};
 
 use rumormill_harness::Error;
 use rumormill_protocol::{printable, printable_lines};
+use rumormill_report::{Layout, terminal};
 use rumormill_sweep::files::failed;
 
 /// Prints to standard output. A closed pipe is not an error.
@@ -12,16 +13,12 @@ pub(crate) fn print(text: &str) -> Result<(), Error> {
     write(&printable_lines(text))
 }
 
-/// Prints the report of a study, with colours on a terminal.
-pub(crate) fn print_answer(text: &str) -> Result<(), Error> {
-    write(&super::colour::paint(&printable_lines(text)))
-}
-
-/// Prints broken limits to standard error, unless the terminal already shows their block.
-pub(crate) fn print_broken_limits(sentences: &[String], is_json: bool) {
-    if is_json || !io::stdout().is_terminal() {
-        sentences.iter().for_each(|sentence| print_error(sentence));
-    }
+/// Prints a summary, in color if standard output is a terminal. The renderer escapes control characters itself.
+pub(crate) fn print_summary(layout: &Layout, hints: Vec<String>, location: String) -> Result<(), Error> {
+    write(&terminal::render(
+        layout,
+        &terminal::Options { has_color: console::colors_enabled(), hints, location },
+    ))
 }
 
 fn write(text: &str) -> Result<(), Error> {

@@ -1,5 +1,4 @@
 use std::{
-    collections::VecDeque,
     fmt::Write as _,
     io::{self, IsTerminal, Write},
     ops::Range,
@@ -14,7 +13,7 @@ use rumormill_protocol::{printable, printable_lines, units};
 use super::live::{self, LiveView};
 
 /// The shortest time between two lines of progress if standard error is not a terminal.
-const LINE_EVERY: Duration = Duration::from_secs(5);
+const LINE_EVERY: Duration = Duration::from_secs(10);
 
 /// The time between two updates of the clock in the progress bar.
 const CLOCK_EVERY: Duration = Duration::from_millis(500);
@@ -32,19 +31,18 @@ pub(crate) struct Display<W: Write> {
     /// Hidden unless standard error is a terminal.
     bar: ProgressBar,
     variant: String,
-    /// When the next line is due, counted from the start of the phase.
-    next_line: Duration,
-    /// The wall-clock time of the last line. The time of a large cluster can pass much more slowly.
+    /// When all runs are expected to have ended.
+    expected_end: Option<Instant>,
+    /// The wall-clock time of the last line.
     printed_at: Instant,
-    /// The start of the variant's warm-up, and the remaining cluster time at that moment.
-    course: Option<(Instant, Duration)>,
+    /// The longest remaining cluster time when the warm-up began.
+    total: Option<Duration>,
     /// The present phase, and its last status.
     phase: Phase,
     status: Option<LiveStatus>,
     live: LiveView,
-    /// The part of the bar that belongs to the present variant, and the ends of the next parts.
+    /// The part of the bar that belongs to the present variant.
     part: Range<f64>,
-    part_ends: VecDeque<f64>,
 }
 
 /// How progress is shown.
@@ -54,7 +52,7 @@ pub(crate) enum Style {
     Silent,
     /// A progress bar with the live view below it.
     Bar,
-    /// One line per phase, and one every 5 s.
+    /// A status line whenever nothing else was logged for 10 s.
     Lines,
 }
 
@@ -73,21 +71,20 @@ impl Display<io::Stderr> {
 impl<W: Write> Display<W> {
     fn new(out: W, style: Style) -> Self {
         let bar = if style == Style::Bar { ProgressBar::new(STEPS) } else { ProgressBar::hidden() };
-        let template = "{elapsed_precise} {bar:10} {percent:>3} % {msg}";
+        let template = "{elapsed_precise} {bar:10} {percent:>3}% {msg}";
         bar.set_style(ProgressStyle::with_template(template).expect("the template is valid"));
         Self {
             out,
             style,
             bar,
             variant: String::new(),
-            next_line: LINE_EVERY,
+            expected_end: None,
             printed_at: Instant::now(),
-            course: None,
+            total: None,
             phase: Phase::Boot,
             status: None,
             live: LiveView::default(),
             part: 0.0..1.0,
-            part_ends: VecDeque::new(),
         }
     }
 
@@ -100,9 +97,14 @@ impl<W: Write> Display<W> {
         }
     }
 
-    /// Divides the bar among the next variants. Each ends at one of these shares.
-    pub(crate) fn plan_shares(&mut self, ends: &[f64]) {
-        self.part_ends = ends.iter().copied().collect();
+    /// Gives the next run the part of the bar that ends at this fraction.
+    pub(crate) fn plan_share(&mut self, end: f64) {
+        self.part = if self.part.end < end { self.part.end } else { 0.0 }..end;
+    }
+
+    /// Updates the estimate of the remaining time.
+    pub(crate) fn expect_end_in(&mut self, left: Duration) {
+        self.expected_end = Instant::now().checked_add(left);
     }
 
     /// Moves the bar to this share of the present variant.
@@ -114,10 +116,7 @@ impl<W: Write> Display<W> {
     /// Begins the progress of a variant.
     pub(crate) fn begin(&mut self, variant: String) {
         self.variant = printable(&variant);
-        self.course = None;
-        if let Some(end) = self.part_ends.pop_front() {
-            self.part = if self.part.end < end { self.part.end } else { 0.0 }..end;
-        }
+        self.total = None;
         if self.bar.is_finished() {
             self.bar.reset();
         }
@@ -138,17 +137,14 @@ impl<W: Write> Display<W> {
             elapsed.as_secs()
         );
         self.advance(done as f64 / total.max(1) as f64);
-        self.show(line, elapsed);
+        self.show(&line);
     }
 
     /// Shows which share of all work is done, and the estimated remaining time.
-    pub(crate) fn share(&mut self, done: f64, left: Option<Duration>, elapsed: Duration) {
+    pub(crate) fn share(&mut self, done: f64, elapsed: Duration) {
         self.bar.set_position((done * STEPS as f64) as u64);
-        let mut line = format!("{:.0} % done after {} s", done * 100.0, elapsed.as_secs());
-        if let Some(left) = left {
-            line += &format!(", about {} left", format_duration(Duration::from_secs(left.as_secs())));
-        }
-        self.show(line, elapsed);
+        let line = format!("{:.0}% done after {} s{}", done * 100.0, elapsed.as_secs(), self.time_left());
+        self.show(&line);
     }
 
     /// Removes the progress bar, so that the next output starts a line.
@@ -157,13 +153,10 @@ impl<W: Write> Display<W> {
     }
 
     /// Updates the bar, or prints a line if one is due.
-    fn show(&mut self, line: String, elapsed: Duration) {
-        self.bar.set_message(printable_lines(&line));
-        if self.style == Style::Lines
-            && (elapsed >= self.next_line || self.printed_at.elapsed() >= 2 * LINE_EVERY)
-        {
-            self.next_line = elapsed + LINE_EVERY;
-            self.put(&line);
+    fn show(&mut self, line: &str) {
+        self.bar.set_message(printable_lines(line));
+        if self.style == Style::Lines && self.printed_at.elapsed() >= LINE_EVERY {
+            self.put(line);
         }
     }
 
@@ -179,9 +172,7 @@ impl<W: Write> Display<W> {
             // Writing to a string cannot fail.
             let _ = write!(line, " of {} s", lasts.as_secs_f64().ceil());
         }
-        if let Some(left) = self.time_left(status) {
-            let _ = write!(line, ", {} left", format_duration(Duration::from_secs(left.as_secs())));
-        }
+        line += &self.time_left();
         match self.style {
             Style::Bar => line + &self.live.lines(status),
             Style::Lines | Style::Silent => line + &live::one_line(status),
@@ -190,23 +181,22 @@ impl<W: Write> Display<W> {
 
     /// The share of the variant's phases that is done.
     fn done_share(&self, status: &LiveStatus) -> Option<f64> {
-        let (_, total) = self.course?;
+        let total = self.total?;
         let left = status.left?;
         let share = 1.0 - left.as_secs_f64() / total.as_secs_f64();
         if share.is_finite() { Some(share) } else { None }
     }
 
-    /// The estimated maximum remaining wall-clock time, if the simulation keeps its speed.
-    fn time_left(&self, status: &LiveStatus) -> Option<Duration> {
-        let (began, total) = self.course?;
-        let left = status.left?;
-        let pace = began.elapsed().as_secs_f64() / total.saturating_sub(left).as_secs_f64();
-        Duration::try_from_secs_f64(left.as_secs_f64() * pace).ok()
+    /// The estimate as the end of a line. It is empty once the estimate has run out.
+    fn time_left(&self) -> String {
+        match self.expected_end.map_or(0, |end| end.saturating_duration_since(Instant::now()).as_secs()) {
+            0 => String::new(),
+            seconds => format!(", about {} left", format_duration(Duration::from_secs(seconds))),
+        }
     }
 
     /// Shows the start of a phase.
     pub(crate) fn phase(&mut self, phase: Phase, lasts: Option<Duration>) {
-        self.next_line = LINE_EVERY;
         self.phase = phase;
         let previous = self.status.take();
         let mut line = format!("{}: {phase}", self.variant);
@@ -217,22 +207,17 @@ impl<W: Write> Display<W> {
         // The live view stays until the next status, so that it does not flicker.
         let live = previous.map(|status| self.live.lines(&status)).unwrap_or_default();
         self.bar.set_message(format!("{line}{live}"));
-        if self.style == Style::Lines {
-            self.put(&line);
-        }
     }
 
     /// Shows the state of the run.
     pub(crate) fn tick(&mut self, status: &LiveStatus) {
-        if let (None, Some(left)) = (self.course, status.left) {
-            self.course = Some((Instant::now(), left));
-        }
+        self.total = self.total.or(status.left);
         if let Some(done) = self.done_share(status) {
             self.advance(done);
         }
         self.status = Some(status.clone());
         self.live.record(status);
-        self.show(self.line(status), status.elapsed);
+        self.show(&self.line(status));
     }
 
     /// Shows the time since the phase began, if no status has shown it. A large cluster rarely reports one.
@@ -245,7 +230,7 @@ impl<W: Write> Display<W> {
             Some(status) => self.line(&LiveStatus { elapsed, ..status }),
             None => format!("{}: {} {} s", self.variant, self.phase, elapsed.as_secs()),
         };
-        self.show(line, elapsed);
+        self.show(&line);
     }
 }
 
@@ -264,6 +249,10 @@ mod tests {
             let lasts = Duration::from_secs(12);
             display.phase(phase, Some(lasts));
             for quarter in 0..48 {
+                // Pretend that 10 s have passed once, and no time otherwise.
+                let is_due = phase == Phase::Measure && quarter == 20;
+                display.printed_at =
+                    if is_due { Instant::now() - LINE_EVERY } else { Instant::now() + 100 * LINE_EVERY };
                 let elapsed = Duration::from_millis(250 * quarter);
                 display.tick(&LiveStatus {
                     at: Time::ZERO + elapsed,
@@ -301,15 +290,15 @@ mod tests {
     }
 
     #[test]
-    fn a_log_has_one_line_per_phase_and_one_every_five_seconds() {
+    fn a_log_has_a_status_line_only_when_one_is_due() {
         let text = shown(Style::Lines);
         let lines: Vec<_> = text.lines().collect();
-        assert_eq!(lines.len(), 2 * (1 + 2), "{text}");
+        assert_eq!(lines.len(), 1, "{text}");
         assert!(
-            lines[4].contains(
-                " 5 s of 12 s, 0s left, 200/s offered, 195/s delivered, p50 25.0 ms, p99 45.0 ms, \
+            lines[0].contains(
+                " 5 s of 12 s, 200/s offered, 195/s delivered, p50 25.0 ms, p99 45.0 ms, \
                 1,000 live nodes, 8,000 links, 999 know all, 1.23 kB/s per node, \
-                 CPU 95 %, lag p99 2.50 ms, saturated: CPU"
+                 CPU 95%, lag p99 2.50 ms, saturated: CPU"
             ),
             "{text}"
         );
@@ -322,8 +311,9 @@ mod tests {
         let mut display = Display::new(&mut out, Style::Lines);
         display.begin("full".into());
         display.phase(Phase::Boot, None);
-        (0..=11).for_each(|seconds| display.clock(Duration::from_secs(seconds)));
-        assert_eq!(String::from_utf8(out).expect("text"), "full: boot\nfull: boot 5 s\nfull: boot 10 s\n");
+        display.printed_at -= LINE_EVERY;
+        display.clock(Duration::from_secs(10));
+        assert_eq!(String::from_utf8(out).expect("text"), "full: boot 10 s\n");
     }
 
     #[test]

@@ -211,8 +211,8 @@ phases = { measure = "40s", cool_down = "10s" }
     for protocol in ["rumormill", "all-to-all", "central"] {
         for result in results(ASLEEP, &["--protocol", protocol], 1..4) {
             let detection = &result["detection"];
-            assert!(count(&detection["false_deaths"]) > 0, "{protocol}: the others took it for dead");
-            assert_eq!(count(&detection["false_deaths_of_healthy"]), 0, "{protocol}");
+            assert!(count(&detection["false_positives"]) > 0, "{protocol}: the others took it for dead");
+            assert_eq!(count(&detection["false_positives_of_healthy"]), 0, "{protocol}");
         }
     }
 }
@@ -220,20 +220,20 @@ phases = { measure = "40s", cool_down = "10s" }
 /// The experiment of Lifeguard's paper. The blocked nodes are often away for longer than a suspicion lasts, so all
 /// settings declare them dead. Only plain SWIM also declares healthy nodes dead.
 #[test]
-fn lifeguard_reduces_the_false_deaths_of_healthy_nodes() {
+fn lifeguard_reduces_the_false_positives_of_healthy_nodes() {
     const BLOCKED: &str = r#"
 fault = [{ at = "0s", kind = "block", nodes = 16, for = "16400ms", every = "17408ms", during = "100s" }]
 cluster = { nodes = 50, keys_per_node = 1 }
 node = { preset = "memberlist-lan", suspicion_mult = 5 }
 phases = { measure = "100s", cool_down = "30s" }
 "#;
-    let false_deaths = |lifeguard: &str| {
+    let false_positives = |lifeguard: &str| {
         let setting = format!("node.lifeguard={lifeguard}");
         let detection = results(BLOCKED, &["--set", &setting], 1..2)[0]["detection"].clone();
-        ["false_deaths", "false_deaths_of_healthy"].map(|metric| count(&detection[metric]))
+        ["false_positives", "false_positives_of_healthy"].map(|metric| count(&detection[metric]))
     };
-    let [swim, swim_healthy] = false_deaths("off");
-    let [guarded, guarded_healthy] = false_deaths("all");
+    let [swim, swim_healthy] = false_positives("off");
+    let [guarded, guarded_healthy] = false_positives("all");
     assert!(swim_healthy > 10 * guarded_healthy, "{swim_healthy}, {guarded_healthy}");
     assert!(swim >= 16 && guarded >= 16, "{swim}, {guarded}");
 }
@@ -263,7 +263,7 @@ phases = { measure = "30s", cool_down = "30s" }
 "#;
     for result in results(LATE, &["--protocol", "all-to-all"], 1..4) {
         let detection = &result["detection"];
-        let false_alarms = ["false_suspicions", "false_deaths"].map(|key| count(&detection[key]));
+        let false_alarms = ["false_suspicions", "false_positives"].map(|key| count(&detection[key]));
         assert_eq!((false_alarms, count(&detection["undetected"])), ([0, 0], 0));
     }
 }

@@ -190,7 +190,7 @@ fn results_do_not_depend_on_shards() {
     for (fidelity, numbers) in [("message", &["1", "2", "3"][..]), ("quic", &["1", "2"])] {
         let mut hashes = Vec::new();
         for shards in numbers {
-            let variant = run(home.path(), SCENARIO, &["--fidelity", fidelity, "--shards", shards]);
+            let variant = run(home.path(), SCENARIO, &["--fidelity", fidelity, "--threads", shards]);
             hashes.push(variant["event_hash"].clone());
             let churn = &variant["churn"];
             let membership = &variant["membership"];

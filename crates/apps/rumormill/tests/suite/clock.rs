@@ -94,8 +94,8 @@ fn each_table_page_and_chart_names_the_clock() {
         "{table}"
     );
     words(&mut command(home, &format!("{run} --out many --set matrix.nodes=[4,5]")), 0);
-    words(&mut command(home, "report one --picture one.svg"), 0);
-    words(&mut command(home, "report many --picture many.svg"), 0);
+    words(&mut command(home, "report one --plot one.svg"), 0);
+    words(&mut command(home, "report many --plot many.svg"), 0);
     for file in
         ["one/report.html", "one/result.md", "one.svg", "many/index.html", "many/summary.txt", "many.svg"]
     {

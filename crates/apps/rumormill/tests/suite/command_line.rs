@@ -68,7 +68,7 @@ fn a_duration_can_have_a_unit() {
 #[test]
 fn hunt_prints_its_find_as_json() {
     let report = json(
-        "hunt -n 5 --faults crash --invariants messages --require bandwidth<=1B/s --jobs 1 --json -o found",
+        "hunt -n 5 --faults crash --invariants messages --threshold bandwidth<=1B/s --jobs 1 --json -o found",
         1,
     );
     assert_eq!(report["verdict"], "found");

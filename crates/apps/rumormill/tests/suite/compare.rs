@@ -191,7 +191,7 @@ fn each_variant_survives_twice_the_writes_that_its_links_carry() {
     let phases = "--duration 10s --set phases.cool_down=10m --set phases.crash_rounds=0";
     for variant in simulated(&format!("--sync full,digest,delta,delta-push {overload} {phases}")) {
         assert_eq!(variant["convergence"]["unconverged_writes"], 0, "{}", variant["name"]);
-        assert_eq!(variant["detection"]["false_deaths"], 0, "{}", variant["name"]);
+        assert_eq!(variant["detection"]["false_positives"], 0, "{}", variant["name"]);
     }
 }
 

@@ -33,7 +33,7 @@ fn diverged_nodes_stand_in_the_first_sentence() {
 fn only_checked_and_equal_content_keeps_a_limit() {
     let home = TempDir::new().expect("a directory");
     fs::write(home.path().join("scenario.toml"), MISSED_WRITE).expect("writable");
-    let arguments = "run scenario.toml --on sim --overwrite --out out --require diverged<=0 --require lost-keys<=0 --protocol";
+    let arguments = "run scenario.toml --on sim --overwrite --out out --threshold diverged<=0 --threshold lost-keys<=0 --protocol";
     for protocol in ["rumormill", "central", "cassandra"] {
         words(&mut command(home.path(), &format!("{arguments} {protocol}")), 0);
     }

@@ -120,7 +120,7 @@ fn run_heavier(home: &Path, options: &str, out: &str) {
         builder.overlay(plain.scenario_toml.as_deref().expect("it has its scenario")).expect("valid");
         let experiment =
             rumormill_sim::simulated(builder.finish().expect("valid"), &registry).expect("it can run");
-        let (heavier, _) = experiment.measure_variants(&registry, &mut Silent).expect("it runs");
+        let (heavier, _) = experiment.measure(0, &registry, &mut Silent).expect("it runs");
         fs::write(file, serde_json::to_vec(&heavier).expect("plain data")).expect("writable");
     }
 }
@@ -179,7 +179,7 @@ fn limits_apply_to_measured_values() {
         let result = fs::read(home.join(format!("seed-{seed}/result.json"))).expect("it is there");
         let result: Value = serde_json::from_slice(&result).expect("JSON");
         let wire = &result["variants"][0]["bandwidth"]["wire_bytes_per_node_per_second"]["mean"];
-        let limits = format!("--require bandwidth<={wire}B/s --require bandwidth>={wire}B/s");
+        let limits = format!("--threshold bandwidth<={wire}B/s --threshold bandwidth>={wire}B/s");
         let (code, text) = diff(home, &format!("seed-1 seed-{seed} {limits}"));
         assert_eq!(code, 0, "{text}");
     }
@@ -197,7 +197,7 @@ fn a_limit_applies_to_each_variant() {
     other["unsupported"] = vec!["convergence"].into();
     result["variants"].as_array_mut().expect("a list").push(other);
     fs::write(home.join("two.json"), result.to_string()).expect("writable");
-    let (code, text) = diff(home, "two.json two.json --require convergence<=60s --json");
+    let (code, text) = diff(home, "two.json two.json --threshold convergence<=60s --json");
     let found: Value = serde_json::from_str(&text).expect("JSON and nothing else");
     let broken =
         "other: convergence<=60s is not kept: Convergence (all nodes have a write), p50 was not measured.";
@@ -209,9 +209,9 @@ fn larger_deltas_are_a_bandwidth_regression() {
     let directory = with_seeds(3);
     let home = directory.path();
     run_heavier(home, "--seed 100", "heavier");
-    let (code, text) = diff(home, "seed-1 heavier --require convergence<=60s");
+    let (code, text) = diff(home, "seed-1 heavier --threshold convergence<=60s");
     assert!(code == 1 && text.contains("Bandwidth (sent per node), mean became worse"), "{text}");
-    assert_eq!(diff(home, "seed-1 heavier --require convergence<=60s --only convergence").0, 0);
+    assert_eq!(diff(home, "seed-1 heavier --threshold convergence<=60s --only convergence").0, 0);
     for seed in [1, 2, 3] {
         let (code, text) = diff(home, &format!("seed-{seed} heavier"));
         assert_eq!(code, 1, "{text}");
@@ -236,7 +236,7 @@ fn repeatable_runs_are_compared_exactly() {
     let home = directory.path();
     let (code, text) = diff(home, "seed-1 seed-1/result.json");
     assert!(code == 0 && text.contains("The same: no metric differs"), "{text}");
-    run(home, "--seed 1 --shards 2", "again");
+    run(home, "--seed 1 --threads 2", "again");
     let (code, text) = diff(home, "seed-1 again");
     assert!(code == 0 && text.contains("The same: no metric differs"), "{text}");
     run_heavier(home, "--seed 1", "heavier-1");
@@ -316,10 +316,10 @@ fn two_settings_of_one_result_are_compared() {
         );
         assert!(text.contains(&cell) && !text.contains("REGRESSION"), "{text}");
     }
-    let (code, text) = diff(home, "cells --across node.compression=zstd,none --require bandwidth<=+0%");
+    let (code, text) = diff(home, "cells --across node.compression=zstd,none --threshold bandwidth<=+0%");
     assert_eq!(code, 1, "the user judges: {text}");
     // This metric has no row in the comparison. A limit for it compares each cell with the same cell.
-    let (code, text) = diff(home, "cells cells --require bandwidth-node-p50<=+0%");
+    let (code, text) = diff(home, "cells cells --threshold bandwidth-node-p50<=+0%");
     assert_eq!(code, 0, "{text}");
     let (code, text) = diff(home, "cells --across compression=none,zstd");
     assert!(code == 0 && text.contains(" less ("), "{text}");

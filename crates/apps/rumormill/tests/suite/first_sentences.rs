@@ -49,7 +49,7 @@ fn a_run_that_ends_right_after_a_return_says_so() {
     "#;
     let text = printed(scenario, "");
     assert!(text.starts_with("The run ended 10.0 ms after the fault, too early"), "{text}");
-    assert!(!text.contains("considered dead") && !text.contains("False deaths of live nodes 1"), "{text}");
+    assert!(!text.contains("considered dead") && !text.contains("False positives of live nodes 1"), "{text}");
 }
 
 /// The first write has to wait for the end of the cut, 19 s later.

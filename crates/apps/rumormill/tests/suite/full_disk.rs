@@ -39,5 +39,5 @@ fn no_part_of_a_chart_is_left() {
     let ran = Command::new(BINARY).current_dir(home.path()).args(run.split(' ')).output();
     assert!(ran.expect("the binary runs").status.success());
     let fill = "head -c 200000 /dev/zero >full 2>/dev/null";
-    check(home.path(), &format!("{fill}; {BINARY} report ../result --picture page.svg"), "full\n");
+    check(home.path(), &format!("{fill}; {BINARY} report ../result --plot page.svg"), "full\n");
 }

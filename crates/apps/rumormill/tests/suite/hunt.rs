@@ -33,11 +33,11 @@ fn the_number_of_threads_does_not_change_the_find() {
     assert_eq!(find(1), find(3));
 }
 
-/// memberlist has false deaths after short outages, and stays split after longer ones.
+/// memberlist has false positives after short outages, and stays split after longer ones.
 #[test]
-fn a_lasting_split_comes_before_a_short_false_death_and_is_explained() {
+fn a_lasting_split_comes_before_a_short_false_positive_and_is_explained() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let options = "--protocol memberlist --nodes 5 --faults partition --invariants false-deaths,agreement";
+    let options = "--protocol memberlist --nodes 5 --faults partition --invariants false-positives,agreement";
     let text = hunt(home.path(), &format!("{options} {BUDGET}"), 1);
     let (first, also) = text.split_once("Also: ").expect(&text);
     assert!(first.contains("live nodes lose each other for good"), "{text}");
@@ -61,7 +61,7 @@ fn library(on_pause: &str) -> String {
 
 fn hunt_library(on_pause: &str) -> (String, String) {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let options = "hunt --quiet --out found --nodes 3 --faults pause --invariants false-deaths,writes";
+    let options = "hunt --quiet --out found --nodes 3 --faults pause --invariants false-positives,writes";
     let text = words(command(home.path(), options).arg("--library").arg(library(on_pause)), 1);
     (text, fs::read_to_string(home.path().join("found/smallest.toml")).expect("a scenario"))
 }

@@ -1,4 +1,4 @@
-//! The limits of --require in the files of a result, and as JUnit tests.
+//! The limits of --threshold in the files of a result, and as JUnit tests.
 
 use std::fs;
 
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::support::output;
 
-const LIMITS: &str = "--require bandwidth<1B/s --require bandwidth<1GB/s --junit ci/limits.xml";
+const LIMITS: &str = "--threshold bandwidth<1B/s --threshold bandwidth<1GB/s --junit ci/limits.xml";
 
 #[test]
 fn a_broken_limit_stands_in_the_result_and_fails_its_test() {
@@ -29,7 +29,7 @@ fn a_broken_limit_stands_in_the_result_and_fails_its_test() {
     assert!(read("two/r02/result.json").contains("\"kept\": false"));
 
     let load =
-        "load --on sim --nodes 6 --max-rate 10 --duration 3s --require sustained>=20 --junit ci/limits.xml";
+        "load --on sim --nodes 6 --max-rate 10 --duration 3s --threshold sustained>=20 --junit ci/limits.xml";
     assert_eq!(output(home.path(), load).status.code(), Some(1));
     assert_eq!(counts(), [2, 1]);
 

@@ -46,8 +46,8 @@ fn packets_that_wait_for_the_uplink_count_when_they_leave() {
     for (protocol, options) in [
         ("rumormill", ["--fidelity", "quic"]),
         ("rumormill", ["--fidelity", "message"]),
-        ("cassandra", ["--shards", "1"]),
-        ("memberlist", ["--shards", "1"]),
+        ("cassandra", ["--threads", "1"]),
+        ("memberlist", ["--threads", "1"]),
     ] {
         let variant = overloaded(r#"rate = "100kbit""#, protocol, &options);
         let wire = wire(&variant);
@@ -62,7 +62,7 @@ fn a_full_downlink_loses_packets_and_is_reported() {
     for (protocol, options) in [
         ("all-to-all", ["--fidelity", "quic"]),
         ("all-to-all", ["--fidelity", "message"]),
-        ("cassandra", ["--shards", "1"]),
+        ("cassandra", ["--threads", "1"]),
     ] {
         let variant = overloaded(r#"down = "1mbit""#, protocol, &options);
         assert!(wire(&variant) > 50_000.0);

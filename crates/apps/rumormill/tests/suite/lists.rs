@@ -20,7 +20,7 @@ fn column(home: &Path, name: &str) -> Vec<f64> {
 
 /// The main chart of `out`. It must have 16:9, the title and the conditions.
 fn picture(home: &Path) -> String {
-    words(&mut command(home, "report out --picture p.svg --title Mine"), 0);
+    words(&mut command(home, "report out --plot p.svg --title Mine"), 0);
     let svg = fs::read_to_string(home.join("p.svg")).expect("it was made");
     let size: Vec<u32> = svg
         .split("viewBox=\"0 0 ")
@@ -75,7 +75,7 @@ fn the_summary_has_base_units_and_the_saved_scenario_repeats_it() {
 fn a_search_names_the_cheapest_settings_of_each_case() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let search =
-        "run --preset crash --nodes 10,12 --set node.protocol_period=1s,2s,10s --junit j.xml --require";
+        "run --preset crash --nodes 10,12 --set node.protocol_period=1s,2s,10s --junit j.xml --threshold";
     let text = study(home.path(), &format!("{search} detection<=35s"), 0);
     assert!(
         ["10", "12"]
@@ -88,7 +88,7 @@ fn a_search_names_the_cheapest_settings_of_each_case() {
     let text = study(home.path(), &format!("{search} detection<=3s"), 1);
     assert!(text.starts_with("0 of 2 cases") && text.contains("✗ 10 nodes: no settings"), "{text}");
     // Without a list of node.*, each cell must keep the limits.
-    let text = study(home.path(), "run -n 2 --set network.latency=1ms,50ms --require convergence<=20ms", 1);
+    let text = study(home.path(), "run -n 2 --set network.latency=1ms,50ms --threshold convergence<=20ms", 1);
     assert!(text.contains("✗ convergence<=20ms: 50.0 ms (latency 50 ms)"), "{text}");
 }
 
@@ -162,7 +162,7 @@ fn compare_load_and_a_resumed_study_search_too() {
     let home = home.path();
     let text = study(
         home,
-        "compare --sync delta -n 10 -d 5s --set node.suspicion_mult=2,20 --require detection<15s",
+        "compare --sync delta -n 10 -d 5s --set node.suspicion_mult=2,20 --threshold detection<15s",
         0,
     );
     assert!(
@@ -170,10 +170,10 @@ fn compare_load_and_a_resumed_study_search_too() {
         "a limit of detection brings the crashes: {text}"
     );
     let search = "run --on sim -n 10 --set node.sync=digest --set node.sync_interval=100ms,1s --out search";
-    words(&mut command(home, &format!("{search} --require convergence<10s")), 0);
+    words(&mut command(home, &format!("{search} --threshold convergence<10s")), 0);
     let table = home.join("search/002-sync_interval=1s/result.md");
     let before = fs::read_to_string(&table).expect("it was made");
-    words(&mut command(home, &format!("{search} --require convergence<1s --resume")), 0);
+    words(&mut command(home, &format!("{search} --threshold convergence<1s --resume")), 0);
     assert_ne!(fs::read_to_string(&table).expect("it stays"), before, "the table follows the new limit");
     words(&mut command(home, "report search"), 0);
     assert!(
@@ -203,7 +203,7 @@ fn usual_mistakes_get_their_hint() {
         ("run --protocol swim", "\"rumormill\" uses SWIM, and so do \"memberlist\""),
         ("compare full delta", "--sync full,delta"),
         ("run --set network.latency=0,20", "as in 20ms"),
-        ("run --require convergence-p95<=1s", "convergence-p90, convergence-p99"),
+        ("run --threshold convergence-p95<=1s", "convergence-p90, convergence-p99"),
     ] {
         let refused = output(home.path(), line);
         let text = String::from_utf8_lossy(&refused.stderr);
@@ -216,7 +216,7 @@ fn usual_mistakes_get_their_hint() {
 fn a_trade_off_marks_the_default_and_the_models() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let report = |options: &str, code| {
-        words(&mut command(home.path(), &format!("report out --picture p.svg {options}")), code)
+        words(&mut command(home.path(), &format!("report out --plot p.svg {options}")), code)
     };
     for (options, is_model) in
         [("foca --set node.probe_period", false), ("memberlist --set node.probe_interval", true)]

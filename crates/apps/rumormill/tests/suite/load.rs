@@ -12,7 +12,7 @@ use serde_json::Value;
 use crate::support::{command, output};
 
 /// A small cluster with a generous limit, so that only its capacity decides.
-const SMALL: &str = "--on sim --nodes 20 --require convergence-p99<=5s";
+const SMALL: &str = "--on sim --nodes 20 --threshold convergence-p99<=5s";
 
 /// A cluster whose whole test takes a moment.
 const TINY: &str =
@@ -90,11 +90,11 @@ fn a_slow_protocol_gets_a_command_with_the_latency_that_it_needs() {
     let variant = load(home.path(), "--on sim --nodes 10 --sync digest --duration 10s --max-rate 20", 1);
     assert_eq!(variant["sustained_writes_per_second"], 0.0);
     let answer = answer(&variant);
-    let (_, limit) = answer.split_once("--max-rate 20 --require ").expect("a command");
+    let (_, limit) = answer.split_once("--max-rate 20 --threshold ").expect("a command");
     let limit = limit.replace(['\'', ' '], "");
     let variant = load(
         home.path(),
-        &format!("--on sim --nodes 10 --sync digest --duration 10s --max-rate 20 --require {limit}"),
+        &format!("--on sim --nodes 10 --sync digest --duration 10s --max-rate 20 --threshold {limit}"),
         0,
     );
     assert_eq!(variant["sustained_writes_per_second"], 20.0);
@@ -106,13 +106,13 @@ fn a_slow_protocol_gets_a_command_with_the_latency_that_it_needs() {
 #[test]
 fn writes_that_replace_each_other_are_no_throughput() {
     let options =
-        "--on sim --nodes 10 --sync digest --require convergence-p99<=30s --set cluster.keys_per_node=20";
+        "--on sim --nodes 10 --sync digest --threshold convergence-p99<=30s --set cluster.keys_per_node=20";
     let variant = load(home().path(), options, 0);
     assert_eq!(variant["limited_by"], "none");
     assert!(answer(&variant).contains("Raise cluster.keys_per_node"), "{variant:#}");
     let mut kept = steps(&variant).iter().filter(|step| step["kept"] == true);
     assert!(
-        kept.all(|step| number(&step["skipped_share"]) <= 0.05) && answer(&variant).contains("at least"),
+        kept.all(|step| number(&step["superseded_share"]) <= 0.05) && answer(&variant).contains("at least"),
         "{variant:#}"
     );
 }
@@ -122,7 +122,7 @@ fn faults_happen_only_in_the_long_step_and_the_scenario_of_the_boot_repeats_them
     let home = home();
     let scenario = "fault = [{ at = '2s', kind = 'crash', nodes = 1 }]\n[phases]\nmeasure = '10s'\n";
     fs::write(home.path().join("crash.toml"), scenario).expect("writable");
-    let options = "crash.toml --on sim --nodes 6 --max-rate 40 --require detection-max<=30s --require convergence-p50<=1s";
+    let options = "crash.toml --on sim --nodes 6 --max-rate 40 --threshold detection-max<=30s --threshold convergence-p50<=1s";
     let variant = load(home.path(), options, 0);
     assert_eq!(variant["confirmed"], true);
     for step in steps(&variant) {
@@ -140,7 +140,7 @@ fn a_queue_is_the_limit_of_the_protocol_and_lost_writes_are_counted() {
     let home = home();
     let planted = |options: &str| {
         let options = format!(
-            "load -n 4 --json --quiet --value-size 64B --set network.rate=10mbit --require convergence-p99<=30s {options}"
+            "load -n 4 --json --quiet --value-size 64B --set network.rate=10mbit --threshold convergence-p99<=30s {options}"
         );
         let manifest = env!("CARGO_MANIFEST_DIR");
         let mut test = command(home.path(), &options);
@@ -168,7 +168,7 @@ fn the_answer_holds_for_minutes_and_only_a_slower_link_is_a_regression() {
         let rate = factor * number(&variant["sustained_writes_per_second"]);
         let long = output(
             home.path(),
-            &format!("run out/scenario.toml --rate {rate} -d 5m --seed 11 --require convergence-p99<=1s"),
+            &format!("run out/scenario.toml --rate {rate} -d 5m --seed 11 --threshold convergence-p99<=1s"),
         );
         assert_eq!(long.status.code(), Some(exit_code), "{rate}");
     }
@@ -182,8 +182,8 @@ fn the_answer_holds_for_minutes_and_only_a_slower_link_is_a_regression() {
 #[test]
 fn the_cause_begins_with_the_limit_that_broke() {
     for (options, exit_code, limited_by, words) in [
-        (format!("{SLOW_LINK} --require bandwidth<=1MB/s"), 0, "link", "convergence-p99 <= 1s"),
-        (format!("{SLOW_LINK} --require bandwidth<=10kB/s"), 0, "limit", "Your own limit"),
+        (format!("{SLOW_LINK} --threshold bandwidth<=1MB/s"), 0, "link", "convergence-p99 <= 1s"),
+        (format!("{SLOW_LINK} --threshold bandwidth<=10kB/s"), 0, "limit", "Your own limit"),
         (
             "--on sim -n 10 --set cluster.keys_per_node=20 --set workload.joins_per_second=0.1 --max-rate 1 --rate 1".to_owned(),
             0,
@@ -197,7 +197,7 @@ fn the_cause_begins_with_the_limit_that_broke() {
             "twice as fast",
         ),
         (
-            "--on sim -n 5 --sync full --max-rate 1 --rate 1 --require convergence-p99<=15s".to_owned(),
+            "--on sim -n 5 --sync full --max-rate 1 --rate 1 --threshold convergence-p99<=15s".to_owned(),
             0,
             "none",
             "a state of 80.0 kB",
@@ -249,7 +249,7 @@ fn a_limit_of_the_answer_sets_the_exit_code_and_diff_finds_a_lower_rate() {
     let home = home();
     let rate = number(&load(home.path(), TINY, 0)["sustained_writes_per_second"]);
     fs::rename(home.path().join("out"), home.path().join("old")).expect("writable");
-    load(home.path(), &format!("{TINY} --require sustained>={}", rate + 1.0), 1);
+    load(home.path(), &format!("{TINY} --threshold sustained>={}", rate + 1.0), 1);
     let diff = |options: &str| output(home.path(), &format!("diff old out {options}")).status.code();
     assert_eq!(diff(""), Some(0));
     load(home.path(), &format!("{TINY} --max-rate 10"), 0);
@@ -259,7 +259,7 @@ fn a_limit_of_the_answer_sets_the_exit_code_and_diff_finds_a_lower_rate() {
     // Each exchange of the whole state needs much of the uplink.
     load(home.path(), &format!("{TINY} --set node.sync=full"), 1);
     assert_eq!(diff(""), Some(1));
-    assert_eq!(diff("--require sustained>=0"), Some(0));
+    assert_eq!(diff("--threshold sustained>=0"), Some(0));
     load(home.path(), &format!("{TINY} --set workload.write_bytes=2000"), 0);
     assert_eq!(diff(""), Some(4));
 }
@@ -267,7 +267,7 @@ fn a_limit_of_the_answer_sets_the_exit_code_and_diff_finds_a_lower_rate() {
 #[test]
 fn report_makes_the_same_files_again_and_the_files_of_the_user_stay() {
     let home = home();
-    load(home.path(), &format!("{TINY} --protocols rumormill,central --require convergence-p99<=2s"), 0);
+    load(home.path(), &format!("{TINY} --protocols rumormill,central --threshold convergence-p99<=2s"), 0);
     let page = home.path().join("out/report.html");
     let first = fs::read_to_string(&page).expect("a page");
     assert!(first.contains("load-latency") && first.contains("load-bandwidth") && first.contains("central"));
@@ -286,7 +286,7 @@ fn an_interruption_keeps_the_finished_steps_of_real_nodes() {
     let home = home();
     let mut test = command(
         home.path(),
-        "load --nodes 4 --max-rate 10 --duration 1h --require convergence-p99<=1h --out out",
+        "load --nodes 4 --max-rate 10 --duration 1h --threshold convergence-p99<=1h --out out",
     );
     let mut test = test.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the binary runs");
     let mut lines =
@@ -314,9 +314,9 @@ fn bad_input_names_the_way_out() {
     let home = home();
     for (options, expected) in [
         ("--max-rate 5", "--max-rate is 5"),
-        ("--require detection-max<=10s", "has no fault"),
+        ("--threshold detection-max<=10s", "has no fault"),
         ("--repetitions 3", "--seed"),
-        ("--require sustained<=5", "'sustained >= 200'"),
+        ("--threshold sustained<=5", "'sustained >= 200'"),
         ("--set stage=[{duration='5s',writes_per_second=1}]", "use run"),
     ] {
         let output = output(home.path(), &format!("load --on sim {options}"));

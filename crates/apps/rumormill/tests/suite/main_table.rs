@@ -204,7 +204,7 @@ fn a_lower_bound_is_never_told_as_an_event_that_happened() {
         text.starts_with("Live nodes were still considered dead at the end, 400 s after the fault."),
         "{text}"
     );
-    assert!(text.contains("False deaths of live nodes 3 "), "{text}");
+    assert!(text.contains("False positives of live nodes 3 "), "{text}");
     let Printed { text, .. } = run_and_explain(home.path(), cut, "--set node.rejoin_interval=30s");
     assert!(text.contains("The cluster had healed ") && !text.contains("considered dead"), "{text}");
     // Two of five nodes cannot decide anything.
@@ -229,7 +229,7 @@ fn what_a_protocol_does_on_purpose_is_no_mistake() {
         phases = { warm_up = "2m", measure = "2m", cool_down = "10s" }
         fault = [{ at = "5s", kind = "crash", nodes = 2 }]
     "#;
-    let Printed { text, broken, .. } = run_and_explain(home.path(), forgotten, "--require unnoticed<=0");
+    let Printed { text, broken, .. } = run_and_explain(home.path(), forgotten, "--threshold unnoticed<=0");
     assert!(
         text.contains("Zero: Dead nodes that some node missed;") && text.contains("All nodes know"),
         "{text}"
@@ -239,7 +239,7 @@ fn what_a_protocol_does_on_purpose_is_no_mistake() {
 
 /// The cut ends after the measured phase.
 #[test]
-fn the_sentence_the_table_the_limit_and_explain_have_the_same_false_deaths() {
+fn the_sentence_the_table_the_limit_and_explain_have_the_same_false_positives() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let late = r#"
         protocol = "memberlist"
@@ -249,14 +249,17 @@ fn the_sentence_the_table_the_limit_and_explain_have_the_same_false_deaths() {
         fault = [{ at = "27s", kind = "partition", nodes = 3, for = "8s" }]
     "#;
     let Printed { text, broken, explained } =
-        run_and_explain(home.path(), late, "--set seed=3 --require false-dead<=0");
+        run_and_explain(home.path(), late, "--set seed=3 --threshold false-positives<=0");
     assert!(text.starts_with("2 healthy nodes outside the cut were declared dead, "), "{text}");
     assert!(
         text.contains(" 2 nodes of the cut were also declared dead.")
-            && text.contains("False deaths of live nodes 4 "),
+            && text.contains("False positives of live nodes 4 "),
         "{text}"
     );
-    assert!(broken.contains("false-dead<=0 is not kept: False deaths of live nodes is 4."), "{broken}");
+    assert!(
+        broken.contains("false-positives<=0 is not kept: False positives of live nodes is 4."),
+        "{broken}"
+    );
     assert!(explained.contains(" declared it dead. This happened:"), "{explained}");
 }
 

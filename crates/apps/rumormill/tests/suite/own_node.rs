@@ -20,7 +20,7 @@ fn a_pause_of_7_s_is_survived_and_a_crash_is_known_after_9_s_at_each_size() {
             let at_ms = round * 20_137;
             scenario += &format!("[[fault]]\nat = '{at_ms}ms'\nkind = 'pause'\nnodes = 1\nfor = '7s'\n");
         }
-        assert_eq!(count(&measure(&scenario)["detection"]["false_deaths"]), 0, "{nodes} nodes");
+        assert_eq!(count(&measure(&scenario)["detection"]["false_positives"]), 0, "{nodes} nodes");
     }
     for nodes in [50, 500] {
         let crashes = "[[fault]]\nat = '0s'\nkind = 'crash'\nnodes = 15\nover = '60s'";

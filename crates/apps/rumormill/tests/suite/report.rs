@@ -38,7 +38,7 @@ fn the_chart_in_the_readme_matches_the_kept_result() {
         &[
             "report",
             &kept.display().to_string(),
-            "--picture",
+            "--plot",
             "p.svg",
             "--metric",
             "bandwidth",
@@ -76,18 +76,18 @@ fn a_run_without_writes_has_a_chart() {
         "idle",
     ];
     assert_eq!(rumormill(home.path(), &run).0, Some(0));
-    let (code, printed) = rumormill(home.path(), &["report", "idle", "--picture", "p.svg"]);
+    let (code, printed) = rumormill(home.path(), &["report", "idle", "--plot", "p.svg"]);
     assert_eq!(code, Some(0), "{printed}");
     let picture = fs::read_to_string(home.path().join("p.svg")).expect("it was made");
     assert!(picture.contains("one node sends"), "{picture}");
-    let (code, printed) = rumormill(home.path(), &["report", "idle", "--picture", "p.gif"]);
+    let (code, printed) = rumormill(home.path(), &["report", "idle", "--plot", "p.gif"]);
     assert_eq!(code, Some(2));
     assert!(printed.contains("must end in .svg, .pdf or .png") && printed.lines().count() == 1, "{printed}");
     // No program is on an empty path.
     let output = Command::new(BINARY)
         .current_dir(home.path())
         .env("PATH", "")
-        .args(["report", "idle", "--picture", "p.pdf"])
+        .args(["report", "idle", "--plot", "p.pdf"])
         .output()
         .expect("the binary runs");
     let printed = String::from_utf8(output.stderr).expect("text");

@@ -57,13 +57,13 @@ fn every_file_is_listed_and_names_existing_metrics_and_cells() {
 fn a_value_outside_its_tolerance_needs_a_reason() {
     let home = tempfile::tempdir().expect("a temporary directory");
     for (value, code, verdict) in [
-        ("value = 0.2", 0, "within 10.0 %"),
+        ("value = 0.2", 0, "within 10.0%"),
         ("at_most = 0.3", 0, "within"),
-        ("value = 0.5", 1, "OUTSIDE 10.0 %"),
-        ("value = 0.5, because = \"The paper counts twice.\"", 1, "OUTSIDE 10.0 %"),
+        ("value = 0.5", 1, "OUTSIDE 10.0%"),
+        ("value = 0.5, because = \"The paper counts twice.\"", 1, "OUTSIDE 10.0%"),
         ("value = 0.5, here = 0.2, because = \"The paper counts twice.\"", 0, "differs"),
-        ("value = 0.5, here = 0.3, because = \"The paper counts twice.\"", 1, "OUTSIDE 10.0 %"),
-        ("value = 0.25, tolerance = 0.4, because = \"Few digits.\"", 0, "within 40.0 %"),
+        ("value = 0.5, here = 0.3, because = \"The paper counts twice.\"", 1, "OUTSIDE 10.0%"),
+        ("value = 0.25, tolerance = 0.4, because = \"Few digits.\"", 0, "within 40.0%"),
     ] {
         fs::write(home.path().join("own.toml"), FILE.replace("VALUE", value)).expect("writable");
         let output = reproduce(home.path(), "own.toml --quiet");

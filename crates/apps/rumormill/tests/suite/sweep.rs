@@ -127,7 +127,7 @@ fn check_the_summary_files(home: &Path, runs: &[Value]) {
     assert_eq!(again.status.code(), Some(0), "{}", String::from_utf8_lossy(&again.stderr));
     assert!(!String::from_utf8_lossy(&again.stdout).contains("Left out"), "all is there");
     assert!(read() == made, "the files are not those that the runs left");
-    let picture = output(home, "report out --picture p.svg");
+    let picture = output(home, "report out --plot p.svg");
     assert_eq!(picture.status.code(), Some(0), "{}", String::from_utf8_lossy(&picture.stderr));
     assert!(fs::read_to_string(home.join("p.svg")).expect("it is there").starts_with("<svg "));
 
@@ -204,7 +204,7 @@ fn an_exceeded_limit_causes_exit_code_1() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let code_of = |command: &str, limit: &str| {
         let mut arguments: Vec<_> = command.split(' ').collect();
-        arguments.extend(["--require", limit]);
+        arguments.extend(["--threshold", limit]);
         let run = Command::new(BINARY).args(arguments).current_dir(home.path()).output();
         let run = run.expect("the program runs");
         (run.status.code(), String::from_utf8_lossy(&run.stderr).into_owned())

@@ -107,13 +107,13 @@ between = ["zone:a", "zone:b"]
     let home = tempfile::tempdir().expect("a temporary directory");
     for options in [&[][..], &["--sync", "rumor"]] {
         let detection = run(home.path(), SCENARIO, options)["detection"].clone();
-        assert_eq!(count(&detection["false_deaths"]), 0, "{options:?}: {detection}");
+        assert_eq!(count(&detection["false_positives"]), 0, "{options:?}: {detection}");
     }
     // If zone c is cut off, zones a and b declare its nodes dead, and zone c declares their nodes dead.
     let cut_off = SCENARIO.replace("between = [\"zone:a\", \"zone:b\"]", "nodes = \"zone:c\"");
     let by_zone = run(home.path(), &cut_off, &[])["detection"]["by_zone"].clone();
     for (observer, members) in [("a", ["c"].as_slice()), ("b", &["c"]), ("c", &["a", "b"])] {
-        let dead = by_zone[observer]["false_death_pairs"].as_object().expect("deaths by zone");
+        let dead = by_zone[observer]["false_positive_pairs"].as_object().expect("deaths by zone");
         assert!(dead.keys().eq(members), "{observer} declared dead: {dead:?}");
     }
 }

@@ -3,7 +3,7 @@
 use rumormill_metrics::VariantResult;
 
 use crate::{
-    known_faults::{ONE_ZONE, false_death_pairs},
+    known_faults::{ONE_ZONE, false_positive_pairs},
     simulated::{registry, simulate},
 };
 
@@ -39,7 +39,7 @@ fn only_a_long_pause_kills_a_node_and_this_node_blames_nobody() {
     for (pause, deaths) in [("12s", 0), ("30s", 1)] {
         let result = with_fault(&format!(r#"kind = "pause", nodes = 1, for = "{pause}""#), &[ONE_ZONE]);
         assert_eq!(
-            (result.detection.false_deaths, false_death_pairs(&result)),
+            (result.detection.false_positives, false_positive_pairs(&result)),
             (deaths, deaths * 11),
             "{pause}"
         );
@@ -50,7 +50,7 @@ fn only_a_long_pause_kills_a_node_and_this_node_blames_nobody() {
 #[test]
 fn a_cut_between_two_nodes_kills_none() {
     let result = with_fault(r#"kind = "partition", between = [[4], [5]], for = "50s""#, &[ONE_ZONE]);
-    assert_eq!(false_death_pairs(&result), 0);
+    assert_eq!(false_positive_pairs(&result), 0);
 }
 
 /// Three real nodes of Cassandra 5.0 with one seed node sent 6.9 packets and 1.63 kB per second each.

@@ -22,8 +22,8 @@ fn sent_bytes(protocol: &str, kind: &str) -> Vec<u64> {
         builder.set(setting).expect("a valid setting");
     }
     let experiment = simulated(builder.finish().expect("a valid scenario"), &registry).expect("it can run");
-    let (_, recordings) = experiment.measure_variants(&registry, &mut Silent).expect("the run ends");
-    recordings[0].nodes.iter().map(|node| node.sent_wire_bytes).collect()
+    let (_, record) = experiment.measure(0, &registry, &mut Silent).expect("the run ends");
+    record.nodes.iter().map(|node| node.sent_wire_bytes).collect()
 }
 
 #[test]

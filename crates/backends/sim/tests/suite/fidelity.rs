@@ -66,7 +66,7 @@ fn far_apart() {
     // With varying round trips, the model leaves out some acknowledgements and retransmissions in handshakes.
     agree("far", &Plan { network: far.clone(), ..Plan::new(30, Fidelity::Quic) }, 0.1, 0.02);
     let lossy = NetworkConfig { loss: 0.01, ..far };
-    agree("1 % loss", &Plan { network: lossy, ..Plan::new(30, Fidelity::Quic) }, 0.13, 0.03);
+    agree("1% loss", &Plan { network: lossy, ..Plan::new(30, Fidelity::Quic) }, 0.13, 0.03);
 }
 
 #[test]

@@ -8,8 +8,8 @@ use crate::simulated::{registry, simulate};
 pub(crate) const ONE_ZONE: &str = r#"zones=[{name = "all", nodes = "100%"}]"#;
 
 /// The pairs of an observer and a live node that it declared dead, also across a partition. The scenario needs [`ONE_ZONE`].
-pub(crate) fn false_death_pairs(variant: &VariantResult) -> u64 {
-    variant.detection.by_zone["all"].false_death_pairs.values().sum()
+pub(crate) fn false_positive_pairs(variant: &VariantResult) -> u64 {
+    variant.detection.by_zone["all"].false_positive_pairs.values().sum()
 }
 
 /// Measures 12 nodes for 60 s with this fault.
@@ -35,7 +35,7 @@ fn a_node_that_leaves_for_some_time_is_no_failure_and_is_known_again() {
         let variant = measure(protocol, r#"kind = "leave", for = "20s", nodes = [3, 7]"#);
         let detection = &variant.detection;
         let membership = &variant.membership;
-        assert_eq!((detection.failures, detection.false_deaths), (0, 0), "{protocol}");
+        assert_eq!((detection.failures, detection.false_positives), (0, 0), "{protocol}");
         assert_eq!((membership.observers, membership.alive_pairs), (12, 144), "{protocol}");
         assert!(variant.faults[0].healed_us.is_some(), "{protocol}");
     }
@@ -49,7 +49,7 @@ fn memberlist_suspects_nobody_if_a_firewall_passes_only_tcp() {
         variant.bandwidth.by_cause_bytes_per_node_per_second.get("indirect").is_some_and(|bytes| *bytes > 0.0)
     };
     let variant = measure("memberlist", r#"kind = "filter", for = "40s", nodes = [3], longest = 0"#);
-    assert_eq!((variant.detection.false_suspicions, variant.detection.false_deaths), (0, 0));
+    assert_eq!((variant.detection.false_suspicions, variant.detection.false_positives), (0, 0));
     assert!(asks_others(&variant), "pings over UDP fail");
     // memberlist limits its UDP packets to 1400 bytes.
     let variant = measure("memberlist", r#"kind = "filter", for = "40s", nodes = [3], longest = 1400"#);
@@ -102,7 +102,7 @@ fn only_a_live_host_refuses_connections_to_a_killed_process() {
 fn nobody_dies_if_one_node_does_not_reach_one_other() {
     let fault = r#"kind = "partition", for = "40s", between = [[3], [7]], direction = "out""#;
     for protocol in ["rumormill", "memberlist"] {
-        assert_eq!(measure(protocol, fault).detection.false_deaths, 0, "{protocol}");
+        assert_eq!(measure(protocol, fault).detection.false_positives, 0, "{protocol}");
     }
 }
 
@@ -111,7 +111,7 @@ fn nobody_dies_if_one_node_does_not_reach_one_other() {
 fn all_others_declare_a_node_dead_that_receives_but_cannot_send() {
     let fault = r#"kind = "partition", for = "40s", nodes = [3], direction = "out""#;
     for protocol in ["rumormill", "memberlist"] {
-        assert!(false_death_pairs(&measure_with(protocol, fault, &[ONE_ZONE])) >= 11, "{protocol}");
+        assert!(false_positive_pairs(&measure_with(protocol, fault, &[ONE_ZONE])) >= 11, "{protocol}");
     }
 }
 
@@ -121,7 +121,7 @@ fn nodes_with_different_keys_declare_each_other_dead_if_the_change_takes_long() 
     for protocol in ["rumormill", "memberlist"] {
         let change = |over| {
             let variant = measure(protocol, &format!(r#"kind = "rekey", nodes = "100%", over = "{over}""#));
-            (variant.detection.false_deaths, variant.membership.alive_pairs)
+            (variant.detection.false_positives, variant.membership.alive_pairs)
         };
         assert_eq!(change("1s"), (0, 144), "{protocol}");
         assert!(change("40s").0 > 0, "{protocol}");

@@ -15,6 +15,6 @@ pub(crate) fn simulate(builder: ScenarioBuilder) -> RunResult {
     let registry = registry();
     let scenario = builder.finish().expect("a valid scenario");
     let experiment = simulated(scenario, &registry).expect("the protocol can run it");
-    let (result, _) = experiment.measure_variants(&registry, &mut Silent).expect("the run ends");
+    let (result, _) = experiment.measure(0, &registry, &mut Silent).expect("the run ends");
     result
 }

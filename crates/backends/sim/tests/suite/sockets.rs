@@ -88,7 +88,7 @@ fn a_message_to_a_dead_node_counts_only_if_it_was_sent() {
 }
 
 #[test]
-fn loss_delays_tcp_without_false_deaths() {
+fn loss_delays_tcp_without_false_positives() {
     let mut cluster = boot(50, 1, &NetworkConfig { loss: 0.05, ..near() });
     let events = live(cluster.as_mut(), 120.0);
     assert!(!events.iter().any(|event| matches!(event.event, Event::DeclaredDead(_))));

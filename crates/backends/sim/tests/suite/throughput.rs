@@ -28,7 +28,12 @@ fn a_cluster_without_limits_delivers_each_write_to_all_other_nodes() {
     for protocol in ["protocol=all-to-all", "protocol=rumormill"] {
         let found = measure(&[protocol, "workload.writes_per_second=50"]);
         assert_eq!((found.offered_per_second, found.deliveries), (50.0, 500 * 9), "{protocol}");
-        assert!((found.delivered_per_second - 50.0).abs() < 1.0 && found.has_kept_up(10.0), "{found:?}");
+        assert!((found.delivered_per_second - 50.0).abs() < 1.0, "{found:?}");
+        assert_eq!(
+            (found.backlog_grows, found.dropped_writes, found.late_writes),
+            (false, 0, 0),
+            "{protocol}"
+        );
     }
 }
 
@@ -49,7 +54,7 @@ fn the_uplink_of_a_server_limits_the_delivered_writes() {
 #[test]
 fn rounds_skip_the_writes_to_a_single_key() {
     let found = measure(&["node.sync=digest", "cluster.keys_per_node=1", "workload.writes_per_second=200"]);
-    assert!(found.skipped_share > 0.8 && found.arrived_share == 1.0 && !found.backlog_grows, "{found:?}");
-    let expected = found.offered_per_second * (1.0 - found.skipped_share);
+    assert!(found.superseded_share > 0.8 && found.arrived_share == 1.0 && !found.backlog_grows, "{found:?}");
+    let expected = found.offered_per_second * (1.0 - found.superseded_share);
     assert!((found.delivered_per_second / expected - 1.0).abs() < 0.25, "{found:?}");
 }

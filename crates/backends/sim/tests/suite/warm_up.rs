@@ -19,7 +19,7 @@ const METRICS: [NamedMetric; 4] = [
     ("first observer", |run| run.first_dead_us.max),
     ("last observer", |run| run.all_dead_us.max),
     ("first to last observer", |run| run.all_dead_us.max.abs_diff(run.first_dead_us.max)),
-    ("false deaths", |run| run.false_deaths),
+    ("false positives", |run| run.false_positives),
 ];
 
 fn measure(protocol: &str, seed: u64, settings: &[&str]) -> Detection {
@@ -97,6 +97,6 @@ fn a_warm_boot_gives_phi_the_intervals_that_joined_nodes_measure() {
 #[test]
 fn a_pause_of_15_seconds_is_seldom_a_death_among_30_cassandra_nodes() {
     let deaths: u64 =
-        SEEDS.map(|seed| measure("cassandra", seed, &[PAUSE, "cluster.nodes=30"]).false_deaths).sum();
+        SEEDS.map(|seed| measure("cassandra", seed, &[PAUSE, "cluster.nodes=30"]).false_positives).sum();
     assert!(deaths <= 4, "{deaths} in 8 runs");
 }

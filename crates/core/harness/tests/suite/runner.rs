@@ -84,13 +84,13 @@ fn run(faults: &str) -> VariantResult {
 }
 
 /// The pairs of an observer and a live node that it declared dead, also across a partition. Only zones count them.
-fn false_death_pairs(faults: &str) -> u64 {
+fn false_positive_pairs(faults: &str) -> u64 {
     let mut builder = builder();
     builder.overlay(&scenario("warm", faults).to_toml()).expect("a printed scenario");
     builder.set(r#"zones=[{name = "all", nodes = "100%"}]"#).expect("a valid setting");
     let variant =
         run_with(&builder.finish().expect("a valid scenario"), Clockwork::new(10), &mut Seen::default());
-    variant.detection.by_zone["all"].false_death_pairs.values().sum()
+    variant.detection.by_zone["all"].false_positive_pairs.values().sum()
 }
 
 fn near(us: u64, expected: Duration) -> bool {
@@ -148,7 +148,7 @@ fn metrics_match_the_delays_of_the_cluster() {
         let detection = variant.detection;
         assert_eq!((detection.failures, detection.undetected, detection.pairs_us.count), (1, 0, 9));
         assert!(near(detection.first_suspect_us.max, SUSPECTED) && near(detection.all_dead_us.max, DEAD));
-        assert_eq!((detection.false_suspicions, detection.false_deaths), (0, 0));
+        assert_eq!((detection.false_suspicions, detection.false_positives), (0, 0));
         let membership = variant.membership;
         assert_eq!((membership.observers, membership.members, membership.alive_pairs), (9, 10, 81));
         assert_eq!((membership.phantom_pairs, membership.wrongly_gone_pairs), (0, 0));
@@ -230,7 +230,7 @@ fn a_stall_is_a_warning_in_the_boot_and_a_reason_later() {
 fn leaves_are_no_failures() {
     let variant = run(r#"{at = "10s", kind = "leave", nodes = [3, 4]}"#);
     let detection = variant.detection;
-    assert_eq!((detection.failures, detection.false_suspicions, detection.false_deaths), (0, 0, 0));
+    assert_eq!((detection.failures, detection.false_suspicions, detection.false_positives), (0, 0, 0));
     assert_eq!((variant.membership.observers, variant.membership.alive_pairs), (8, 64));
     assert_eq!((variant.membership.phantom_pairs, variant.convergence.unconverged_writes), (0, 0));
     let report = &variant.faults[0];
@@ -247,7 +247,7 @@ fn restarted_nodes_are_found_again_and_catch_up() {
         let report = &variant.faults[0];
         assert_eq!(report.healed_us, micros(HEARD), "{report:?}");
         let detection = variant.detection;
-        assert_eq!((detection.failures, detection.false_suspicions, detection.false_deaths), (0, 0, 0));
+        assert_eq!((detection.failures, detection.false_suspicions, detection.false_positives), (0, 0, 0));
         let membership = variant.membership;
         assert_eq!((membership.observers, membership.alive_pairs, membership.old_life_pairs), (10, 100, 0));
         assert_eq!(variant.convergence.unconverged_writes, 0);
@@ -265,8 +265,8 @@ fn a_pause_is_no_failure_and_heals_after_its_end() {
     let pause = r#"{at = "10s", kind = "pause", for = "5s", nodes = [3]}"#;
     let variant = run(pause);
     let detection = variant.detection;
-    assert_eq!((detection.failures, detection.false_suspicions, detection.false_deaths), (0, 1, 1));
-    assert_eq!(false_death_pairs(pause), 9);
+    assert_eq!((detection.failures, detection.false_suspicions, detection.false_positives), (0, 1, 1));
+    assert_eq!(false_positive_pairs(pause), 9);
     let report = &variant.faults[0];
     assert_eq!((report.until_us, report.healed_us), (Some(15_000_000), micros(HEARD)));
     assert_eq!(variant.membership.alive_pairs, 100);
@@ -295,7 +295,7 @@ fn each_partition_direction_is_detected_by_the_nodes_that_get_no_packets() {
             r#"{{at = "10s", kind = "partition", for = "5s", nodes = [3, 4], direction = "{direction}"}}"#
         );
         let variant = run(&fault);
-        assert_eq!(false_death_pairs(&fault), pairs, "{direction}");
+        assert_eq!(false_positive_pairs(&fault), pairs, "{direction}");
         assert_eq!(variant.faults[0].declared_dead, if direction == "in" { 0 } else { 2 }, "{direction}");
         assert_eq!(variant.faults[0].healed_us, micros(HEARD), "{direction}");
         assert_eq!(variant.membership.alive_pairs, 100, "{direction}");
@@ -310,7 +310,7 @@ fn a_partition_between_two_groups_cuts_the_packets_between_them_in_its_direction
             r#"{{at = "10s", kind = "partition", for = "5s", between = [[1, 2], [5, 6, 9]], direction = "{direction}"}}"#
         );
         let variant = run(&fault);
-        assert_eq!(false_death_pairs(&fault), pairs, "{direction}");
+        assert_eq!(false_positive_pairs(&fault), pairs, "{direction}");
         assert_eq!((variant.faults[0].healed_us, variant.membership.alive_pairs), (micros(HEARD), 100));
     }
 }
@@ -463,7 +463,7 @@ fn nodes_join_and_leave_at_the_configured_rates() {
     assert!(near(churn.missed_us.max, HEARD));
     // A node that leaves early may never become known.
     assert!(churn.known_us.count + left >= churn.joined && near(churn.known_us.max, HEARD));
-    assert_eq!((variant.detection.failures, variant.detection.false_deaths), (0, 0));
+    assert_eq!((variant.detection.failures, variant.detection.false_positives), (0, 0));
     assert_eq!(variant.membership.observers, 10 + churn.joined - left);
     assert_eq!((variant.membership.phantom_pairs, variant.membership.unknown_pairs), (0, 0));
     let repeated = run_with(&scenario, Clockwork::with_newcomers(10, newcomers), &mut Seen::default());

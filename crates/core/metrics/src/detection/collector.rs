@@ -4,7 +4,7 @@ use rumormill_protocol::{Event, Status, Time};
 use rumormill_scenario::FaultKind;
 
 use super::{
-    Detection, failures::Failures, false_death_pairs::FalseDeathPairs, false_deaths::FalseDeaths,
+    Detection, failures::Failures, false_positive_pairs::FalsePositivePairs, false_positives::FalsePositives,
     sightings::Sightings,
 };
 use crate::{
@@ -18,18 +18,18 @@ use crate::{
 /// The time after which all nodes must know a new one.
 const JOINS_WITHIN: Duration = Duration::from_secs(30);
 
-/// A false death that lasts for this time without a fault is a split.
+/// A false positive that lasts for this time without a fault is a split.
 const SPLIT_AFTER: Duration = Duration::from_secs(30);
 
 /// Measures how fast nodes detect crashes, and how often they are wrong.
 ///
 /// Detection times start at the crash. Only nodes that are live for the whole run count as observers of crashes.
-/// A false suspicion counts if it exists in the measured phase. A false death counts until the end of the run.
+/// A false suspicion counts if it exists in the measured phase. A false positive counts until the end of the run.
 #[derive(Debug, Default)]
 pub(crate) struct DetectionCollector {
     failures: Failures,
-    false_deaths: FalseDeaths,
-    pairs: FalseDeathPairs,
+    false_positives: FalsePositives,
+    pairs: FalsePositivePairs,
     sightings: Sightings,
 }
 
@@ -48,15 +48,15 @@ impl Collector for DetectionCollector {
                 self.failures.record_suspicion(at, member);
             }
             Observation::Detected(pair) => self.failures.record_declared_dead(at, pair.observer, pair.member),
-            Observation::FalseDeath(pair) => self.record_false_death(at, pair, truth),
-            Observation::FalseDeathEnded(pair) => self.false_deaths.record_end(at, pair),
+            Observation::FalsePositive(pair) => self.record_false_positive(at, pair, truth),
+            Observation::FalsePositiveEnded(pair) => self.false_positives.record_end(at, pair),
             Observation::FinalView { pair, status, generation }
                 if truth.generations.is_up_at_end(pair.member) =>
             {
                 self.check_live_member(at, pair, status, generation, truth);
             }
             Observation::FinalView { pair, status, .. } => self.check_gone_member(pair, status, truth),
-            Observation::FalseDeathPersists(pair) => {
+            Observation::FalsePositivePersists(pair) => {
                 self.pairs.record_persisting(pair, &truth.faults);
                 self.check_split(at, pair, truth);
             }
@@ -87,7 +87,7 @@ impl Collector for DetectionCollector {
             )
         };
         self.pairs.fill_in(zones, &mut detection);
-        self.false_deaths.fill_in(measured.start, end.at, &mut detection);
+        self.false_positives.fill_in(measured.start, end.at, &mut detection);
         detection
     }
 }
@@ -97,8 +97,8 @@ impl DetectionCollector {
     pub(crate) fn alarms(&self, truth: &GroundTruth) -> AlarmCounts {
         AlarmCounts {
             false_suspicions: truth.false_suspicions.counted(),
-            false_deaths: self.false_deaths.count(),
-            false_deaths_of_healthy: self.pairs.of_healthy(),
+            false_positives: self.false_positives.count(),
+            false_positives_of_healthy: self.pairs.of_healthy(),
         }
     }
 
@@ -123,12 +123,12 @@ impl DetectionCollector {
         }
     }
 
-    fn record_false_death(&mut self, at: Time, pair: Pair, truth: &GroundTruth) {
+    fn record_false_positive(&mut self, at: Time, pair: Pair, truth: &GroundTruth) {
         let kind = self.pairs.record_declaration(at, pair, &truth.faults);
         if kind != AnomalyKind::DeathByPartition {
             let is_healthy = !truth.faults.ever_hits(pair.member, pair.observer);
             let hit_by = truth.faults.latest_hit(pair.member, pair.observer);
-            self.false_deaths.record_declaration(at, pair, is_healthy, hit_by);
+            self.false_positives.record_declaration(at, pair, is_healthy, hit_by);
         }
         self.sightings.record(kind, pair.member, at, pair.observer);
     }
@@ -170,7 +170,7 @@ impl DetectionCollector {
             self.sightings.record(AnomalyKind::JoinUnknown, member, joined, observer);
         }
         if is_gone && !truth.faults.separate_now(observer, member) {
-            self.false_deaths.record_persisting(member);
+            self.false_positives.record_persisting(member);
         }
     }
 
@@ -202,7 +202,7 @@ impl Detection {
             partition_50_us: longest_partition(|fault| fault.noticed_50_us),
             partition_99_us: longest_partition(|fault| fault.noticed_99_us),
             partition_us: longest_partition(|fault| fault.noticed_us),
-            no_false_death_us: longest_ended(|fault| fault.no_false_death_us),
+            no_false_positive_us: longest_ended(|fault| fault.no_false_positive_us),
             recovery_95_us: longest_ended(|fault| fault.healed_95_us),
             recovery_99_us: longest_ended(|fault| fault.healed_99_us),
             recovery_us: FaultReport::recovery_us(faults),

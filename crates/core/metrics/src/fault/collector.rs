@@ -25,7 +25,7 @@ pub(crate) struct RecoveryCollector {
     healing: Vec<usize>,
     /// Whether there are false alarms about live nodes, and whether live nodes are considered dead.
     has_alarms: bool,
-    has_false_deaths: bool,
+    has_false_positives: bool,
     /// The time since which the share of wrong views is at most that of [`WRONG_VIEW_SHARES`].
     mostly_right: [Option<Time>; 2],
 }
@@ -35,7 +35,7 @@ struct Recovery {
     healed_at: Option<Time>,
     /// [`RecoveryCollector::mostly_right`] at the time when the fault had healed.
     mostly_healed: [Option<Time>; 2],
-    /// False deaths between nodes that this partition separates.
+    /// False positives between nodes that this partition separates.
     deaths_across: u64,
     /// The nodes of this partition that others have declared dead.
     declared_dead: BTreeSet<NodeId>,
@@ -44,7 +44,7 @@ struct Recovery {
     /// The times at which these deaths reached the shares of [`NOTICED_SHARES`].
     noticed_at: [Option<Time>; 3],
     /// The last time after its end, before it healed, at which a live node was considered dead.
-    last_false_death: Option<Time>,
+    last_false_positive: Option<Time>,
     /// Restarted and new nodes that others must know again before the fault has healed. The last one is checked
     /// first.
     awaited_nodes: Vec<NodeId>,
@@ -84,7 +84,7 @@ impl Collector for RecoveryCollector {
                 self.recoveries[number].awaited_nodes = truth.generations.not_known_again();
                 self.healing.push(number);
             }
-            Observation::WronglyDeclaredDead(pair) => self.record_false_death(at, pair, truth),
+            Observation::WronglyDeclaredDead(pair) => self.record_false_positive(at, pair, truth),
             Observation::WriteFinished(reach) => {
                 for (fault, recovery) in truth.faults.all().iter().zip(&mut self.recoveries) {
                     if fault.planned.lasts.is_some() {
@@ -117,7 +117,7 @@ impl RecoveryCollector {
             recoveries: vec![Recovery::default(); truth.faults.all().len()],
             healing: Vec::new(),
             has_alarms: false,
-            has_false_deaths: false,
+            has_false_positives: false,
             mostly_right: [None; 2],
         }
     }
@@ -136,7 +136,7 @@ impl RecoveryCollector {
     /// Checks which faults have healed. The recorder calls this after all observations of an event or an action,
     /// because the truth is incomplete between them.
     pub(crate) fn update_healed(&mut self, at: Time, truth: &GroundTruth) {
-        let deaths = truth.false_deaths.held_pairs();
+        let deaths = truth.false_positives.held_pairs();
         let wrong_views = truth.false_suspicions.held_pairs() + deaths;
         let up = truth.generations.count_up();
         let pairs = (up * up.saturating_sub(1)) as f64;
@@ -147,10 +147,10 @@ impl RecoveryCollector {
         if wrong_views > 0 && !had_alarms {
             self.reopen_recent_faults(at, truth);
         }
-        let had_false_deaths = std::mem::replace(&mut self.has_false_deaths, deaths > 0);
-        if had_false_deaths || deaths > 0 {
+        let had_false_positives = std::mem::replace(&mut self.has_false_positives, deaths > 0);
+        if had_false_positives || deaths > 0 {
             for &number in &self.healing {
-                self.recoveries[number].last_false_death = Some(at);
+                self.recoveries[number].last_false_positive = Some(at);
             }
         }
         if wrong_views > 0 {
@@ -173,7 +173,7 @@ impl RecoveryCollector {
     }
 
     /// An observer declares a live member dead.
-    fn record_false_death(&mut self, at: Time, Pair { observer, member }: Pair, truth: &GroundTruth) {
+    fn record_false_positive(&mut self, at: Time, Pair { observer, member }: Pair, truth: &GroundTruth) {
         for (fault, recovery) in truth.faults.all().iter().zip(&mut self.recoveries) {
             let planned = &fault.planned;
             let divides_all = planned.kind == FaultKind::Partition && planned.apart.is_none();
@@ -227,13 +227,13 @@ impl RecoveryCollector {
         // The time since which the cluster can recover.
         let over = if planned.kind == FaultKind::JoinStorm { fault.began_at } else { ended };
         let healed_us = over.zip(recovery.healed_at).map(|(over, healed)| micros(healed - over));
-        let no_false_death_us = if !fault.disturbs() {
+        let no_false_positive_us = if !fault.disturbs() {
             // A restarted node counts as dead until the others know its new generation.
             healed_us
-        } else if self.has_false_deaths {
+        } else if self.has_false_positives {
             None
         } else {
-            ended.map(|ended| recovery.last_false_death.map_or(0, |last| micros(last - ended)))
+            ended.map(|ended| recovery.last_false_positive.map_or(0, |last| micros(last - ended)))
         };
         Some(FaultReport {
             kind: planned.kind,
@@ -247,7 +247,7 @@ impl RecoveryCollector {
             noticed_us: noticed_us[2],
             healed_95_us: mostly_healed_us[0],
             healed_99_us: mostly_healed_us[1],
-            no_false_death_us,
+            no_false_positive_us,
             healed_us,
             agreed_us: ended.and_then(|ended| {
                 let mut agreement = recovery.agreement;

@@ -174,16 +174,16 @@ fn the_advice_names_the_cause_of_the_usage() {
     // In the second case, the 100 nodes use 0.90 of the CPU, and may use 0.60. So two thirds of them fit.
     expect![[r#"
         Nodes woke up 200 ms late (p99), so the measured times and bytes depend on this machine.
-          Stop other programs, which used 75.0 % of the CPU, or use --clock stepped in one process.
-        The machine's cores were busy 95.0 % of the time, so a burst may overload it.
-          Stop other programs, which used 75.0 % of the CPU.
+          Stop other programs, which used 75.0% of the CPU, or use --clock stepped in one process.
+        The machine's cores were busy 95.0% of the time, so a burst may overload it.
+          Stop other programs, which used 75.0% of the CPU.
         Nodes woke up 200 ms late (p99), so the measured times and bytes depend on this machine.
           Run fewer nodes (about 66 fit on this machine), or use --clock stepped in one process.
-        The machine's cores were busy 95.0 % of the time, so a burst may overload it.
+        The machine's cores were busy 95.0% of the time, so a burst may overload it.
           Run fewer nodes (about 66 fit on this machine).
         Nodes woke up 200 ms late (p99), so the measured times and bytes depend on this machine.
           Run fewer nodes, or use --clock stepped in one process.
-        The machine's cores were busy 95.0 % of the time, so a burst may overload it.
+        The machine's cores were busy 95.0% of the time, so a burst may overload it.
           Run fewer nodes.
     "#]]
     .assert_eq(&texts(&[Some(0.75), Some(0.05), None].map(busy)));
@@ -517,9 +517,9 @@ fn one_slow_host_saturates_the_run_and_is_named() {
     expect![[r#"
         On b: Nodes woke up 100 ms late (p99), so the measured times and bytes depend on this machine.
           Run fewer nodes, or use --clock stepped in one process.
-        On b: The machine's cores were busy 95.0 % of the time, so a burst may overload it.
+        On b: The machine's cores were busy 95.0% of the time, so a burst may overload it.
           Run fewer nodes (about 20 fit on this machine).
-        On b: The container used up its CPU limit of 0 cores in 50.0 % of all periods, and the kernel throttled it for 0 s.
+        On b: The container used up its CPU limit of 0 cores in 50.0% of all periods, and the kernel throttled it for 0 s.
           Raise the limit, or run fewer nodes.
     "#]].assert_eq(&texts(&verdicts));
 }
@@ -572,13 +572,13 @@ fn loss_of_the_real_network_is_named_by_host_and_makes_a_run_invalid() {
         verdicts.push(verdict);
     }
     expect![[r#"
-        The network lost 0.800 % of the UDP packets between the hosts (4 of 500 test packets).
+        The network lost 0.800% of the UDP packets between the hosts (4 of 500 test packets).
           The metrics include this loss.
           Lower network.real_loss_max to refuse it.
-        The network lost 0.100 % of the UDP packets between the hosts (9 of 9,000 test packets).
+        The network lost 0.100% of the UDP packets between the hosts (9 of 9,000 test packets).
           The metrics include this loss.
           Lower network.real_loss_max to refuse it.
-        The network lost 20.0 % of the UDP packets to b (100 of 500 test packets).
+        The network lost 20.0% of the UDP packets to b (100 of 500 test packets).
           Check the firewalls and the links, or raise network.real_loss_max to accept this loss.
     "#]]
     .assert_eq(&texts(&verdicts));

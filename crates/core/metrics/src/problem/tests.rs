@@ -13,8 +13,8 @@ fn examples() -> Vec<Problem> {
     let lost = |lost, sent| LostPackets { sent, lost, share: lost as f64 / sent as f64 };
     vec![
         Interrupted,
-        MissingVariant { name: "delta".into() },
-        FailedVariant { name: "delta".into(), why: "cannot start 1 of 3 agents. b: its connection has ended".into() },
+        MissingVariant,
+        FailedVariant,
         NothingMeasured,
         IncompleteBoot { booted: 97, nodes: 100 },
         LostNodes { lost: 3, nodes: 100 },
@@ -64,6 +64,7 @@ fn examples() -> Vec<Problem> {
         Stall { stall, host: None },
         BootStall(LongestStall { phase: "boot", ..stall }),
         ShortStalls(StallEffect { awaited: Awaited::Write, p99_us: 297_000, without_us: 1_300 }),
+        DisturbedSteps { steps: 2, repeated: 2, reason: "Other programs used 30% of the cores.".into() },
         UnknownLoad,
         BusyCores { severity: Warning, share: 0.7, relief },
         BusyCores { severity: Delayed, share: 0.95, relief: Relief::StopOtherPrograms { share: 0.75 } },
@@ -98,12 +99,11 @@ A verdict in `result.json` has two lists. `reasons` say why the result is not va
 Each entry is an object:
 
 ```json
-{ \"code\": \"busy-cores\", \"text\": \"The machine's cores were busy 70.0 % of the time, so a burst may overload it. …\" }
+{ \"code\": \"busy-cores\", \"text\": \"The machine's cores were busy 70.0% of the time, so a burst may overload it. …\" }
 ```
 
 Scripts should compare the `code`, because a `text` can change in each version. \
-In the verdict of a whole run, a text begins with the name of its
-variant. In a fleet, a text about a machine also names the worst host. [method.md](../design/method.md#verdicts) has the limits.
+In a fleet, a text about a machine also names the worst host. [method.md](../design/method.md#verdicts) has the limits.
 
 Some codes have several rows, because their effect depends on the size of the problem. \
 With `saturated (times)`, the bytes stay valid.

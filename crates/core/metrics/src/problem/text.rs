@@ -25,10 +25,10 @@ impl fmt::Display for Problem {
         match self {
             Self::Interrupted => write!(out,
                 "The run was interrupted, so the metrics cover only a part of it. Repeat the run, and let it finish."),
-            Self::MissingVariant { name } => write!(out,
-                "{name}: The run ended before this variant was measured. Repeat the run, and let it finish."),
-            Self::FailedVariant { name, why } => write!(out,
-                "{name}: This variant failed: {why}. Repeat the run after a repair."),
+            Self::MissingVariant => write!(out,
+                "The command ended before all runs were measured. Repeat it with --resume and the same --out."),
+            Self::FailedVariant => write!(out,
+                "The cluster failed to start or stopped early. The cause was printed to standard error."),
             Self::NothingMeasured => write!(out,
                 "The measured phase has no data: it took no time, or no node sent a packet. Make phases.measure longer than \
                  node.protocol_period."),
@@ -211,7 +211,7 @@ impl fmt::Display for Problem {
             Self::Lag { severity: Severity::Warning, p99_us, changes_bytes, relief } => write!(out,
                 "Nodes woke up {} late (p99), and all measured times include this delay.{} {}.",
                 duration_us(*p99_us),
-                if *changes_bytes { " Late nodes share packets, which can lower the bytes by 3 % or more." } else { "" },
+                if *changes_bytes { " Late nodes share packets, which can lower the bytes by 3% or more." } else { "" },
                 advice(*relief)),
             Self::Lag { p99_us, relief, .. } => write!(out,
                 "Nodes woke up {} late (p99), so the measured times and bytes depend on this machine. \
@@ -234,6 +234,8 @@ impl fmt::Display for Problem {
                  the time until all nodes {} would be {} instead of {} (p99). Stop other programs, and repeat the run.",
                 match awaited { Awaited::Write => "have a write", Awaited::Failure => "know a failure" },
                 duration_us(*without_us), duration_us(*p99_us)),
+            Self::DisturbedSteps { steps, repeated, reason } => write!(out,
+                "The machine disturbed {steps} of the failed steps, and {repeated} of those ran again. {reason}"),
             Self::UnknownLoad => write!(out,
                 "The load of this machine cannot be read, so rumormill notices an overload only if nodes wake up late. \
                  Run on Linux to check the load as well."),

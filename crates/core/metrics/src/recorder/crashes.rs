@@ -57,8 +57,8 @@ impl Recorder<'_> {
             }
         }
         rounds.anomalies.retain(|anomaly| {
-            use AnomalyKind::{CrashUnnoticed, FalseDeath, RestartUnknown, Split};
-            matches!(anomaly.kind, RestartUnknown | Split | FalseDeath | CrashUnnoticed)
+            use AnomalyKind::{CrashUnnoticed, FalsePositive, RestartUnknown, Split};
+            matches!(anomaly.kind, RestartUnknown | Split | FalsePositive | CrashUnnoticed)
         });
         rounds.anomalies.append(&mut variant.anomalies);
         variant.anomalies = self.worst_anomalies(rounds.anomalies);
@@ -81,14 +81,14 @@ impl Detection {
     /// Adds the false alarms of an earlier phase. Dead nodes are those of the worse phase, because both can have the same ones.
     fn with_alarms_of(mut self, earlier: &Self) -> Self {
         self.false_suspicions += earlier.false_suspicions;
-        self.false_deaths_of_healthy += earlier.false_deaths_of_healthy;
-        self.false_deaths_of_healthy_at_healthy += earlier.false_deaths_of_healthy_at_healthy;
-        if earlier.false_deaths > self.false_deaths {
-            self.false_deaths = earlier.false_deaths;
-            self.false_deaths_by_several = earlier.false_deaths_by_several;
+        self.false_positives_of_healthy += earlier.false_positives_of_healthy;
+        self.false_positives_of_healthy_at_healthy += earlier.false_positives_of_healthy_at_healthy;
+        if earlier.false_positives > self.false_positives {
+            self.false_positives = earlier.false_positives;
+            self.false_positives_by_several = earlier.false_positives_by_several;
             self.deaths_in_reach = earlier.deaths_in_reach;
             for (zone, earlier) in self.by_zone.values_mut().zip(earlier.by_zone.values()) {
-                zone.false_death_pairs.clone_from(&earlier.false_death_pairs);
+                zone.false_positive_pairs.clone_from(&earlier.false_positive_pairs);
             }
         }
         self

@@ -105,12 +105,12 @@ impl Recorder<'_> {
         if self.truth.generations.is_up(member, at)
             && self.truth.generations.knows_generation(observer, member)
         {
-            self.retract_false_death(at, pair);
+            self.retract_false_positive(at, pair);
             self.truth.false_suspicions.raise(at, observer, member);
         }
     }
 
-    /// An observer declares a member dead. This is a detection, late news about an earlier life, or a false death.
+    /// An observer declares a member dead. This is a detection, late news about an earlier life, or a false positive.
     fn record_declared_dead(&mut self, at: Time, pair: Pair) {
         let Pair { observer, member } = pair;
         if !self.truth.generations.is_up(member, at) {
@@ -119,11 +119,11 @@ impl Recorder<'_> {
             self.observe(at, Observation::DetectedLate(pair));
         } else {
             self.truth.false_suspicions.retract(observer, member);
-            if self.truth.false_deaths.raise(at, observer, member) {
+            if self.truth.false_positives.raise(at, observer, member) {
                 self.observe(at, Observation::WronglyDeclaredDead(pair));
             }
             if at >= self.truth.measured.start {
-                self.observe(at, Observation::FalseDeath(pair));
+                self.observe(at, Observation::FalsePositive(pair));
             }
         }
     }
@@ -141,14 +141,14 @@ impl Recorder<'_> {
     /// An observer trusts a member again, or knows that it has left.
     fn retract_alarms(&mut self, at: Time, pair: Pair) {
         self.truth.false_suspicions.retract(pair.observer, pair.member);
-        self.retract_false_death(at, pair);
+        self.retract_false_positive(at, pair);
     }
 
-    /// An observer gives up a false death, if it has one.
-    pub(super) fn retract_false_death(&mut self, at: Time, pair: Pair) {
-        if self.truth.false_deaths.is_held(pair.observer, pair.member) {
-            self.truth.false_deaths.retract(pair.observer, pair.member);
-            self.observe(at, Observation::FalseDeathEnded(pair));
+    /// An observer gives up a false positive, if it has one.
+    pub(super) fn retract_false_positive(&mut self, at: Time, pair: Pair) {
+        if self.truth.false_positives.is_held(pair.observer, pair.member) {
+            self.truth.false_positives.retract(pair.observer, pair.member);
+            self.observe(at, Observation::FalsePositiveEnded(pair));
         }
     }
 }

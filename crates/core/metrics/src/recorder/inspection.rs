@@ -40,7 +40,7 @@ impl Recorder<'_> {
             .generations
             .transient_nodes()
             .chain(self.truth.false_suspicions.members())
-            .chain(self.truth.false_deaths.members());
+            .chain(self.truth.false_positives.members());
         doubted.collect::<BTreeSet<_>>().into_iter().collect()
     }
 
@@ -62,10 +62,10 @@ impl Recorder<'_> {
                     && self.is_up(member)
                     && self.truth.generations.knows_generation(observer, member)
                 {
-                    if self.truth.false_deaths.raise(at, observer, member) {
-                        self.observe(at, Observation::FalseDeath(pair));
+                    if self.truth.false_positives.raise(at, observer, member) {
+                        self.observe(at, Observation::FalsePositive(pair));
                     }
-                    self.observe(at, Observation::FalseDeathPersists(pair));
+                    self.observe(at, Observation::FalsePositivePersists(pair));
                 }
             }
         }

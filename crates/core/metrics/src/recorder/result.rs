@@ -126,10 +126,10 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    /// Sorts anomalies, and shortens the list. The false death of a healthy node is worse than that of a node with a fault.
+    /// Sorts anomalies, and shortens the list. The false positive of a healthy node is worse than that of a node with a fault.
     pub(super) fn worst_anomalies(&self, mut all: Vec<Anomaly>) -> Vec<Anomaly> {
         all.sort_by_cached_key(|anomaly| {
-            let has_fault = anomaly.kind == AnomalyKind::FalseDeath
+            let has_fault = anomaly.kind == AnomalyKind::FalsePositive
                 && self.truth.faults.ever_hits(NodeId(anomaly.node), NodeId(anomaly.first));
             (anomaly.kind, has_fault, anomaly.at_us, anomaly.node)
         });

@@ -37,7 +37,7 @@ pub enum AnomalyKind {
     /// Live nodes consider a live node dead at the end. They have done so for at least 30 s in which no fault disturbed them.
     Split,
     /// A live node was declared dead, and no fault explains it.
-    FalseDeath,
+    FalsePositive,
     /// A live node lacks a write at the end.
     MissingWrite,
     /// A live node lost a write of another live node again, and no fault hit them.
@@ -67,7 +67,7 @@ impl Anomaly {
 impl AnomalyKind {
     /// Whether a live node was declared dead.
     pub const fn is_death(self) -> bool {
-        matches!(self, Self::FalseDeath | Self::DeathByFault | Self::DeathByPartition)
+        matches!(self, Self::FalsePositive | Self::DeathByFault | Self::DeathByPartition)
     }
 }
 
@@ -88,7 +88,7 @@ impl fmt::Display for Anomaly {
                 write!(out, "n{node} joined, and {who} did not know it until the end")
             }
             AnomalyKind::Split => write!(out, "n{node} was up, and {who} considered it dead until the end"),
-            AnomalyKind::FalseDeath | AnomalyKind::DeathByFault => {
+            AnomalyKind::FalsePositive | AnomalyKind::DeathByFault => {
                 write!(out, "n{node} was up, and {who} declared it dead")
             }
             AnomalyKind::DeathByPartition => {

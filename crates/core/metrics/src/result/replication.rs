@@ -1,4 +1,3 @@
-use rumormill_protocol::HeadlineRole;
 use rumormill_scenario::Scenario;
 
 use serde::{Deserialize, Serialize};
@@ -14,10 +13,6 @@ pub struct ReplicationResult {
     /// One sentence on what nodes send.
     #[serde(default)]
     pub description: String,
-    /// `subject` or `baseline`, for the two strategies whose bandwidth ratio is the headline of a comparison.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(test, schemars(with = "Option<String>"))]
-    pub headline_role: Option<HeadlineRole>,
     /// The time between two rounds. Missing if writes leave immediately.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub interval_us: Option<u64>,
@@ -38,7 +33,6 @@ impl ReplicationResult {
         Some(Self {
             strategy: sync.strategy.to_owned(),
             description: sync.description.to_owned(),
-            headline_role: sync.headline_role,
             interval_us: sync.interval.map(|interval| interval.as_micros() as u64),
             warm_up_us: scenario.phases.warm_up.as_micros() as u64,
             state_bytes_per_node: whole(workload.and_then(|workload| workload.state_bytes_per_node)),

@@ -2,7 +2,7 @@ use derive_more::Display;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Problem, Severity, VariantResult};
+use crate::{Problem, Severity};
 
 /// Whether metrics can be trusted, and why not. A result that is not valid passes no check and cannot be a
 /// baseline.
@@ -35,24 +35,6 @@ pub struct Remark {
     pub code: String,
     /// The problem and its remedy, for people.
     pub text: String,
-}
-
-impl Remark {
-    /// Whether the run measured something other than what was asked for: other values, settings or sync rounds.
-    pub fn is_about_setup(&self) -> bool {
-        let problems = [
-            Problem::RepeatedValues { repeats: 0, values: 0 },
-            Problem::ReplacedValues,
-            Problem::SettingsWithoutEffect { settings: Vec::new() },
-            Problem::SyncBehind { share: 0.0 },
-        ];
-        problems.iter().any(|problem| problem.code() == self.code)
-    }
-
-    /// The same remark in the verdict of a whole run.
-    fn of_variant(&self, name: &str) -> Self {
-        Self { code: self.code.clone(), text: format!("{name}: {}", self.text) }
-    }
 }
 
 /// How far metrics can be trusted, from good to bad.
@@ -125,14 +107,19 @@ impl Verdict {
         remarks.push(Remark { code: problem.code().to_owned(), text: problem.to_string() });
     }
 
-    /// Adds the verdict on a later phase. Each problem is named once.
-    pub(crate) fn merge(&mut self, later: Self) {
+    /// Adds the verdict on another phase or run. Each problem is named once.
+    pub fn merge(&mut self, later: Self) {
         self.worsen(later.status, later.only_times, later.machine_delay_us);
         self.unfinished |= later.unfinished;
         for (known, mut new) in [(&mut self.reasons, later.reasons), (&mut self.warnings, later.warnings)] {
             new.retain(|remark| known.iter().all(|other| other.code != remark.code));
             known.append(&mut new);
         }
+    }
+
+    /// The reasons, followed by the warnings.
+    pub fn remarks(&self) -> impl Iterator<Item = &Remark> {
+        self.reasons.iter().chain(&self.warnings)
     }
 
     /// Whether metrics with this basis can be trusted.
@@ -147,22 +134,6 @@ impl Verdict {
             self.only_times = only_times && self.trusts(Basis::Bytes);
             self.status = self.status.max(status);
         }
-    }
-
-    /// The verdict on a whole run. It has the worst status of the variants, and all their reasons and
-    /// warnings with the names of the variants. A run without variants is invalid.
-    pub fn from_variants(variants: &[VariantResult]) -> Self {
-        if variants.is_empty() {
-            return Self::from_iter([Problem::NothingMeasured]);
-        }
-        let mut all = Self::default();
-        for VariantResult { name, verdict, .. } in variants {
-            all.worsen(verdict.status, verdict.only_times, verdict.machine_delay_us);
-            all.reasons.extend(verdict.reasons.iter().map(|remark| remark.of_variant(name)));
-            all.warnings.extend(verdict.warnings.iter().map(|remark| remark.of_variant(name)));
-            all.unfinished |= verdict.unfinished;
-        }
-        all
     }
 }
 
@@ -200,17 +171,9 @@ mod tests {
 
     #[test]
     fn an_interrupted_run_is_unfinished_after_it_was_read_back() {
-        let variant =
-            |problem| VariantResult { verdict: Verdict::from_iter([problem]), ..VariantResult::default() };
-        let interrupted =
-            Verdict::from_variants(&[variant(Problem::NothingMeasured), variant(Problem::Interrupted)]);
+        let interrupted = Verdict::from_iter([Problem::NothingMeasured, Problem::Interrupted]);
         let json = serde_json::to_string(&interrupted).expect("a verdict is plain data");
         assert!(serde_json::from_str::<Verdict>(&json).expect("written above").unfinished);
-        assert!(!Verdict::from_variants(&[variant(Problem::NothingMeasured)]).unfinished);
-    }
-
-    #[test]
-    fn a_run_without_variants_is_invalid() {
-        assert_eq!(Verdict::from_variants(&[]).status, VerdictStatus::Invalid);
+        assert!(!Verdict::from_iter([Problem::NothingMeasured]).unfinished);
     }
 }

@@ -26,5 +26,5 @@ pub struct ZoneDetection {
     /// all such pairs. The failed node can be in any zone.
     pub pairs_us: Summary,
     /// Pairs of a node of this zone and a live node that it declared dead, by the zone of the latter.
-    pub false_death_pairs: BTreeMap<String, u64>,
+    pub false_positive_pairs: BTreeMap<String, u64>,
 }

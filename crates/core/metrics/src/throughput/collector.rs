@@ -42,7 +42,7 @@ struct ThroughputTotals {
     writes: u64,
     awaited_pairs: u64,
     deliveries: u64,
-    skipped_pairs: u64,
+    superseded_pairs: u64,
     last_arrival: Time,
     /// Deliveries during the measured phase, also of writes of the warm-up.
     deliveries_in_phase: u64,
@@ -80,7 +80,7 @@ impl Collector for ThroughputCollector {
         let seconds = (end.at.min(measured.end) - measured.start).as_secs_f64();
         let awaited = totals.awaited_pairs as f64;
         let receivers = ratio(awaited, totals.writes as f64);
-        let arrived = totals.deliveries + totals.skipped_pairs;
+        let arrived = totals.deliveries + totals.superseded_pairs;
         let arrived_share = ratio(arrived as f64, awaited);
         let backlog = totals.backlog(measured.start, arrived_share < ARRIVED_SHARE_MIN);
         // Faults keep writes away from nodes, and a cluster with a long latency needs time to fill. Neither is a backlog.
@@ -101,7 +101,7 @@ impl Collector for ThroughputCollector {
             late_writes: self.late_writes + never_taken,
             dropped_writes: self.dropped_writes,
             deliveries: totals.deliveries,
-            skipped_share: ratio(totals.skipped_pairs as f64, awaited),
+            superseded_share: ratio(totals.superseded_pairs as f64, awaited),
             arrived_share,
             backlog_grows: (backlog.grows || falls_behind) && !totals.outstanding.is_absorbed(),
             backlog_growth: backlog.growth,
@@ -120,16 +120,16 @@ impl ThroughputTotals {
         }
         let mut times = Vec::new();
         let mut awaited = 0;
-        let mut skipped = 0;
+        let mut superseded = 0;
         for pair in reach.awaited() {
             awaited += 1;
             let Some(at) = pair.received_at else { continue };
             times.push(at);
             self.outstanding.change(-1, at, measured);
-            if pair.is_skipped {
-                skipped += 1;
+            if pair.is_superseded {
+                superseded += 1;
             }
-            if !pair.is_skipped && measured.contains(&at) {
+            if !pair.is_superseded && measured.contains(&at) {
                 self.deliveries_in_phase += 1;
             }
         }
@@ -138,8 +138,8 @@ impl ThroughputTotals {
         if reach.counts() {
             self.writes += 1;
             self.awaited_pairs += awaited as u64;
-            self.deliveries += times.len() as u64 - skipped;
-            self.skipped_pairs += skipped;
+            self.deliveries += times.len() as u64 - superseded;
+            self.superseded_pairs += superseded;
             self.last_arrival = self.last_arrival.max(last);
         }
         if times.len() > awaited / 2 {

@@ -27,7 +27,7 @@ const STEEP_FACTOR: f64 = 4.0;
 /// A backlog is absorbed if it has fallen to this share of its peak at the end.
 const ABSORBED_SHARE: f64 = 0.5;
 
-/// The pairs of a write and a receiver that were offered in each part of the phase, minus those that arrived or were skipped.
+/// The pairs of a write and a receiver that were offered in each part of the phase, minus those that arrived or were superseded.
 #[derive(Clone, Debug)]
 pub(super) struct Outstanding([i64; POINTS]);
 

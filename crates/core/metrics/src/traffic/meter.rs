@@ -37,8 +37,8 @@ struct Totals {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct AlarmCounts {
     pub(crate) false_suspicions: u64,
-    pub(crate) false_deaths: u64,
-    pub(crate) false_deaths_of_healthy: u64,
+    pub(crate) false_positives: u64,
+    pub(crate) false_positives_of_healthy: u64,
 }
 
 impl Meter {
@@ -90,8 +90,9 @@ impl Meter {
             node_seconds: truth.generations.seconds(time).iter().sum(),
             applied_writes: applied - before.applied_writes,
             false_suspicions: alarms.false_suspicions - before.alarms.false_suspicions,
-            false_deaths: alarms.false_deaths - before.alarms.false_deaths,
-            false_deaths_of_healthy: alarms.false_deaths_of_healthy - before.alarms.false_deaths_of_healthy,
+            false_positives: alarms.false_positives - before.alarms.false_positives,
+            false_positives_of_healthy: alarms.false_positives_of_healthy
+                - before.alarms.false_positives_of_healthy,
         });
         self.totals = now;
         if self.parts.len() == BATCHES / 2 {

@@ -2,7 +2,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 use rumormill_protocol::{NodeId, Time};
 
-/// Counts false suspicions, or false deaths, of live members. Overlapping false views of several observers
+/// Counts false suspicions, or false positives, of live members. Overlapping false views of several observers
 /// are one alarm. If one of these observers gives its view up and has it again, that is a new alarm. Stores at
 /// most one entry for each pair of nodes.
 #[derive(Debug, Default)]

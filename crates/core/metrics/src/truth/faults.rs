@@ -88,7 +88,7 @@ impl Faults {
     }
 
     /// Whether a partition separates two nodes at this moment. Nodes with different keys count as connected, because users change
-    /// keys on purpose, and expect no false deaths.
+    /// keys on purpose, and expect no false positives.
     pub(crate) fn separate_now(&self, node: NodeId, other: NodeId) -> bool {
         let active = self.all.iter().filter(|fault| fault.is_active());
         let mut partitions = active.filter(|fault| fault.planned.kind == FaultKind::Partition);

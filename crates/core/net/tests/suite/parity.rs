@@ -77,13 +77,13 @@ fn assert_same(seed: u64, loss_percent: u64) -> Record {
     let real = record(Crypto::real(), seed, loss_percent);
     let null = record(Crypto::null(), seed, loss_percent);
     for (number, (null, real)) in null.packets.iter().zip(&real.packets).enumerate() {
-        assert_eq!(null, real, "packet {number} of seed {seed} at {loss_percent} % loss");
+        assert_eq!(null, real, "packet {number} of seed {seed} at {loss_percent}% loss");
     }
-    assert_eq!(null.packets.len(), real.packets.len(), "packets of seed {seed} at {loss_percent} % loss");
-    assert!(null.inputs == real.inputs, "connections and messages of seed {seed} at {loss_percent} % loss");
+    assert_eq!(null.packets.len(), real.packets.len(), "packets of seed {seed} at {loss_percent}% loss");
+    assert!(null.inputs == real.inputs, "connections and messages of seed {seed} at {loss_percent}% loss");
     assert_eq!(
         null.counters_by_node, real.counters_by_node,
-        "counters_by_node of seed {seed} at {loss_percent} % loss"
+        "counters_by_node of seed {seed} at {loss_percent}% loss"
     );
     null
 }

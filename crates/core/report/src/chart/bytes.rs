@@ -3,12 +3,10 @@ use rumormill_protocol::units;
 
 use super::{
     Chart, VARIANTS_MAX, WIDTH,
-    answer::bars,
     rows::{BAR_HEIGHT, ROW_HEIGHT, draw_labels},
     svg::{Anchor, Svg},
     variant_colours,
 };
-use crate::chart_bar::{Bar, bar};
 
 /// Number of colours for causes. Further causes share the last colour.
 pub(super) const CAUSE_COLOURS: usize = 8;
@@ -25,11 +23,8 @@ pub(crate) fn by_layer(variants: &[VariantResult]) -> Option<Chart> {
     let mut all = Vec::new();
     for (variant, colour) in drawn.iter().zip(variant_colours(variants)) {
         let layers = &variant.bandwidth.layers_bytes_per_node_per_second;
-        let layer_bar =
-            |(name, bytes)| Bar { colour: Some(colour), ..bar(name, bytes, units::bytes_per_second(bytes)) };
-        let layer_bars = [("messages", layers.compressed), ("transport", layers.quic), ("wire", layers.wire)]
-            .map(layer_bar);
-        all.push((variant, bars(WIDTH, &layer_bars)));
+        let layers = [("messages", layers.compressed), ("transport", layers.quic), ("wire", layers.wire)];
+        all.push((variant, layer_bars(layers, colour)));
     }
     let mut svg = Svg::new(WIDTH, all.iter().map(|(_, bars)| NAME_HEIGHT + bars.height()).sum());
     let mut top = 0.0;
@@ -41,11 +36,31 @@ pub(crate) fn by_layer(variants: &[VariantResult]) -> Option<Chart> {
     Some(Chart {
         kind: "layers",
         title: "Bytes by layer".into(),
-        caption: "Messages, with the headers of QUIC or TCP, and with UDP and IP headers. Each variant has its own scale."
-            .into(),
+        captions: vec!["Messages, with the headers of QUIC or TCP, and with UDP and IP headers. Each variant has its own scale."
+            .into()],
         legend: Vec::new(),
         svg,
     })
+}
+
+/// A bar for each layer, between its name and its value.
+fn layer_bars(layers: [(&str, f64); 3], colour: usize) -> Svg {
+    const PITCH: f64 = 24.0;
+    const TEXT_WIDTH: f64 = 80.0;
+
+    let mut svg = Svg::new(WIDTH, PITCH * layers.len() as f64);
+    let largest = layers.iter().map(|(_, bytes)| *bytes).fold(f64::MIN_POSITIVE, f64::max);
+    let class = format!("fill {}", super::colour(colour));
+    for (index, (name, bytes)) in layers.into_iter().enumerate() {
+        let top = PITCH * index as f64;
+        let length = ((WIDTH - 2.0 * TEXT_WIDTH) * bytes / largest).max(1.0);
+        let value = units::bytes_per_second(bytes);
+
+        svg.text("step", Anchor::Start, (0.0, top + 16.0), name);
+        svg.rect(&class, (TEXT_WIDTH, top + 5.0), (length, BAR_HEIGHT), &format!("{name}: {value}"));
+        svg.text("value", Anchor::Start, (TEXT_WIDTH + length + 7.0, top + 16.0), &value);
+    }
+    svg
 }
 
 /// The wire bytes by cause, as shares of each variant's bytes.
@@ -79,7 +94,9 @@ pub(crate) fn by_cause(variants: &[VariantResult]) -> Option<Chart> {
     Some(Chart {
         kind: "causes",
         title: "Bytes by cause".into(),
-        caption: "Shares of each variant's wire bytes. The transport adds quic-* and ip-udp-headers.".into(),
+        captions: vec![
+            "Shares of each variant's wire bytes. The transport adds quic-* and ip-udp-headers.".into(),
+        ],
         legend: legend_of_causes(&causes),
         svg,
     })

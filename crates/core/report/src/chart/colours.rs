@@ -25,9 +25,7 @@ const OWNERS: [&[&str]; VARIANTS_MAX] = [
 ];
 
 /// The number of the colour that a name owns.
-pub fn own_colour(name: &str) -> Option<usize> {
-    // A remark such as "(model)" does not change the colour.
-    let name = name.split_once(" (").map_or(name, |(name, _)| name);
+fn own_colour(name: &str) -> Option<usize> {
     OWNERS.iter().position(|owners| owners.contains(&name))
 }
 

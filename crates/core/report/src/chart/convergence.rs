@@ -7,7 +7,7 @@ use super::{
     scale::Scale,
     variant_colours,
 };
-use crate::curve::curve;
+use crate::export::curve::curve;
 
 /// The axis begins at the time when the first variant reached this share.
 const FIRST_SHARE: f64 = 0.005;
@@ -38,10 +38,9 @@ pub(crate) fn convergence(variants: &[VariantResult], records: &[Record]) -> Opt
     Some(Chart {
         kind: "delivery",
         title: "Delivery: nodes that have a write".into(),
-        caption:
-            "Share of the other nodes that have a write, by the time since the write, over all writes of the \
+        captions: vec!["Share of the other nodes that have a write, by the time since the write, over all writes of the \
              measured phase."
-                .into(),
+                .into()],
         legend: legend(variants, &curves),
         svg: frame.svg,
     })

@@ -1,22 +1,20 @@
 //! The large chart of one of the three histograms. Each variant has a row, and all rows have the same axis.
 
-use rumormill_metrics::{
-    Histogram, Metric, Record, Statistic, VariantResult, bandwidth, convergence, detection,
-};
+use rumormill_metrics::{Histogram, Metric, Statistic, bandwidth, convergence, detection};
 use rumormill_protocol::{Unit, units};
 
 use super::{
-    Chart, Size, VARIANTS_MAX, colour,
+    Chart, Size, VARIANTS_MAX, colour, colours,
     frame::{rate, time},
     rows::{BOLD, truncate_name},
     scale::Scale,
     svg::{Anchor, Svg, text_width},
-    variant_colours,
 };
 use crate::{
     Distribution,
     distribution::{bins, log_scale, range},
-    metrics::format_metric,
+    format::NO_VALUE,
+    summary::{self, Report},
 };
 
 /// Least height of a row.
@@ -64,20 +62,19 @@ impl Headline {
 }
 
 /// The chart, which is higher than `size` if its rows need it. `None` if no variant has samples.
-pub(crate) fn distribution(
-    distribution: Distribution,
-    variants: &[VariantResult],
-    records: &[Record],
-    size: Size,
-) -> Option<Chart> {
+pub(super) fn distribution(distribution: Distribution, report: &Report, size: Size) -> Option<Chart> {
+    let all = &report.summary.rows;
+    let colours = colours(all.iter().map(|row| row.variant.as_str()));
+    let median = distribution.metric().at(Statistic::P50).metric();
+
     let mut rows = Vec::new();
-    for ((variant, record), colour) in
-        variants.iter().zip(records).take(VARIANTS_MAX).zip(variant_colours(variants))
+    for ((summary, histograms), colour) in all.iter().zip(&report.histograms).zip(colours).take(VARIANTS_MAX)
     {
-        if let Some(percentiles) = distribution.percentiles(variant) {
-            rows.push(Row { colour, variant, percentiles, histogram: distribution.histogram(record) });
+        if summary.values.get(&median).is_some() {
+            rows.push(Row { colour, summary, histogram: histograms.get(distribution.metric()) });
         }
     }
+
     let range = range(rows.iter().filter_map(|row| row.histogram))?;
     let logarithmic = log_scale(&(range.start * 0.9..range.end * 1.1));
     let height = ((size.height - AXIS_HEIGHT) / rows.len() as f64).max(ROW_HEIGHT_MIN);
@@ -97,7 +94,7 @@ pub(crate) fn distribution(
     Some(Chart {
         kind: distribution.name(),
         title: format!("{}{scale}", distribution.title()),
-        caption: plot.headline.caption.to_owned(),
+        captions: vec![plot.headline.caption.to_owned()],
         legend: Vec::new(),
         svg: plot.svg,
     })
@@ -105,8 +102,7 @@ pub(crate) fn distribution(
 
 struct Row<'a> {
     colour: usize,
-    variant: &'a VariantResult,
-    percentiles: Vec<String>,
+    summary: &'a summary::Row,
     /// `None` if no event had happened when the run ended.
     histogram: Option<&'a Histogram>,
 }
@@ -139,8 +135,10 @@ impl Plot {
             self.bars(base, row, histogram);
         }
         self.svg.line("axis", (0.0, base), (self.svg.width(), base));
-        if let Some(measured) = self.headline.metric.get(row.variant).filter(|measured| !measured.is_bound) {
-            let x = self.x(measured.value);
+        if let Some(measured) =
+            row.summary.values.valid(&self.headline.metric).filter(|measured| !measured.is_lower_bound)
+        {
+            let x = self.x(measured.number);
             self.svg.line("interval", (x, top + TEXT_HEIGHT - 2.0), (x, base));
         }
     }
@@ -148,21 +146,32 @@ impl Plot {
     /// The name and the main metric on the left. The percentiles follow on the right if there is room.
     fn texts(&mut self, y: f64, row: &Row<'_>) {
         let width = self.svg.width();
-        let metric = format!("{} {}", self.headline.words, format_metric(row.variant, &self.headline.metric));
-        let mut left = format!("{}: {metric}", row.variant.name);
+        let unit = self.distribution.unit();
+        let value = row
+            .summary
+            .values
+            .get(&self.headline.metric)
+            .map_or_else(|| NO_VALUE.to_owned(), |value| value.show(unit));
+        let metric = format!("{} {value}", self.headline.words);
+        let mut left = format!("{}: {metric}", row.summary.variant);
         if text_width(&left) * BOLD > width {
-            let value = format_metric(row.variant, &self.headline.metric);
             left = format!(
                 "{}: {value}",
-                truncate_name(&row.variant.name, width / BOLD - text_width(&value) - GAP)
+                truncate_name(&row.summary.variant, width / BOLD - text_width(&value) - GAP)
             );
         }
         self.svg.text("label", Anchor::Start, (0.0, y), &left);
-        let mut right = row.percentiles.join(", ");
-        let missing = self.distribution.missing_count(row.variant);
-        if missing > 0 {
-            right += &format!(", {} not by the end", units::count(missing));
+
+        let mut percentiles = Vec::new();
+        for statistic in [Statistic::P50, Statistic::P90, Statistic::P99, Statistic::Max] {
+            let metric = self.distribution.metric().at(statistic).metric();
+            if let Some(value) = row.summary.values.get(&metric)
+                && row.summary.samples.too_few_for(&metric).is_none()
+            {
+                percentiles.push(format!("{} {}", statistic.key(), value.show(unit)));
+            }
         }
+        let right = percentiles.join(", ");
         if text_width(&left) * BOLD + GAP + text_width(&right) <= width {
             self.svg.text("tick", Anchor::End, (width, y), &right);
         }
@@ -176,7 +185,8 @@ impl Plot {
         for (position, bin) in bins.iter().enumerate().filter(|(_, bin)| bin.samples > 0) {
             let height = ((self.row_height - TEXT_HEIGHT) * bin.samples as f64 / samples_max).max(1.5);
             let up_to = self.distribution.unit().show(bin.up_to);
-            let title = format!("{}: {} samples up to {up_to}", row.variant.name, units::count(bin.samples));
+            let title =
+                format!("{}: {} samples up to {up_to}", row.summary.variant, units::count(bin.samples));
             self.svg.rect(
                 &class,
                 (step * position as f64 + 0.5, base - height),

@@ -8,7 +8,10 @@ use super::{
     svg::{Anchor, Svg, text_width},
 };
 
-pub(super) use crate::csv::format_number as plain;
+pub(super) use crate::{
+    export::csv::format_number as plain,
+    format::{bytes, percent, rate, time},
+};
 
 /// Space above the plot for the name of the vertical axis.
 const TOP_MARGIN: f64 = 30.0;
@@ -110,37 +113,6 @@ impl Frame {
     }
 }
 
-/// Removes trailing zeros from the number of a label.
-fn trim_zeros(text: &str) -> String {
-    let Some((number, unit)) = text.split_once(' ') else { return text.to_owned() };
-    let number =
-        if number.contains('.') { number.trim_end_matches('0').trim_end_matches('.') } else { number };
-    format!("{number} {unit}")
-}
-
-pub(crate) fn bytes(value: f64) -> String {
-    if value == 0.0 { "0".to_owned() } else { trim_zeros(&units::bytes(value)) }
-}
-
-/// Bytes per second.
-pub(super) fn rate(value: f64) -> String {
-    if value == 0.0 { "0".to_owned() } else { trim_zeros(&units::bytes_per_second(value)) }
-}
-
-/// Bits per second.
-pub(crate) fn bits(rate: f64) -> String {
-    if rate == 0.0 { "0".to_owned() } else { trim_zeros(&units::bits_per_second(rate / 8.0)) }
-}
-
-/// Seconds, shown in a suitable unit.
-pub(crate) fn time(seconds: f64) -> String {
-    if seconds == 0.0 {
-        "0".to_owned()
-    } else {
-        trim_zeros(&units::duration_us((seconds * 1e6).round() as u64))
-    }
-}
-
 /// Seconds, always shown in seconds.
 pub(super) fn seconds(seconds: f64) -> String {
     format!("{} s", plain(seconds))
@@ -148,13 +120,6 @@ pub(super) fn seconds(seconds: f64) -> String {
 
 pub(super) fn count(value: f64) -> String {
     if value.fract() == 0.0 { units::count(value as u64) } else { String::new() }
-}
-
-/// A share in percent.
-pub(crate) fn percent(share: f64) -> String {
-    // The longest percentile axis ends at 99.9999 %, which needs at least four decimals.
-    let text = format!("{:.5}", share * 100.0);
-    format!("{} %", text.trim_end_matches('0').trim_end_matches('.'))
 }
 
 /// The factor from a metric to the unit of its axis, and the format for the axis.
@@ -183,7 +148,7 @@ mod tests {
         assert_eq!([time(0.02), time(10.0), time(0.0)], ["20 ms", "10 s", "0"]);
         assert_eq!(
             [percent(0.999), percent(0.5), percent(0.999_999), percent(0.0)],
-            ["99.9 %", "50 %", "99.9999 %", "0 %"]
+            ["99.9%", "50%", "99.9999%", "0%"]
         );
         assert_eq!([seconds(-5.0), plain(-0.0), count(0.5)], ["-5 s", "0", ""]);
     }

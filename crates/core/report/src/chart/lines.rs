@@ -1,17 +1,18 @@
-//! Lines with intervals and limits. Each line has its name at its end.
+//! Lines with error bars and thresholds. Each line has its name at its end.
 
 use rumormill_protocol::Unit;
 
 use super::{
     Chart, Drawing, Size, TICKS, VARIANTS_MAX, colour, colours,
     frame::{Axis, Frame, in_unit},
+    group_by,
     rows::BOLD,
     scale::Scale,
     svg::{Anchor, Svg, text_width},
 };
 use crate::{
-    parameter::{Parameter, short_number},
-    study::curve::Line,
+    format::short_number,
+    summary::{Parameter, Value},
 };
 
 /// From this ratio of the largest to the smallest value on, an axis is logarithmic.
@@ -31,6 +32,48 @@ const ARROW_DISTANCE_MIN: f64 = 38.0;
 /// Up to this number of values, the axis has a label for each of them.
 const TICKS_MAX: usize = 8;
 
+/// The values of a metric along the horizontal axis.
+#[derive(Clone, Debug)]
+pub struct Line {
+    /// The variant, with the values of other parameters.
+    pub name: String,
+    /// The points, from left to right.
+    pub points: Vec<Mark>,
+}
+
+impl Line {
+    /// Joins the marks that have the same name.
+    pub fn group(marks: impl IntoIterator<Item = (String, Mark)>) -> Vec<Self> {
+        let mut lines = Vec::new();
+        for (name, marks) in group_by(marks, |(name, _)| name.clone()) {
+            let mut points: Vec<_> = marks.into_iter().map(|(_, mark)| mark).collect();
+            points.sort_by(|left, right| left.x.total_cmp(&right.x));
+            lines.push(Self { name, points });
+        }
+        lines
+    }
+}
+
+/// One point of a line.
+#[derive(Clone, Debug)]
+pub struct Mark {
+    x: f64,
+    value: Value,
+    /// The ends of the error bar.
+    pub range: [f64; 2],
+    /// Whether the point failed a threshold, which makes the mark hollow.
+    pub has_failed: bool,
+    /// SVG attributes that name the source of the value.
+    pub(super) attributes: String,
+}
+
+impl Mark {
+    /// A point whose error bar is the standard deviation of its value.
+    pub fn new(x: f64, value: Value) -> Self {
+        Self { x, value, range: value.range(), has_failed: false, attributes: String::new() }
+    }
+}
+
 /// A metric over a horizontal axis. All values have the unit of the metric.
 #[derive(Clone, Debug)]
 pub struct LineChart {
@@ -39,15 +82,15 @@ pub struct LineChart {
     /// The line above the chart.
     pub title: String,
     /// The meaning of the marks.
-    pub caption: String,
+    pub captions: Vec<String>,
     /// The unit of the metric.
     pub unit: Unit,
-    /// The lines with marks. A chart has the first [`VARIANTS_MAX`].
+    /// The lines with marks. A chart has the first 16.
     pub lines: Vec<Line>,
     /// For each of the first lines, a thin one in its colour.
     pub companions: Vec<Line>,
-    /// The value and the text of each limit.
-    pub limits: Vec<(f64, String)>,
+    /// The value and the text of each threshold.
+    pub thresholds: Vec<(f64, String)>,
     /// Further values that the vertical axis covers.
     pub covered: Vec<f64>,
     /// The name of the horizontal axis.
@@ -70,11 +113,11 @@ impl LineChart {
         Self {
             kind: "lines",
             title,
-            caption: String::new(),
+            captions: Vec::new(),
             unit,
             lines,
             companions: Vec::new(),
-            limits: Vec::new(),
+            thresholds: Vec::new(),
             covered: Vec::new(),
             x_name: x_name.to_owned(),
             x_scale,
@@ -88,7 +131,6 @@ impl LineChart {
         let x_scale = Scale::through(&positions, parameter.is_size());
         let ticks = if positions.len() > TICKS_MAX { x_scale.ticks(TICKS) } else { positions };
         Self {
-            caption: "Thin lines are 95 % confidence intervals.".to_owned(),
             x_scale,
             x_ticks: ticks.into_iter().map(|tick| (tick, parameter.label_at(tick))).collect(),
             ..Self::new(&parameter.title(), title, unit, lines)
@@ -104,18 +146,18 @@ impl LineChart {
     pub(super) fn values(&self) -> impl Iterator<Item = f64> + Clone {
         let points =
             self.lines.iter().take(VARIANTS_MAX).chain(&self.companions).flat_map(|line| &line.points);
-        points.flat_map(|point| [point.y(), point.estimate.interval.high.min(2.0 * point.y())])
+        points.flat_map(|point| [point.value.number, point.range[1].min(2.0 * point.value.number)])
     }
 
     fn has_bounds(&self) -> bool {
-        self.lines.iter().flat_map(|line| &line.points).any(|point| point.estimate.is_bound)
+        self.lines.iter().flat_map(|line| &line.points).any(|point| point.value.is_lower_bound)
     }
 
     fn y_axis(&self) -> Axis<'static> {
         let (factor, label) = in_unit(self.unit);
-        let limits = self.limits.iter().map(|(value, _)| *value);
+        let thresholds = self.thresholds.iter().map(|(value, _)| *value);
         let values =
-            self.values().chain(self.covered.iter().copied()).chain(limits).map(|value| value * factor);
+            self.values().chain(self.covered.iter().copied()).chain(thresholds).map(|value| value * factor);
         let scale = Scale::fitting(
             0.8 * values.clone().fold(f64::INFINITY, f64::min),
             values.fold(0.0, f64::max),
@@ -148,13 +190,13 @@ impl LineChart {
             size,
             if has_labels { label_width } else { 0.0 },
         );
-        for (value, _) in &self.limits {
+        for (value, _) in &self.thresholds {
             frame.horizontal("limit", value * factor);
         }
         for (line, (_, number)) in self.companions.iter().zip(&lines) {
             frame.path(
                 &format!("range {}", colour(*number)),
-                line.points.iter().map(|point| (point.x, point.y() * factor)),
+                line.points.iter().map(|point| (point.x, point.value.number * factor)),
             );
         }
         let bounds =
@@ -169,7 +211,7 @@ impl LineChart {
         Some(Chart {
             kind: self.kind,
             title: self.title.clone(),
-            caption: self.whole_caption(),
+            captions: self.all_captions(),
             legend,
             svg: frame.svg,
         })
@@ -179,38 +221,41 @@ impl LineChart {
     fn draw_line(&self, frame: &mut Frame, line: &Line, number: usize) -> Vec<(String, (f64, f64), String)> {
         let (factor, _) = in_unit(self.unit);
         let colour = colour(number);
-        frame.path(&format!("line {colour}"), line.points.iter().map(|point| (point.x, point.y() * factor)));
+        frame.path(
+            &format!("line {colour}"),
+            line.points.iter().map(|point| (point.x, point.value.number * factor)),
+        );
         let mut bounds = Vec::new();
         for point in &line.points {
-            let interval = point.estimate.interval;
+            let [low, high] = point.range;
             let [bottom, middle, top] =
-                [interval.low, interval.mean, interval.high].map(|y| frame.to_pixels((point.x, y * factor)));
-            if interval.low < interval.high {
+                [low, point.value.number, high].map(|y| frame.to_pixels((point.x, y * factor)));
+            if low < high {
                 frame.svg.interval(&format!("range {colour}"), bottom, top);
             }
-            let value = point.estimate.shown(self.unit);
-            let is_open = point.estimate.is_bound || point.is_broken;
-            frame.svg.marker(number, is_open, middle, &format!("{}: {value}", line.name), &point.data);
-            if point.estimate.is_bound {
+            let value = point.value.show(self.unit);
+            let is_open = point.value.is_lower_bound || point.has_failed;
+            frame.svg.marker(number, is_open, middle, &format!("{}: {value}", line.name), &point.attributes);
+            if point.value.is_lower_bound {
                 bounds.push((colour.clone(), middle, value));
             }
         }
         bounds
     }
 
-    fn whole_caption(&self) -> String {
-        let mut caption = self.caption.clone();
-        caption.extend(self.limits.iter().map(|(_, text)| format!(" A red line is the limit {text}.")));
-        if self.lines.iter().flat_map(|line| &line.points).any(|point| point.is_broken) {
-            caption += " An open mark breaks a limit.";
+    fn all_captions(&self) -> Vec<String> {
+        let mut captions = self.captions.clone();
+        captions.extend(self.thresholds.iter().map(|(_, text)| format!("Red line: {text}.")));
+        if self.lines.iter().flat_map(|line| &line.points).any(|point| point.has_failed) {
+            captions.push("A hollow mark failed a threshold.".to_owned());
         }
         if self.has_bounds() {
-            caption += " An arrow marks a lower bound.";
+            captions.push("An arrow marks a lower bound.".to_owned());
         }
         if self.lines.len() > VARIANTS_MAX {
-            caption += &format!(" The chart has the first {VARIANTS_MAX} of {} lines.", self.lines.len());
+            captions.push(format!("The chart shows the first {VARIANTS_MAX} of {} lines.", self.lines.len()));
         }
-        caption
+        captions
     }
 }
 
@@ -218,7 +263,7 @@ impl LineChart {
 fn add_labels(frame: &mut Frame, lines: &[(&Line, usize)], factor: f64) {
     let mut labels: Vec<_> = lines
         .iter()
-        .filter_map(|(line, number)| Some((frame.y(line.points.last()?.y() * factor), line, number)))
+        .filter_map(|(line, number)| Some((frame.y(line.points.last()?.value.number * factor), line, number)))
         .collect();
     labels.sort_by(|left, right| left.0.total_cmp(&right.0));
     let mut free_from_y = 0.0;

@@ -1,12 +1,11 @@
-use rumormill_metrics::{Percentiles, Record, Statistic, VariantResult};
+use rumormill_metrics::{Percentiles, Record, VariantResult};
 use rumormill_protocol::units;
 
 use super::{
-    Chart, POINTS_MAX, Size, colour, drawn_variants,
+    Chart, FLAT_FACTOR, POINTS_MAX, Size, colour, drawn_variants,
     frame::{Axis, Frame, percent, time},
     legend,
     scale::Scale,
-    study::FLAT_FACTOR,
     variant_colours,
 };
 
@@ -20,6 +19,7 @@ const LOG_SCALE_RATIO: f64 = 20.0;
 
 /// A metric by percentile, with the percentile axis of HdrHistogram's plots.
 pub(crate) fn percentiles(
+    name: &str,
     metric: Percentiles,
     variants: &[VariantResult],
     records: &[Record],
@@ -33,7 +33,6 @@ pub(crate) fn percentiles(
     let smallest =
         lines.iter().map(|(.., line)| line.quantile(FIRST_SHARE)).min().unwrap_or(0).max(1) as f64 / 1e6;
     let largest = lines.iter().map(|(.., line)| line.quantile(1.0)).max().unwrap_or(1) as f64 / 1e6;
-    let median = metric.at(Statistic::P50).metric();
     let x = Axis { scale: Scale::Nines(nines), label: percent, name: "percentile" };
     let y = Axis { scale: Scale::fitting(smallest, largest, LOG_SCALE_RATIO), label: time, name: "at most" };
     let mut frame = Frame::new(&x, &y, Size::SMALL);
@@ -71,9 +70,11 @@ pub(crate) fn percentiles(
     }
     Some(Chart {
         kind: "percentiles",
-        title: median.label.replace("p50", "by percentile"),
-        caption: "Dots: p50, p90, p99 and p99.9 of the result. The highest percentiles depend on few events."
-            .into(),
+        title: format!("{name} by percentile"),
+        captions: vec![
+            "Dots: p50, p90, p99 and p99.9 of the result. The highest percentiles depend on few events."
+                .into(),
+        ],
         legend: legend(variants, &lines),
         svg: frame.svg,
     })

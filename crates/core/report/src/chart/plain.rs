@@ -16,7 +16,7 @@ const INK: &str = "#1c2024";
 const SOFT: &str = "#545b63";
 
 /// The attributes for each class that files contain. `COLOUR` and `DASHES` are those of the variant.
-const CLASSES: [(&str, &str); 18] = [
+const CLASSES: [(&str, &str); 16] = [
     ("title", r#"fill="INK" font-size="18" font-weight="bold""#),
     ("small", r#"fill="SOFT" font-size="11.5""#),
     ("label", r#"fill="INK" font-size="13" font-weight="bold""#),
@@ -26,14 +26,12 @@ const CLASSES: [(&str, &str); 18] = [
     ("value", r#"fill="INK" font-size="12.5" font-weight="bold""#),
     ("grid", r##"stroke="#e4e7e9" stroke-width="1""##),
     ("axis", r##"stroke="#b6bcc2" stroke-width="1""##),
-    ("bar", r##"fill="#b4c3d9""##),
     ("main", r##"fill="#1f4e8c""##),
     ("card", r##"fill="#ffffff""##),
     ("interval", r#"stroke="INK" stroke-width="1.5""#),
     ("limit", r##"stroke="#b3261e" stroke-width="1.5" stroke-dasharray="6 3""##),
     ("theory-dot", r#"fill="none" stroke="SOFT" stroke-width="1.5""#),
     ("tag", r#"fill="COLOUR" font-size="13" font-weight="bold""#),
-    ("tint", r#"fill="COLOUR" fill-opacity="0.18""#),
     ("fill", r#"fill="COLOUR""#),
 ];
 

@@ -1,55 +1,44 @@
-use rumormill_metrics::{EpidemicResult, Milestone, Record, VariantResult};
+use rumormill_metrics::{EpidemicResult, Milestone};
 
 use super::{
-    Chart, Size, colour, drawn_variants,
+    Chart, Size, colour,
     frame::{Axis, Frame, percent, plain},
     scale::Scale,
-    variant_colours,
 };
 
 /// For an epidemic: the share of nodes that knew the rumor after each round, with the theoretical values.
-pub(crate) fn rounds(variants: &[VariantResult], records: &[Record], size: Size) -> Option<Chart> {
-    let all = drawn_variants(variants, records, |variant, _| variant.epidemic.as_ref());
-    let ends = all.iter().flat_map(|(.., epidemic)| {
-        let means = epidemic.milestones().map(|milestone| milestone.rounds.mean);
-        means.into_iter().chain(curve(epidemic).last().map(|(round, _)| round))
-    });
-    let last = ends.fold(0.0, f64::max);
+pub(super) fn rounds(epidemic: &EpidemicResult, size: Size) -> Option<Chart> {
+    let means = epidemic.milestones().map(|milestone| milestone.rounds.mean);
+    let last = curve(epidemic).map(|(round, _)| round).chain(means).fold(0.0, f64::max);
     if last <= 0.0 {
         return None;
     }
     let x = Axis { scale: Scale::up_to(last), label: plain, name: "rounds" };
     let y = Axis { scale: Scale::Linear(0.0, 1.0), label: percent, name: "nodes that know" };
     let mut frame = Frame::new(&x, &y, size);
-    for (index, variant, epidemic) in &all {
-        frame.path(&format!("line {}", colour(variant_colours(variants)[*index])), curve(epidemic));
-        for Milestone { key, share, rounds, theory } in epidemic.milestones() {
-            if rounds.reached > 0 {
-                let rounds = rounds.mean;
-                let data = format!(
-                    r#"data-variant="{index}" data-path="epidemic.{key}.mean" data-value="{rounds}""#
-                );
-                let title = format!("{}: {} after {} rounds", variant.name, percent(share), plain(rounds));
-                let at = frame.to_pixels((rounds, share));
-                frame.svg.dot(
-                    &format!("dot {}", colour(variant_colours(variants)[*index])),
-                    at,
-                    &title,
-                    &data,
-                );
-            }
-            if let Some(rounds) = theory {
-                let at = frame.to_pixels((rounds, share));
-                frame.svg.dot("theory-dot", at, &format!("theory: {} rounds", plain(rounds)), "");
-            }
+
+    frame.path(&format!("line {}", colour(0)), curve(epidemic));
+    for Milestone { key, share, rounds, theory } in epidemic.milestones() {
+        if rounds.reached > 0 {
+            let rounds = rounds.mean;
+            let data = format!(r#"data-path="epidemic.{key}.mean" data-value="{rounds}""#);
+            let title = format!("{} after {} rounds", percent(share), plain(rounds));
+            let at = frame.to_pixels((rounds, share));
+            frame.svg.dot(&format!("dot {}", colour(0)), at, &title, &data);
+        }
+        if let Some(rounds) = theory {
+            let at = frame.to_pixels((rounds, share));
+            frame.svg.dot("theory-dot", at, &format!("theory: {} rounds", plain(rounds)), "");
         }
     }
     Some(Chart {
         kind: "rounds",
         title: "Dissemination of the rumor".into(),
-        caption: "Share of the nodes that knew after each round, averaged over the repetitions. \
-                  Dots: mean rounds until 50, 90, 99 and 100 % knew. Grey rings: theory."
-            .into(),
+        captions: vec![
+            "Share of the nodes that knew after each round, averaged over the repetitions. \
+                  Dots: mean rounds until 50, 90, 99 and 100% knew. Grey rings: theory."
+                .into(),
+        ],
         legend: Vec::new(),
         svg: frame.svg,
     })

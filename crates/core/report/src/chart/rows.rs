@@ -25,9 +25,9 @@ pub(super) struct Row {
     pub(super) name: String,
     pub(super) text: String,
     pub(super) value: f64,
-    /// The lower end of its confidence interval.
+    /// The lower end of its error bar.
     pub(super) low: f64,
-    /// The upper end of its confidence interval.
+    /// The upper end of its error bar.
     pub(super) high: f64,
     /// Whether the value is a lower bound. It then has an arrow.
     pub(super) is_bound: bool,
@@ -37,20 +37,20 @@ pub(super) struct Row {
 /// Also returns the suffix of the title that names the scale. `None` if all values are 0.
 pub(super) fn rows(
     rows: &[Row],
-    limits: &[f64],
+    thresholds: &[f64],
     label: fn(f64) -> String,
     size: Size,
 ) -> Option<(Svg, &'static str)> {
     let value_min = rows
         .iter()
         .map(|row| row.value)
-        .chain(limits.iter().copied())
+        .chain(thresholds.iter().copied())
         .filter(|&value| value > 0.0)
         .reduce(f64::min)?;
     let value_max = rows
         .iter()
         .map(|row| row.high.min(2.0 * row.value))
-        .chain(limits.iter().copied())
+        .chain(thresholds.iter().copied())
         .fold(0.0, f64::max);
     let by_factors =
         Scale::by_factors(value_min / SHORTEST_BAR_FACTOR, value_max, SHORTEST_BAR_FACTOR * LOG_SCALE_RATIO);
@@ -73,8 +73,8 @@ pub(super) fn rows(
         if low < high {
             svg.interval("interval", (low, middle), (high, middle));
         }
-        for &limit in limits {
-            svg.line("limit", (x(limit), top + 18.0), (x(limit), top + height));
+        for &threshold in thresholds {
+            svg.line("limit", (x(threshold), top + 18.0), (x(threshold), top + height));
         }
         if row.is_bound {
             svg.arrow("interval", (end, middle), (end + ARROW_LENGTH, middle));

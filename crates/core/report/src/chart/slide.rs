@@ -6,7 +6,7 @@ use super::{
     rows::BOLD,
     svg::{Anchor, Svg, wrap},
 };
-use crate::{Header, study::group_by};
+use crate::{format::distinct, layout::Layout, summary::Status};
 
 /// The smallest and the largest slide, in units of 16 × 9 CSS pixels. A larger slide has smaller letters.
 const UNITS_MIN: u32 = 56;
@@ -23,24 +23,36 @@ const TITLE_WIDTH_FACTOR: f64 = 1.5;
 const LINE_HEIGHT: f64 = 16.0;
 const CHART_SIZE_MIN: Size = Size { width: 260.0, height: 200.0 };
 
-/// Charts below the finding and its conditions, as an SVG file of 16:9. `note` follows their captions.
-/// `None` if no chart has data.
-pub fn slide(header: &Header, note: &str, drawings: &[Drawing<'_>]) -> Option<String> {
+/// Charts below a title and the conditions, as a 16:9 SVG file. The default title is the headline, or else the
+/// scenario's name. Returns `None` if no chart has data.
+pub fn slide(layout: &Layout, title: Option<&str>, drawings: &[Drawing<'_>]) -> Option<String> {
     let (drawings, drafts): (Vec<_>, Vec<_>) =
         drawings.iter().filter_map(|draw| Some((draw, draw(Size::SMALL)?))).unzip();
     if drafts.is_empty() {
         return None;
     }
-    let sentences = drafts.iter().flat_map(|chart| chart.caption.split_inclusive(". ")).chain([note]);
-    let captions: Vec<_> =
-        group_by(sentences, |sentence| sentence.trim()).into_iter().map(|(sentence, _)| sentence).collect();
-    let slide = Slide { header, caption: captions.join(" "), drawings, drafts: &drafts };
+
+    let title = title.unwrap_or(if let [only] = &layout.headlines[..] { only } else { &layout.title });
+    let mut conditions: Vec<_> =
+        layout.conditions.iter().map(|fact| format!("{}: {}", fact.label, fact.text)).collect();
+    if !layout.warnings.is_empty() {
+        let codes: Vec<_> = layout.warnings.iter().map(|warning| warning.code.as_str()).collect();
+        conditions.push(format!("warnings: {}", codes.join(", ")));
+    }
+    if layout.status >= Status::Fail {
+        conditions.push(layout.status.to_string());
+    }
+
+    let caption =
+        distinct(drafts.iter().flat_map(|chart| chart.captions.iter().map(String::as_str))).join(" ");
+    let slide = Slide { title, conditions: conditions.join(" · "), caption, drawings, drafts: &drafts };
     let svg = (UNITS_MIN..=UNITS_MAX).step_by(UNITS_STEP).find_map(|units| slide.draw(units))?;
-    Some(inline_styles(&svg.finish_alone(header.title(), FONTS)))
+    Some(inline_styles(&svg.finish_alone(title, FONTS)))
 }
 
 struct Slide<'a> {
-    header: &'a Header,
+    title: &'a str,
+    conditions: String,
     caption: String,
     drawings: Vec<&'a Drawing<'a>>,
     /// The charts in any size, for their texts.
@@ -58,14 +70,14 @@ impl Slide<'_> {
             "title",
             (MARGIN, MARGIN / 2.0),
             TITLE_LINE_HEIGHT,
-            &wrap(self.header.title(), inner_width / TITLE_WIDTH_FACTOR),
+            &wrap(self.title, inner_width / TITLE_WIDTH_FACTOR),
         );
         let top = write(
             &mut svg,
             "step",
             (MARGIN, below_title + 5.0),
             LINE_HEIGHT,
-            &wrap(&self.header.conditions, inner_width),
+            &wrap(&self.conditions, inner_width),
         ) + 8.0;
         let caption = wrap(&self.caption, inner_width * 1.15);
         let bottom = svg.height() - MARGIN / 2.0 - LINE_HEIGHT * caption.len() as f64;

@@ -223,8 +223,7 @@ pub(super) fn text_width(text: &str) -> f64 {
 /// Breaks a text into lines of this width.
 pub(super) fn wrap(text: &str, width: f64) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
-    // A number stays with its unit.
-    for word in text.replace(" %", "\u{a0}%").split(' ').filter(|word| !word.is_empty()) {
+    for word in text.split(' ').filter(|word| !word.is_empty()) {
         match lines.last_mut().filter(|line| text_width(line) + text_width(word) < width) {
             Some(line) => *line += &format!(" {word}"),
             None => lines.push(word.to_owned()),

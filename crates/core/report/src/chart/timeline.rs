@@ -2,7 +2,6 @@ use rumormill_metrics::{FaultReport, Record, Span, VariantResult, causes};
 
 use super::{
     Chart, Drawn, POINTS_MAX, Size, VARIANTS_MAX,
-    answer::downsample,
     bytes::{CAUSE_COLOURS, OTHERS, cause_colour, legend_of_causes},
     colour, drawn_variants,
     frame::{Axis, Frame, bytes, count, percent, seconds, time},
@@ -11,8 +10,9 @@ use super::{
     svg::{Anchor, text_width},
     variant_colours,
 };
-use crate::study::curve::spread;
 
+/// Reliability gets a panel if writes reached a smaller fraction of the live nodes at some time.
+const OUTAGE_RELIABILITY: f64 = 0.999;
 /// The maximum number of marked faults.
 const MARKS_MAX: usize = 200;
 /// From this ratio of the largest to the smallest value on, an axis of times or bytes is logarithmic.
@@ -77,7 +77,7 @@ const PANELS: [Panel; 6] = [
     Panel {
         title: "Known members over time",
         caption: "Pairs of a live node and a member that it considers alive, divided by the square of the \
-                  live nodes. 100 % means that all nodes know all. Dead members that are still considered alive \
+                  live nodes. 100% means that all nodes know all. Dead members that are still considered alive \
                   add to it. The axis may not begin at 0.",
         name: "known pairs",
         points: |series| {
@@ -111,7 +111,7 @@ fn sample_points((.., spans): &TimelineSeries<'_>, value: fn(&Span) -> f64) -> V
 
 /// The share of live nodes that writes reached. Empty if they always reached nearly all.
 fn reliability((_, variant, _): &TimelineSeries<'_>) -> Vec<(f64, f64)> {
-    if !variant.convergence.has_outage() {
+    if !variant.convergence.lowest_reliability.is_some_and(|lowest| lowest < OUTAGE_RELIABILITY) {
         return Vec::new();
     }
     variant.convergence.over_time.iter().map(|part| (part.from_us as f64 / 1e6, part.reliability)).collect()
@@ -125,7 +125,7 @@ pub(crate) fn timelines(variants: &[VariantResult], records: &[Record]) -> Vec<C
 
 fn over_time(panel: &Panel, variants: &[VariantResult], all_series: &[TimelineSeries<'_>]) -> Option<Chart> {
     let lines: Vec<_> = all_series.iter().map(panel.points).collect();
-    if lines.iter().all(|line| spread(line.iter().map(|(_, value)| *value)) == 1.0) {
+    if lines.iter().all(|line| line.iter().all(|(_, value)| *value == line[0].1)) {
         return None;
     }
     let values = lines.iter().flatten().map(|(_, value)| *value).filter(|&value| value > 0.0);
@@ -138,7 +138,7 @@ fn over_time(panel: &Panel, variants: &[VariantResult], all_series: &[TimelineSe
     Some(Chart {
         kind: "timeline",
         title: panel.title.to_owned(),
-        caption: panel.caption.to_owned(),
+        captions: vec![panel.caption.to_owned()],
         legend: legend(variants, all_series),
         svg: frame.svg,
     })
@@ -181,7 +181,7 @@ fn stacked_chart(series: &TimelineSeries<'_>, causes: &[String]) -> Chart {
     Chart {
         kind: "causes-over-time",
         title: format!("{}: bytes by cause over time", series.1.name),
-        caption: "Sent per live node and second, stacked.".to_owned(),
+        captions: vec!["Sent per live node and second, stacked.".to_owned()],
         legend: legend_of_causes(causes),
         svg: frame.svg,
     }
@@ -268,6 +268,39 @@ fn faults(frame: &mut Frame, faults: &[FaultReport], last: f64) {
 /// The points of the edge between two stacked areas.
 fn edge_points(frame: &Frame, times: impl Iterator<Item = f64>, values: &[f64]) -> Vec<(f64, f64)> {
     times.zip(values).map(|(time, &value)| frame.to_pixels((time, value))).collect()
+}
+
+/// Merges neighbouring spans into at most `count_max` spans. Rates become means, the lag becomes the maximum, and
+/// other values are those at the end.
+fn downsample(spans: &[Span], count_max: usize) -> Vec<Span> {
+    let chunk_size = spans.len().div_ceil(count_max.max(2)).max(1);
+    let mut start_seconds = spans.first().map_or(0.0, |span| span.run_seconds);
+    spans
+        .chunks(chunk_size)
+        .filter_map(|chunk| {
+            let mut merged = chunk.last()?.clone();
+            let chunk_seconds = merged.run_seconds - start_seconds;
+            if chunk.len() > 1 && chunk_seconds > 0.0 {
+                merged.wire_bytes_per_second = 0.0;
+                merged.by_cause_bytes_per_second.clear();
+                merged.lag_p99_us = chunk.iter().map(|span| span.lag_p99_us).max()?;
+                merged.convergence_p99_us = chunk.iter().map(|span| span.convergence_p99_us).max()?;
+                for span in chunk {
+                    let share = (span.run_seconds - start_seconds) / chunk_seconds;
+                    start_seconds = span.run_seconds;
+                    merged.wire_bytes_per_second += span.wire_bytes_per_second * share;
+                    for (cause, rate) in &span.by_cause_bytes_per_second {
+                        match merged.by_cause_bytes_per_second.iter_mut().find(|(name, _)| name == cause) {
+                            Some((_, sum)) => *sum += rate * share,
+                            None => merged.by_cause_bytes_per_second.push((cause.clone(), rate * share)),
+                        }
+                    }
+                }
+            }
+            start_seconds = merged.run_seconds;
+            Some(merged)
+        })
+        .collect()
 }
 
 #[cfg(test)]

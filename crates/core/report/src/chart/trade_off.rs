@@ -3,17 +3,13 @@
 use rumormill_metrics::Metric;
 
 use super::{
-    Chart, Drawing, Size, VARIANTS_MAX, colour, colours,
+    Chart, Drawing, Size, Sweep, VARIANTS_MAX, colour, colours,
     frame::{Axis, Frame, in_unit},
+    group_by,
+    pareto::{Contender, Panel, Setting, has_order, panels, setting_parameters},
     scale::Scale,
     svg::{Anchor, Svg, text_width},
-};
-use crate::{
-    header::capitalised,
-    study::{
-        Study, group_by,
-        trade_off::{Contender, Panel, Setting, has_order, panels, setting_parameters},
-    },
+    sweep::STDDEV_CAPTION,
 };
 
 /// From this ratio of the largest to the smallest value on, an axis is logarithmic.
@@ -29,9 +25,9 @@ const KEY_GAP: f64 = 5.0;
 /// The least height of the plot above the key.
 const PLOT_HEIGHT_MIN: f64 = 380.0;
 
-/// The parts that all charts of a study have in common.
+/// The parts that all charts of a sweep have in common.
 #[derive(Clone)]
-struct Layout {
+struct Shared {
     metrics: [Metric; 2],
     scales: [Scale; 2],
     /// The name of each contender that is drawn, with the number of its colour.
@@ -40,8 +36,8 @@ struct Layout {
 }
 
 /// A chart for each combination of the parameters that are no settings. There is none with fewer than two valid rows.
-pub(crate) fn trade_off_charts<'a>(study: &Study<'_>, metrics: &[Metric; 2]) -> Vec<Drawing<'a>> {
-    let panels = panels(study, metrics);
+pub(crate) fn trade_off_charts<'a>(sweep: &Sweep<'_>, metrics: &[Metric; 2]) -> Vec<Drawing<'a>> {
+    let panels = panels(sweep, metrics);
     let contenders: Vec<_> = panels.iter().flat_map(|panel| &panel.contenders).collect();
     let settings: Vec<_> = contenders.iter().flat_map(|contender| &contender.settings).collect();
     if settings.len() < 2 {
@@ -49,20 +45,20 @@ pub(crate) fn trade_off_charts<'a>(study: &Study<'_>, metrics: &[Metric; 2]) -> 
     }
     let names: Vec<_> =
         group_by(&contenders, |contender| contender.name.clone()).into_iter().map(|(name, _)| name).collect();
-    let mut caption = caption(study, metrics, &contenders, &settings);
+    let mut caption = caption(sweep, metrics, &contenders, &settings);
     if names.len() > VARIANTS_MAX {
         caption += &format!(" The chart has the first {VARIANTS_MAX} of {} variants.", names.len());
     }
     let numbers = colours(names.iter().take(VARIANTS_MAX).map(String::as_str));
-    let layout = Layout {
+    let shared = Shared {
         metrics: metrics.clone(),
         scales: [0, 1].map(|axis| scale(&settings, axis, &metrics[axis])),
         colours: names.into_iter().zip(numbers).collect(),
         caption,
     };
     let drawing = |panel: Panel| -> Drawing<'a> {
-        let layout = layout.clone();
-        Box::new(move |size| Some(layout.draw(&panel, size)))
+        let shared = shared.clone();
+        Box::new(move |size| Some(shared.draw(&panel, size)))
     };
     panels.into_iter().map(drawing).collect()
 }
@@ -75,7 +71,7 @@ fn scale(settings: &[&Setting], axis: usize, metric: &Metric) -> Scale {
         means.fold(0.0, f64::max),
         LOG_SCALE_RATIO,
     );
-    if settings.iter().any(|setting| setting.estimates[axis].is_bound) {
+    if settings.iter().any(|setting| setting.values[axis].is_lower_bound) {
         scale.with_room_above()
     } else {
         scale
@@ -84,36 +80,33 @@ fn scale(settings: &[&Setting], axis: usize, metric: &Metric) -> Scale {
 
 /// The meaning of each kind of mark that the charts have.
 fn caption(
-    study: &Study<'_>,
+    sweep: &Sweep<'_>,
     metrics: &[Metric; 2],
     contenders: &[&Contender],
     settings: &[&Setting],
 ) -> String {
     let has = |kind: fn(&Setting) -> bool| settings.iter().any(|setting| kind(setting));
-    let nouns: Vec<_> = setting_parameters(study).iter().map(|parameter| parameter.noun()).collect();
+    let nouns: Vec<_> = setting_parameters(sweep).iter().map(|parameter| parameter.noun()).collect();
     let labels = format!("Labels name the {}.", nouns.join(", then the "));
     let omitted = format!(
         "{} of {} rows lack a valid value.",
-        study.rows().count() - settings.len(),
-        study.rows().count()
+        sweep.summary.rows.len() - settings.len(),
+        sweep.summary.rows.len()
     );
     let sentences = [
-        (has_order(study, metrics), "A line joins the best settings of a variant, and the others are pale."),
+        (has_order(sweep, metrics), "A line joins the best settings of a variant, and the others are pale."),
         (!nouns.is_empty(), labels.as_str()),
         (has(|setting| setting.is_default), "A ring marks the default."),
         (contenders.iter().any(|contender| contender.is_model), "A dashed line marks a model."),
-        (has(|setting| setting.breaks_limit), "An open mark breaks a limit."),
+        (has(|setting| setting.has_failed), "A hollow mark failed a threshold."),
         (has(Setting::is_bound), "An arrow marks a lower bound."),
-        (
-            has(|setting| setting.estimates.iter().any(|estimate| estimate.margin().is_some())),
-            "Thin lines are 95 % confidence intervals, as far as the axes reach.",
-        ),
-        (settings.len() < study.rows().count(), omitted.as_str()),
+        (has(|setting| setting.values.iter().any(|value| value.stddev.is_some())), STDDEV_CAPTION),
+        (settings.len() < sweep.summary.rows.len(), omitted.as_str()),
     ];
     sentences.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text).collect::<Vec<_>>().join(" ")
 }
 
-impl Layout {
+impl Shared {
     fn draw(&self, panel: &Panel, size: Size) -> Chart {
         let drawn: Vec<_> = self
             .colours
@@ -152,8 +145,8 @@ impl Layout {
         svg.nest((0.0, height), &key);
         Chart {
             kind: "trade-off",
-            title: capitalised(&panel.conditions),
-            caption: self.caption.clone(),
+            title: panel.conditions.clone(),
+            captions: vec![self.caption.clone()],
             legend: Vec::new(),
             svg,
         }
@@ -165,25 +158,25 @@ impl Layout {
 
     fn draw_setting(&self, frame: &mut Frame, name: &str, setting: &Setting, number: usize) {
         let (x, y) = self.place(frame, setting);
-        let [across, up] =
-            [0, 1].map(|axis| setting.estimates[axis].times(in_unit(self.metrics[axis].unit).0));
+        let [across, up] = [0, 1]
+            .map(|axis| setting.values[axis].range().map(|end| end * in_unit(self.metrics[axis].unit).0));
         let thin = format!("range {}", colour(number));
         let mut pale = Svg::new(frame.svg.width(), frame.svg.height());
-        if across.is_bound {
+        if setting.values[0].is_lower_bound {
             pale.arrow(&thin, (x, y), (x + RING_RADIUS + ARROW_LENGTH, y));
         } else {
-            pale.line(&thin, (frame.x(across.interval.low), y), (frame.x(across.interval.high), y));
+            pale.line(&thin, (frame.x(across[0]), y), (frame.x(across[1]), y));
         }
-        if up.is_bound {
+        if setting.values[1].is_lower_bound {
             pale.arrow(&thin, (x, y), (x, y - RING_RADIUS - ARROW_LENGTH));
         } else {
-            pale.line(&thin, (x, frame.y(up.interval.low)), (x, frame.y(up.interval.high)));
+            pale.line(&thin, (x, frame.y(up[0])), (x, frame.y(up[1])));
         }
-        let values = [0, 1].map(|axis| setting.estimates[axis].shown(self.metrics[axis].unit)).join(", ");
+        let values = [0, 1].map(|axis| setting.values[axis].show(self.metrics[axis].unit)).join(", ");
         let title = format!("{}: {values}", format!("{name} {}", setting.label).trim_end());
         let data = format!(r#"data-best="{}" data-default="{}""#, setting.is_best, setting.is_default);
         let layer = if setting.is_best { &mut frame.svg } else { &mut pale };
-        layer.marker(number, setting.breaks_limit, (x, y), &title, &data);
+        layer.marker(number, setting.has_failed, (x, y), &title, &data);
         frame.svg.overlay_pale(&pale);
         if setting.is_default {
             frame.svg.circle(&thin, (x, y), RING_RADIUS);

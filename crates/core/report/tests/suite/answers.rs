@@ -25,11 +25,11 @@ fn cut_off() -> VariantResult {
         until_us: Some(80_000_000),
         ..FaultReport::default()
     }];
-    one.detection.false_deaths = 6;
+    one.detection.false_positives = 6;
     (one.detection.partition_50_us, one.detection.partition_99_us) = (Some(12_000_000), Some(31_000_000));
     (one.detection.recovery_95_us, one.detection.recovery_99_us) = (Some(8_000_000), Some(13_000_000));
     one.detection.recovery_us = Some(89_000_000);
-    one.detection.no_false_death_us = Some(62_000_000);
+    one.detection.no_false_positive_us = Some(62_000_000);
     one.detection.deaths_in_reach = Some(DeathsInReach {
         nodes: 6,
         healthy: 5,
@@ -92,7 +92,7 @@ fn a_page_begins_with_the_answers_to_the_questions_of_the_scenario() {
     let expected = [
         ("Bandwidth", "2.18 kB/s", 0),
         ("Detection of the partition", "31.0 s", 2),
-        ("False deaths", "5", 0),
+        ("False positives", "5", 0),
         ("Recovery", "62.0 s", 0),
     ];
     let expected = expected.map(|(question, metric, bars)| (question.to_owned(), metric.to_owned(), bars));

@@ -350,14 +350,14 @@ fn every_result_starts_with_its_answer() {
     let mut other = variant("full", 84_200.0, "full-state", valid());
     other.convergence.t100_us.p50 = 2_000_000;
     let mut failed = one.clone();
-    (failed.detection.undetected, failed.detection.false_deaths) = (1, 2);
+    (failed.detection.undetected, failed.detection.false_positives) = (1, 2);
     failed.convergence.unconverged_writes = 3;
     let said =
         [vec![one.clone()], vec![other, one], vec![failed]].map(answer).join("\n").replace(". ", ".\n")
             + "\n";
     expect![[r#"
         Each node sends 310 B/s.
-        real nodes, real time on 2 cores of Some CPU delta Bandwidth (sent per node), mean 310 B/s Bandwidth (sent per node), p99 of nodes 465 B/s IP packets per node and second 0.310 Writes 30 Delivery (one node has a write), p50 400 ms Delivery (one node has a write), p99 1.20 s Convergence (all nodes have a write), p50 800 ms Dead nodes 1 First node declares it dead, p50 1.00 s Detection (all nodes know of a death), p50 1.40 s Zero: Writes that some node lacked at the end; Dead nodes that some node missed; False suspicions of live nodes; False deaths of live nodes All nodes know that a node is dead after 1.40 s.
+        real nodes, real time on 2 cores of Some CPU delta Bandwidth (sent per node), mean 310 B/s Bandwidth (sent per node), p99 of nodes 465 B/s IP packets per node and second 0.310 Writes 30 Delivery (one node has a write), p50 400 ms Delivery (one node has a write), p99 1.20 s Convergence (all nodes have a write), p50 800 ms Dead nodes 1 First node declares it dead, p50 1.00 s Detection (all nodes know of a death), p50 1.40 s Zero: Writes that some node lacked at the end; Dead nodes that some node missed; False suspicions of live nodes; False positives of live nodes All nodes know that a node is dead after 1.40 s.
         A write reaches all nodes after 800 ms.
         Convergence: time until all nodes have a write p50 800 ms p90 1.60 s p99 2.40 s max 4.00 s Detection: time until a node knows that another one is dead p50 1.20 s p90 2.40 s p99 3.60 s max 6.00 s Verdict: valid warning delta: 1 connections were closed because too much data waited for the peer.
         Send less state, or send it less often.
@@ -366,12 +366,12 @@ fn every_result_starts_with_its_answer() {
         ratio: to the cheapest variant.
         convergence: all nodes have a write, p50.
         detection: all know of a death, p50.
-        ±: 95 % confidence interval, estimated from one run.
+        ±: 95% confidence interval, estimated from one run.
         Convergence is 2.00 s with full and 800 ms with delta.
         Verdict: valid warning full, delta: 1 connections were closed because too much data waited for the peer.
         Send less state, or send it less often.
         Each node sends 310 B/s.
-        real nodes, real time on 2 cores of Some CPU delta Bandwidth (sent per node), mean 310 B/s Bandwidth (sent per node), p99 of nodes 465 B/s IP packets per node and second 0.310 Writes 30 Delivery (one node has a write), p50 400 ms Delivery (one node has a write), p99 1.20 s Convergence (all nodes have a write), p50 800 ms Writes that some node lacked at the end 3 Dead nodes 1 First node declares it dead, p50 1.00 s Detection (all nodes know of a death), p50 1.40 s Dead nodes that some node missed 1 False deaths of live nodes 2 Zero: False suspicions of live nodes; False deaths of nodes without a fault, each observer counted Some node missed 1 of 1 dead nodes.
+        real nodes, real time on 2 cores of Some CPU delta Bandwidth (sent per node), mean 310 B/s Bandwidth (sent per node), p99 of nodes 465 B/s IP packets per node and second 0.310 Writes 30 Delivery (one node has a write), p50 400 ms Delivery (one node has a write), p99 1.20 s Convergence (all nodes have a write), p50 800 ms Writes that some node lacked at the end 3 Dead nodes 1 First node declares it dead, p50 1.00 s Detection (all nodes know of a death), p50 1.40 s Dead nodes that some node missed 1 False positives of live nodes 2 Zero: False suspicions of live nodes; False positives of nodes without a fault, each observer counted Some node missed 1 of 1 dead nodes.
         2 times, a live node was declared dead.
         Some node lacked 3 of 30 writes at the end.
         Convergence: time until all nodes have a write p50 800 ms p90 1.60 s p99 2.40 s max 4.00 s Detection: time until a node knows that another one is dead p50 1.20 s p90 2.40 s p99 3.60 s max 6.00 s Verdict: valid warning delta: 1 connections were closed because too much data waited for the peer.
@@ -392,7 +392,7 @@ fn a_comparison_names_the_protocols_that_lose_writes_or_miss_dead_nodes() {
         ratio: to the cheapest variant.
         convergence: all nodes have a write, p50.
         detection: all know of a death, p50.
-        ±: 95 % confidence interval, estimated from one run.
+        ±: 95% confidence interval, estimated from one run.
         All nodes know that a node is dead after 1.40 s with delta.
         foca: Some node missed 1 of 1 dead nodes.
         A write reaches all nodes after 800 ms with delta.
@@ -462,7 +462,7 @@ fn stale_reads_and_conflicts_have_rows_if_there_were_any() {
     shared.conflicts =
         Some(Conflicts { writes: 30, concurrent_pairs: 12, missed_pairs: 1, ..Conflicts::default() });
     let text = full(&result(vec![plain, shared]));
-    assert_eq!(row(&text, "Stale reads"), ["–", "1.23 %"]);
+    assert_eq!(row(&text, "Stale reads"), ["–", "1.23%"]);
     assert_eq!(row(&text, "Pairs of concurrent writes to a shared key"), ["–", "12"]);
     assert_eq!(row(&text, "Pairs that no node reported as a conflict"), ["–", "1"]);
 }
@@ -583,7 +583,7 @@ fn a_repetition_without_a_recovery_makes_the_mean_a_lower_bound() {
     let run = |repetition, healed| {
         let mut one = variant("delta", 2_000.0, "delta", valid());
         one.faults = vec![fault(FaultKind::Partition, 20, Some(80), healed)];
-        one.detection.no_false_death_us = FaultReport::recovery_us(&one.faults);
+        one.detection.no_false_positive_us = FaultReport::recovery_us(&one.faults);
         one.detection.at_least = FaultReport::recovery_at_least(&one.faults, 90_000_000);
         let result = result(vec![one]);
         let mut run = IndexEntry::new(format!("r{repetition}"), String::new(), repetition, repetition);
@@ -631,16 +631,16 @@ fn differences_between_backends_are_shown_with_their_limits() {
     let text = full(&result);
     assert!(text.contains("several backends") && text.contains("Differences from local"), "{text}");
     let (_, table) = text.split_once("Differences").expect("the table exists");
-    assert_eq!(row(table, "Bandwidth (sent per node), mean"), ["± 3.00 %", "+1.00 % within"]);
-    assert_eq!(row(table, "Sent for probe"), ["-50.0 %"]);
-    assert_eq!(row(table, "First node declares it dead, p50"), ["± 10.0 %", "+200 % (few)"]);
-    assert_eq!(row(table, "Convergence (all nodes have a write), p50"), ["± 10.0 %", "-50.0 % OUTSIDE"]);
+    assert_eq!(row(table, "Bandwidth (sent per node), mean"), ["± 3.00%", "+1.00% within"]);
+    assert_eq!(row(table, "Sent for probe"), ["-50.0%"]);
+    assert_eq!(row(table, "First node declares it dead, p50"), ["± 10.0%", "+200% (few)"]);
+    assert_eq!(row(table, "Convergence (all nodes have a write), p50"), ["± 10.0%", "-50.0% OUTSIDE"]);
     assert_eq!(row(table, "False suspicions of live nodes"), ["3 for 0"]);
     assert_eq!(text.matches("fewer than 20 failures").count(), 1);
 
     result.variants[1].verdict = saturated();
     let text = comparison(&result);
-    assert!(text.contains("+1.00 % within !"), "{text}");
+    assert!(text.contains("+1.00% within !"), "{text}");
 }
 
 #[test]

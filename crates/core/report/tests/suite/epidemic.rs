@@ -51,7 +51,7 @@ fn measured_and_theoretical_values_are_in_the_same_row() {
     let text = comparison(&result, &[], Detail::Main);
     assert!(text.contains("push, fanout 1, calls rounds, stop never, 2 repetitions"), "{text}");
     assert_eq!(row(&text, "all knew"), ["18.50", "0.5000", "0.7071", "19.00", "2", "17.87"]);
-    assert_eq!(row(&text, "50 % of the nodes knew"), ["–", "–", "–", "–", "0", "–"]);
+    assert_eq!(row(&text, "50% of the nodes knew"), ["–", "–", "–", "–", "0", "–"]);
     assert_eq!(row(&text, "until the last knew"), ["7.960", "0", "–"]);
     assert!(text.contains("log2 N + ln N + 1") && !text.contains("e^-traffic"));
     assert!(text.lines().all(|line| line.chars().count() <= 100), "{text}");

@@ -108,7 +108,7 @@ fn the_page_shows_means_over_valid_runs_and_leads_to_each_report() {
 #[test]
 fn repetitions_begin_with_what_happened() {
     let run = |repetition, deaths| {
-        let metrics = [(WIRE, 935.0), ("detection.false_deaths", deaths)];
+        let metrics = [(WIRE, 935.0), ("detection.false_positives", deaths)];
         run("", repetition, VerdictStatus::Valid, &metrics)
     };
     let summary = file(&index(vec![run(1, 3.0), run(2, 0.0), run(3, 6.0)]), "summary.txt").replace('\n', " ");
@@ -224,8 +224,7 @@ fn a_chart_of_three_keys_has_panels_with_equal_axes_and_names_instead_of_keys() 
     }
     let wire = Metric::find("bandwidth").expect("a metric");
     let chart = matrix_chart(&index(runs), &[wire]).expect("there are runs");
-    for text in [">50 nodes: ", ">200 nodes: ", ">packet loss 5 %<", ">Fanout<", "Bandwidth (sent per node)"]
-    {
+    for text in [">50 nodes: ", ">200 nodes: ", ">packet loss 5%<", ">Fanout<", "Bandwidth (sent per node)"] {
         assert!(chart.contains(text), "{text}: {chart}");
     }
     assert!(!chart.contains("cluster.nodes<") && !chart.contains("reaches all"), "{chart}");

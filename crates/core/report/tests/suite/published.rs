@@ -116,7 +116,7 @@ fn the_table_of_state_transfer_equals_the_kept_results() {
 fn the_table_of_detection_with_loss_equals_the_kept_results() {
     let rows = [
         (
-            "0 %",
+            "0%",
             [
                 kept!("detection/001-loss=0.0/r01"),
                 kept!("detection/001-loss=0.0/r02"),
@@ -124,7 +124,7 @@ fn the_table_of_detection_with_loss_equals_the_kept_results() {
             ],
         ),
         (
-            "1 %",
+            "1%",
             [
                 kept!("detection/002-loss=0.01/r01"),
                 kept!("detection/002-loss=0.01/r02"),
@@ -132,7 +132,7 @@ fn the_table_of_detection_with_loss_equals_the_kept_results() {
             ],
         ),
         (
-            "5 %",
+            "5%",
             [
                 kept!("detection/003-loss=0.05/r01"),
                 kept!("detection/003-loss=0.05/r02"),
@@ -140,7 +140,7 @@ fn the_table_of_detection_with_loss_equals_the_kept_results() {
             ],
         ),
         (
-            "10 %",
+            "10%",
             [
                 kept!("detection/004-loss=0.1/r01"),
                 kept!("detection/004-loss=0.1/r02"),
@@ -163,7 +163,7 @@ fn the_table_of_detection_with_loss_equals_the_kept_results() {
             middle(|run| &run.detection.all_dead_us),
             sum(|run| run.detection.undetected),
             sum(|run| run.detection.false_suspicions),
-            sum(|run| run.detection.false_deaths),
+            sum(|run| run.detection.false_positives),
         ])
     });
     is_shown(&table(
@@ -174,7 +174,7 @@ fn the_table_of_detection_with_loss_equals_the_kept_results() {
             "known to all",
             "undetected",
             "false suspicions",
-            "false deaths",
+            "false positives",
         ],
         rows,
     ));
@@ -216,7 +216,7 @@ fn the_table_of_backends_equals_the_kept_result() {
         let [sim, local] = [sim, local].map(metric);
         let difference = (sim / local - 1.0) * 100.0;
         let sign = if difference < 0.0 { "−" } else { "+" };
-        row([name.to_owned(), shown(local), shown(sim), format!("{sign}{:.1} %", difference.abs())])
+        row([name.to_owned(), shown(local), shown(sim), format!("{sign}{:.1}%", difference.abs())])
     };
     let time = |us: f64| units::duration_us(us as u64);
     let rows = [
@@ -313,10 +313,12 @@ fn simulated_cassandra_nodes_match_real_ones() {
             rows.push(row([nodes.clone(), name.to_owned(), shown(real), shown(sim)]));
         }
         let [real, sim] = [&real, &sim].map(|v| {
-            let deaths = v.detection.deaths_in_reach.expect("a false death");
+            let deaths = v.detection.deaths_in_reach.expect("a false positive");
             // The long pause begins after 82 s.
             assert!(
-                deaths.nodes == 1 && deaths.from_us > 82_000_000 && v.detection.false_deaths_by_several == 1,
+                deaths.nodes == 1
+                    && deaths.from_us > 82_000_000
+                    && v.detection.false_positives_by_several == 1,
                 "{deaths:?}"
             );
             units::duration_us(deaths.longest_us)

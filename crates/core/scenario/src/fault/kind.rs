@@ -87,8 +87,6 @@ pub(crate) enum Need {
 /// The words for a kind of fault, after the name or the number of its nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FaultWords {
-    /// After the run, as in "3 nodes were paused".
-    pub past: &'static str,
     /// When it begins, as in "n1 stands still".
     pub begins: Verb,
     /// When it ends. `None` if the nodes are up again, or never return.
@@ -114,34 +112,25 @@ impl FaultKind {
                 target: FaultTarget::Life,
                 drops: Drops::Nothing,
                 keys: &[("host", Optional)],
-                words: FaultWords {
-                    past: "crashed",
-                    begins: Verb { one: "crashes", many: "crash" },
-                    ends: None,
-                },
+                words: FaultWords { begins: Verb { one: "crashes", many: "crash" }, ends: None },
             },
             Self::Leave => &FaultSpec {
                 target: FaultTarget::Life,
                 drops: Drops::Nothing,
                 keys: &[("for", Optional)],
-                words: FaultWords { past: "left", begins: Verb { one: "leaves", many: "leave" }, ends: None },
+                words: FaultWords { begins: Verb { one: "leaves", many: "leave" }, ends: None },
             },
             Self::Restart => &FaultSpec {
                 target: FaultTarget::Life,
                 drops: Drops::Nothing,
                 keys: &[("for", Need::Default("1s")), ("host", Optional), ("address", Optional)],
-                words: FaultWords {
-                    past: "were down",
-                    begins: Verb { one: "crashes", many: "crash" },
-                    ends: None,
-                },
+                words: FaultWords { begins: Verb { one: "crashes", many: "crash" }, ends: None },
             },
             Self::Pause => &FaultSpec {
                 target: FaultTarget::Activity,
                 drops: Drops::Nothing,
                 keys: &[("for", Required)],
                 words: FaultWords {
-                    past: "were paused",
                     begins: Verb { one: "stands still", many: "stand still" },
                     ends: Some(Verb { one: "continues", many: "continue" }),
                 },
@@ -151,7 +140,6 @@ impl FaultKind {
                 drops: Drops::Nothing,
                 keys: &[("for", Required), ("reading", Optional)],
                 words: FaultWords {
-                    past: "were blocked",
                     begins: Verb {
                         one: "is blocked: its packets wait",
                         many: "are blocked: their packets wait",
@@ -167,7 +155,6 @@ impl FaultKind {
                 drops: Drops::All,
                 keys: &[("for", Required), ("direction", Optional)],
                 words: FaultWords {
-                    past: "were cut off from the others",
                     begins: Verb { one: "is cut off from the others", many: "are cut off from the others" },
                     ends: Some(Verb { one: "reaches the others again", many: "reach the others again" }),
                 },
@@ -177,7 +164,6 @@ impl FaultKind {
                 drops: Drops::Part,
                 keys: &[("for", Required), ("direction", Optional), ("loss", Required)],
                 words: FaultWords {
-                    past: "lost packets",
                     begins: Verb { one: "begins to lose packets", many: "begin to lose packets" },
                     ends: Some(Verb { one: "has a good network again", many: "have a good network again" }),
                 },
@@ -187,7 +173,6 @@ impl FaultKind {
                 drops: Drops::Nothing,
                 keys: &[("for", Required), ("direction", Optional), ("delay", Required)],
                 words: FaultWords {
-                    past: "had a slow network",
                     begins: Verb {
                         one: "has a slow network from now on",
                         many: "have a slow network from now on",
@@ -200,7 +185,6 @@ impl FaultKind {
                 drops: Drops::Part,
                 keys: &[("for", Required), ("direction", Optional), ("longest", Required)],
                 words: FaultWords {
-                    past: "had a broken network path",
                     begins: Verb {
                         one: "cannot exchange long packets",
                         many: "cannot exchange long packets with others",
@@ -213,7 +197,6 @@ impl FaultKind {
                 drops: Drops::All,
                 keys: &[("over", Required)],
                 words: FaultWords {
-                    past: "had a different key",
                     begins: Verb {
                         one: "has a new key, and the others drop its packets",
                         many: "have a new key, and the others drop their packets",
@@ -226,7 +209,6 @@ impl FaultKind {
                 drops: Drops::Nothing,
                 keys: &[("for", Required), ("drift", Required)],
                 words: FaultWords {
-                    past: "had a wrong clock",
                     begins: Verb {
                         one: "has a wrong clock from now on",
                         many: "have a wrong clock from now on",
@@ -238,11 +220,7 @@ impl FaultKind {
                 target: FaultTarget::Members,
                 drops: Drops::Nothing,
                 keys: &[],
-                words: FaultWords {
-                    past: "joined together",
-                    begins: Verb { one: "joins", many: "join" },
-                    ends: None,
-                },
+                words: FaultWords { begins: Verb { one: "joins", many: "join" }, ends: None },
             },
         }
     }

@@ -195,14 +195,12 @@ impl RunDirectory {
             .map_err(|error| failed(&format!("cannot write {}", path.display()), &error))
     }
 
-    /// Writes files and returns their names. If one fails, the others are still written.
+    /// Writes files, and stops at the first that fails.
     ///
     /// # Errors
     /// If a file cannot be written.
-    pub fn write_all(&self, files: Vec<Export>) -> Result<Vec<String>, Error> {
-        let written: Vec<_> =
-            files.into_iter().map(|file| self.write(&file.name, &file.content).map(|()| file.name)).collect();
-        written.into_iter().collect()
+    pub fn write_all(&self, files: impl IntoIterator<Item = Export>) -> Result<(), Error> {
+        files.into_iter().try_for_each(|file| self.write(&file.name, &file.content))
     }
 }
 

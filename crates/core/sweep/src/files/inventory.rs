@@ -8,49 +8,53 @@ use std::{
 };
 
 use rumormill_harness::Error;
-use rumormill_report::{HISTOGRAMS, Index, export_names, is_export};
+use rumormill_report::{is_export, run_file_names, summary_file_names};
 
 use super::{
-    RunDirectory, failed, index, logs,
+    RunDirectory, failed, logs,
     result::{self, RESULT, SCENARIO},
+    summary,
 };
 
 /// The part of a file that shows whether this program has written it.
 const BEGINNING_BYTES: u64 = 1_024;
 
-/// How deep results can lie below a directory: an unfinished matrix, its runs, and their unfinished results.
-const DEPTH_MAX: usize = 3;
-
 /// The paths of all files that belong to the results in a directory and below it. Empty if there is no readable
 /// result.
 pub fn files(directory: &RunDirectory) -> BTreeSet<PathBuf> {
     let mut files = BTreeSet::new();
-    let mut visited = BTreeSet::new();
-    let mut waiting = vec![(directory.path().to_owned(), 0)];
-    while let Some((path, depth)) = waiting.pop() {
-        // Visit each directory once, because foreign index files can name the same directory several times.
-        let is_new = path.canonicalize().is_ok_and(|real| visited.insert(real));
-        if !is_new || depth > DEPTH_MAX {
-            continue;
-        }
+    let unfinished = directory.all_aside();
+    for path in unfinished.iter().chain([directory]).map(RunDirectory::path) {
         let mut names = Vec::new();
-        if let Ok(result) = result::read(&path.join(RESULT)) {
-            names.extend([RESULT, SCENARIO].map(str::to_owned));
-            names.extend(export_names(&result));
-            names.extend(logs::log_names(&result.variants, &path));
+        if let Ok(Some(summary)) = summary::read(path) {
+            names.push(SCENARIO.to_owned());
+            names.extend(summary_file_names(&summary));
+            for run in &summary.runs {
+                files.extend(run_files(&path.join(&run.directory), &run.variant));
+            }
+        } else if let Ok(run) = result::read(&path.join(RESULT)) {
+            files.extend(run_files(path, run.variant()));
         }
-        if let Ok(Some(index)) = index::read(&path) {
-            names.extend([Index::NAME, SCENARIO].map(str::to_owned));
-            names.extend(index.made_names());
-            waiting.extend(index.runs.iter().map(|run| (path.join(&run.directory), depth + 1)));
-        }
-        let aside = RunDirectory::existing(&path).all_aside();
-        waiting.extend(aside.iter().map(|other| (other.path().to_owned(), depth + 1)));
-        files.extend(
-            names.iter().filter_map(|name| super::inside::path(&path, name).ok()).filter(|file| is_own(file)),
-        );
+
+        files.extend(own_files(path, &names));
     }
     files
+}
+
+/// The existing files of one run. They count even without a `result.json`, which is written last.
+pub(super) fn run_files(directory: &Path, variant: &str) -> BTreeSet<PathBuf> {
+    let mut names = run_file_names(variant);
+    names.extend([RESULT, SCENARIO].map(str::to_owned));
+    names.extend(logs::log_names(variant, directory));
+    own_files(directory, &names)
+}
+
+fn own_files(directory: &Path, names: &[String]) -> BTreeSet<PathBuf> {
+    names
+        .iter()
+        .filter_map(|name| super::inside::path(directory, name).ok())
+        .filter(|file| is_own(file))
+        .collect()
 }
 
 /// Whether there is a file of this name that this program can have written. A result contains no symbolic links.
@@ -71,11 +75,8 @@ fn is_own(path: &Path) -> bool {
 /// If there is such a file.
 pub fn refuse_foreign_files(home: &RunDirectory, written: &[PathBuf]) -> Result<(), Error> {
     let earlier = files(home);
-    // A link in place of the directory of histograms would lead elsewhere.
-    let folders = written
-        .iter()
-        .filter_map(|path| path.parent())
-        .filter(|folder| folder.ends_with(HISTOGRAMS) && *folder != home.path());
+    // A link in place of a subdirectory would lead elsewhere.
+    let folders = written.iter().filter_map(|path| path.parent()).filter(|folder| *folder != home.path());
     let no_folders = folders.filter(|folder| folder.is_symlink() || !folder.is_dir());
     for path in no_folders.chain(written.iter().map(PathBuf::as_path)) {
         if path.symlink_metadata().is_ok() && !earlier.contains(path) {

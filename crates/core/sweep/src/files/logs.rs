@@ -3,36 +3,37 @@
 use std::{fs, path::Path};
 
 use rumormill_harness::{Error, NEW_LOGS, Variant};
-use rumormill_metrics::{VariantResult as Measured, host_name, is_log, log_name};
+use rumormill_metrics::{host_name, is_log, log_name};
 
 use super::{RunDirectory, inventory};
 
 /// The directory for logs beside a result.
 const LOGS: &str = "logs";
 
-/// Moves the logs of the measured variants beside their result. The logs of a failed variant stay until the next run.
-pub(crate) fn keep(variants: &[Measured], run: &Path, directory: &RunDirectory) -> Result<(), Error> {
-    for variant in variants {
-        let new = run.join(NEW_LOGS).join(&variant.name);
-        if new.exists() {
-            RunDirectory::existing(&new).move_into(&directory.within(LOGS)?.within(&variant.name)?)?;
-        }
+/// Moves the logs of a run next to its result. Those of a failed run stay where they are until it is repeated.
+pub(crate) fn keep(directory: &RunDirectory) -> Result<(), Error> {
+    let new = directory.path().join(NEW_LOGS);
+    if new.exists() {
+        RunDirectory::existing(&new).move_into(&directory.within(LOGS)?)?;
     }
-    // Fails if a failed variant left logs, which is intended.
-    let _ = fs::remove_dir(run.join(NEW_LOGS));
     Ok(())
 }
 
 /// The logs of a result, as paths relative to its directory.
-pub(crate) fn log_names(variants: &[Measured], directory: &Path) -> Vec<String> {
+pub(crate) fn log_names(variant: &str, directory: &Path) -> Vec<String> {
     // The names come from a file, so they only select existing entries.
     let mut logs = logs_below(directory, LOGS);
-    logs.retain(|(variant, _)| variants.iter().any(|measured| measured.name == *variant));
+    logs.retain(|(owner, _)| owner == variant);
     logs.into_iter().map(|(_, path)| path).collect()
 }
 
 /// Removes the logs that a failed variant of an earlier run left.
 pub(crate) fn forget_new(directory: &Path) -> Result<(), Error> {
+    // Backends write their logs directly, so they would follow a planted link.
+    super::inside::refuse_link(directory)
+        .and_then(|()| super::inside::refuse_links_below(&directory.join(NEW_LOGS)))
+        .map_err(Error::bad_input)?;
+
     let logs = logs_below(directory, NEW_LOGS).into_iter().map(|(_, path)| directory.join(path));
     inventory::remove(&logs.collect(), directory)
 }
@@ -63,24 +64,4 @@ fn names(directory: &Path) -> Vec<String> {
 pub(crate) fn possible_paths(variant: &Variant) -> Vec<String> {
     let nodes = if variant.has_programs() { variant.scenario.nodes_ever() } else { 0 };
     (0..nodes).map(|node| format!("{LOGS}/{}/{}", variant.name, log_name(&host_name(node)))).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_measured_variants_have_logs_beside_the_result() {
-        let home = tempfile::tempdir().expect("a temporary directory");
-        for name in ["measured", "failed"] {
-            let logs = home.path().join(NEW_LOGS).join(name);
-            fs::create_dir_all(&logs).expect("writable");
-            fs::write(logs.join("n0.log"), "ready").expect("writable");
-        }
-        let measured = [Measured { name: "measured".into(), ..Measured::default() }];
-        keep(&measured, home.path(), &RunDirectory::existing(home.path())).expect("writable");
-        let exists = [LOGS, NEW_LOGS].map(|folder| names(&home.path().join(folder)));
-        assert_eq!(exists, [["measured"], ["failed"]]);
-        assert_eq!(log_names(&measured, home.path()), ["logs/measured/n0.log"]);
-    }
 }

@@ -1,53 +1,47 @@
-//! Reads and writes `result.json`.
+//! Reads the directory of one run.
 
-use std::{
-    io::{self, Read},
-    path::Path,
-};
+use std::{io, path::Path};
 
-use rumormill_harness::Error;
-use rumormill_metrics::RunResult;
+use rumormill_metrics::Measurement;
+use rumormill_report::{export::SavedFileError, read_record};
 use serde_json::Value;
+
+use super::inside;
 
 /// The result file of a run.
 pub const RESULT: &str = "result.json";
-/// The scenario file beside the result. It repeats the run.
+/// The scenario file that repeats a run or a whole result.
 pub const SCENARIO: &str = "scenario.toml";
 
-/// Limit for the size of a result file.
-const BYTES_MAX: u64 = 256 << 20;
-
-/// The reason why a result cannot be read. The message follows the name of the file.
+/// Why a result can't be read. The message follows the name of the file.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadResultError {
     /// The file is missing or unreadable.
     #[error("cannot read it: {0}")]
     Unreadable(io::Error),
-    /// The file is no JSON, or contains no result.
+    /// The file isn't JSON, or isn't a result.
     #[error("is not a readable result: {0}")]
     Malformed(Box<dyn std::error::Error + Send + Sync>),
 }
 
-/// Reads one result.
+/// Reads a `result.json`, without the histograms and time series next to it.
 ///
 /// # Errors
-/// If the file is unreadable, or contains no result.
-pub fn read(path: &Path) -> Result<RunResult, ReadResultError> {
-    let mut text = String::new();
-    super::inside::open_file(path)
-        .and_then(|file| file.take(BYTES_MAX).read_to_string(&mut text))
-        .map_err(ReadResultError::Unreadable)?;
+/// If the file is unreadable or isn't a result.
+pub fn read(path: &Path) -> Result<Measurement, ReadResultError> {
+    let content = inside::read_file(path).map_err(ReadResultError::Unreadable)?;
     let json: Value =
-        serde_json::from_str(&text).map_err(|error| ReadResultError::Malformed(error.into()))?;
-    RunResult::read(&json).map_err(|error| ReadResultError::Malformed(error.into()))
+        serde_json::from_slice(&content).map_err(|error| ReadResultError::Malformed(error.into()))?;
+    Measurement::read(&json).map_err(|error| ReadResultError::Malformed(error.into()))
 }
 
-/// The result as JSON text for its file.
+/// Adds the histograms and time series from a run's directory, as far as they exist.
 ///
 /// # Errors
-/// If the result cannot be serialised.
-pub fn json(result: &RunResult) -> Result<String, Error> {
-    serde_json::to_string_pretty(result)
-        .map(|text| text + "\n")
-        .map_err(|error| Error::Failed(format!("the result cannot be written as JSON: {error}")))
+/// If one of their files is unreadable or corrupt.
+pub fn load_record(run: &mut Measurement, directory: &Path) -> Result<(), SavedFileError> {
+    if let Measurement::Cluster(result, record) = run {
+        *record = read_record(result, &|name| inside::read_if_present(directory, name))?;
+    }
+    Ok(())
 }

@@ -1,6 +1,6 @@
 use std::{fs::File, io::Read, path::Path};
 
-use rumormill_report::Index;
+use rumormill_report::Summary;
 use rumormill_scenario::ReadTextError;
 
 use super::result::{RESULT, SCENARIO};
@@ -46,5 +46,5 @@ pub fn read_scenario(path: &Path) -> Result<String, ReadTextError> {
 /// Whether a file lies in the directory of a result. The name of its scenario is enough.
 pub fn is_in_result(path: &Path) -> bool {
     let has = |name| path.with_file_name(name).symlink_metadata().is_ok();
-    path.ends_with(SCENARIO) || [RESULT, Index::NAME, "load.json"].into_iter().any(has)
+    path.ends_with(SCENARIO) || [RESULT, Summary::FILE, "load.json"].into_iter().any(has)
 }

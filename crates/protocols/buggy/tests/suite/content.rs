@@ -27,7 +27,7 @@ fn runs(bug: Bug, settings: &[&str]) -> [VariantResult; 3] {
         }
         let scenario = builder.finish().expect("a valid scenario");
         let experiment = rumormill_sim::simulated(scenario, &registry).expect("it can run");
-        experiment.measure_variants(&registry, &mut Silent).expect("it runs").0.variants.remove(0)
+        experiment.measure(0, &registry, &mut Silent).expect("it runs").0.variants.remove(0)
     })
 }
 

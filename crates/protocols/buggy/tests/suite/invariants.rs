@@ -24,13 +24,16 @@ fn broken(bug: Bug, faults: &str) -> Vec<String> {
     }
     let scenario = builder.finish().expect("a valid scenario");
     let experiment = rumormill_sim::simulated(scenario, &registry).expect("it can run");
-    let (result, _) = experiment.measure_variants(&registry, &mut Silent).expect("it runs");
+    let (result, _) = experiment.measure(0, &registry, &mut Silent).expect("it runs");
     let variant = &result.variants[0];
     let mut broken: Vec<String> =
         variant.anomalies.iter().filter(|anomaly| anomaly.is_bad()).map(Anomaly::to_string).collect();
     let views = &variant.membership;
     for (pairs, problem) in [
-        (variant.detection.false_deaths_of_healthy_at_healthy, "false deaths between nodes without a fault"),
+        (
+            variant.detection.false_positives_of_healthy_at_healthy,
+            "false positives between nodes without a fault",
+        ),
         (views.suspect_pairs + views.wrongly_gone_pairs, "live members that others consider dead"),
         (views.unknown_pairs, "live members that others do not know"),
         (views.phantom_pairs, "dead members that others consider alive"),

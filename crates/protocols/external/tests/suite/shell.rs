@@ -10,7 +10,7 @@ use rumormill_protocol::Unreported;
 /// Simulates three nodes of a library for 10 s, with one write.
 fn simulate(command: &str) -> Result<VariantResult, Error> {
     let registry = registry(command);
-    let (mut result, _) = experiment(&registry)?.measure_variants(&registry, &mut Silent)?;
+    let (mut result, _) = experiment(&registry)?.measure(0, &registry, &mut Silent)?;
     Ok(result.variants.swap_remove(0))
 }
 
@@ -80,7 +80,7 @@ fn a_path_with_a_small_mtu_drops_fragmented_datagrams() {
             format!("fault=[{{at='0s', kind='filter', nodes=[1], longest={longest}, for='10s'}}]"),
         ];
         let experiment = experiment_with(&registry, &settings.each_ref().map(String::as_str)).expect("valid");
-        let (result, _) = experiment.measure_variants(&registry, &mut Silent).expect("it runs");
+        let (result, _) = experiment.measure(0, &registry, &mut Silent).expect("it runs");
 
         let acks = result.variants[0].bandwidth.by_cause_bytes_per_node_per_second.get("ack");
         assert_eq!(acks.is_some_and(|bytes| *bytes > 0.0), is_answered, "IPv{ip}, {longest} bytes");
@@ -113,7 +113,7 @@ fn metrics_that_a_library_lacks_are_not_reported() {
         format!("for word in suspected received repeatability; do echo lacks $word; done; {ONE_PER_SECOND}");
     let variant = simulate(&format!("sh -c {}", quoted(&lacks))).expect("it runs");
     assert_eq!(
-        ["false-suspect", "writes", "false-dead"].map(|name| metric(&variant, name)),
+        ["false-suspect", "writes", "false-positives"].map(|name| metric(&variant, name)),
         [None, None, Some(0.0)]
     );
     assert!(variant.verdict.status.is_valid(), "{:?}", variant.verdict);
@@ -171,7 +171,7 @@ fn losing(later: &str) -> String {
 fn a_write_that_disappears_is_counted_and_explained() {
     let registry = registry(&losing(r#""$loss""#));
     let experiment = experiment(&registry).expect("a valid scenario");
-    let (result, _) = experiment.measure_variants(&registry, &mut Silent).expect("it runs");
+    let (result, _) = experiment.measure(0, &registry, &mut Silent).expect("it runs");
     let variant = &result.variants[0];
     assert_eq!(variant.convergence.disappeared, Some(1));
     let anomaly = variant.anomalies[0].clone();
@@ -190,7 +190,7 @@ fn a_write_that_disappears_is_counted_and_explained() {
 fn what_did_not_happen_again_has_no_story() {
     let registry = registry(&losing(""));
     let experiment = experiment(&registry).expect("a valid scenario");
-    let (result, _) = experiment.measure_variants(&registry, &mut Silent).expect("it runs");
+    let (result, _) = experiment.measure(0, &registry, &mut Silent).expect("it runs");
     let subject = Subject::Anomaly(result.variants[0].anomalies[0].clone());
     let story = explain(&experiment.variants[0], &subject, &registry, &mut Silent);
     let problem = story.expect_err("the second run has no loss").to_string();

@@ -1,4 +1,4 @@
-//! Two proposed rules against false deaths. Their settings are `ping_before_dead` and `judge_only_when_connected`.
+//! Two proposed rules against false positives. Their settings are `ping_before_dead` and `judge_only_when_connected`.
 //!
 //! Without them, a node that was offline can declare healthy members dead after its return.
 //! The members never received its suspicions, so they could not refute them.

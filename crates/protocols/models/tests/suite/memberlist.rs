@@ -386,7 +386,7 @@ proptest! {
 }
 
 /// Counts declarations of death about healthy members in a cluster of `nodes`, one of which was offline for a time.
-fn false_deaths_after_an_outage(
+fn false_positives_after_an_outage(
     settings: &MemberlistSettings,
     nodes: u32,
     lasts: Duration,
@@ -410,7 +410,7 @@ fn a_last_ping_prevents_deaths_after_an_outage_of_seconds() {
     let releases = agent();
     let repaired = MemberlistSettings { ping_before_dead: Switch::On, ..agent() };
     let [before, after] = [releases, repaired].map(|settings| {
-        (1..=10).map(|seed| false_deaths_after_an_outage(&settings, 32, seconds(10), seed)).sum::<usize>()
+        (1..=10).map(|seed| false_positives_after_an_outage(&settings, 32, seconds(10), seed)).sum::<usize>()
     });
     assert!(before > 0 && after == 0, "{before} and {after}");
 }
@@ -422,7 +422,7 @@ fn a_cut_off_node_that_waits_makes_no_member_dead() {
     let repaired = MemberlistSettings { ping_before_dead: on, judge_only_when_connected: on, ..agent() };
     for seed in 1..=4 {
         let [before, after] = [&releases, &repaired]
-            .map(|settings| false_deaths_after_an_outage(settings, 10, seconds(30), seed));
+            .map(|settings| false_positives_after_an_outage(settings, 10, seconds(30), seed));
         assert!(before > 0 && after == 0, "{before} and {after} with seed {seed}");
     }
 }

@@ -93,7 +93,7 @@ fn after_a_cut_into_halves_no_member_is_dead_for_its_own_side() {
             (20, 0.1, false),
             (40, 0.1, false),
         ] {
-            // Plain SWIM has false deaths if messages are lost.
+            // Plain SWIM has false positives if messages are lost.
             if config.lifeguard == Lifeguard::OFF && loss > 0.0 {
                 continue;
             }

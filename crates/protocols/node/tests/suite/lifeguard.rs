@@ -352,7 +352,7 @@ fn after_a_warm_boot_a_node_probes_nobody_until_its_partners_are_connected() {
 }
 
 /// Deaths of members that were never blocked. Five of forty nodes are blocked for 20 s, four times, with 10 ms between.
-fn false_deaths(lifeguard: Lifeguard) -> usize {
+fn false_positives(lifeguard: Lifeguard) -> usize {
     let config = Config { lifeguard, ..with_peers(Peers::Uniform) };
     let mut world = World::warm(40, &config);
     world.run(Duration::from_secs(10));
@@ -377,8 +377,8 @@ fn false_deaths(lifeguard: Lifeguard) -> usize {
 
 #[test]
 fn blocked_members_declare_healthy_ones_dead_without_lifeguard() {
-    let swim = false_deaths(Lifeguard::OFF);
-    let guarded = false_deaths(Lifeguard::ALL);
+    let swim = false_positives(Lifeguard::OFF);
+    let guarded = false_positives(Lifeguard::ALL);
     assert!(swim >= 5, "each blocked one accuses somebody, and hears no refutation: {swim}");
     assert_eq!(guarded, 0);
 }

@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::{
-    exit_code::{DONE, LIMIT_BROKEN},
+    exit_code::{CHECK_FAILED, DONE},
     monitor::Monitor,
     terminal::{interruption, output},
 };
@@ -68,7 +68,7 @@ pub(super) fn check(command: &str, json: bool, registry: &Registry) -> Result<u8
     } else {
         output::print(&steps.iter().map(CheckStep::line).collect::<String>())?;
     }
-    Ok(if passed { DONE } else { LIMIT_BROKEN })
+    Ok(if passed { DONE } else { CHECK_FAILED })
 }
 
 fn simulate(
@@ -76,7 +76,7 @@ fn simulate(
     registry: &Registry,
     monitor: &mut Monitor,
 ) -> Result<VariantResult, Error> {
-    let (result, _) = experiment.measure_variants(registry, monitor)?;
+    let (result, _) = experiment.measure(0, registry, monitor)?;
     interruption::check()?;
     Ok(result.variants.into_iter().next().unwrap_or_default())
 }
@@ -104,7 +104,7 @@ fn steps(command: &str, run: &VariantResult, repeated: &VariantResult) -> Vec<Ch
                 run.detection.first_suspect_us.count > 0 || run.lacks(Unreported::Suspicions),
                 "nodes report suspicions (suspected), or that they have none (lacks suspected)",
             ),
-            CheckStep::new(run.detection.false_deaths == 0, "live nodes are not declared dead"),
+            CheckStep::new(run.detection.false_positives == 0, "live nodes are not declared dead"),
             CheckStep::new(
                 is_known_after_restart(run, LONG_RESTART_NODE),
                 "all nodes know a node again that was down for 20 s, in its new generation (alive)",

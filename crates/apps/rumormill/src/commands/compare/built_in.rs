@@ -1,8 +1,9 @@
 //! The scenario of `compare` without a file or a preset: first writes without faults, and then crashes without writes.
 
 use rumormill_harness::Error;
-use rumormill_metrics::{Family, Limit};
-use rumormill_report::P99_SAMPLES_MIN;
+use rumormill_load::LoadThresholds;
+use rumormill_metrics::Family;
+use rumormill_report::summary::P99_SAMPLES_MIN;
 use rumormill_scenario::{Scenario, ScenarioBuilder};
 
 pub(super) const SCENARIO: &str = "\
@@ -10,7 +11,7 @@ name = \"compare\"
 phases.cool_down = \"1m\"
 workload.writes_per_second = 10.0";
 
-/// The range of the length of the first phase. Confidence intervals need several times the convergence time.
+/// The range of the length of the first phase. It should be several times the convergence time.
 const SECONDS_MIN: f64 = 30.0;
 const SECONDS_MAX: f64 = 100.0;
 
@@ -19,15 +20,17 @@ const NODE_SECONDS_MAX: f64 = 30_000.0;
 const LARGE_SECONDS_MIN: f64 = 10.0;
 
 /// Sets the length of both phases, unless the user has set them. All cells of a sweep have the same length.
-/// The cells have crashes only if a limit needs them.
-pub(super) fn fit_phases(builder: &mut ScenarioBuilder, limits: &[Limit]) -> Result<(), Error> {
+/// The cells have crashes only if a threshold needs them.
+pub(super) fn fit_phases(builder: &mut ScenarioBuilder) -> Result<(), Error> {
+    let thresholds = LoadThresholds::parse(&builder.thresholds())?.step;
     let cells = builder.clone().into_matrix()?.cells;
     let first = &cells[0];
     let is_unset = |key| builder.get(key).is_none() && first.values.iter().all(|(other, _)| other != key);
     let is_calm = cells.iter().all(|cell| cell.scenario.is_calm() && cell.scenario.epidemic.is_none());
     let has_rounds = is_calm
         && is_unset("phases.crash_rounds")
-        && (first.values.is_empty() || limits.iter().any(|limit| limit.metric().family == Family::Detection));
+        && (first.values.is_empty()
+            || thresholds.iter().any(|threshold| threshold.metric().family == Family::Detection));
     // The times of faults, stages and fixed writes were checked against the usual length.
     if is_calm && ["phases.measure", "stage", "write"].into_iter().all(is_unset) {
         let seconds = cells.iter().map(|cell| measured_seconds(&cell.scenario)).fold(SECONDS_MAX, f64::min);

@@ -40,9 +40,12 @@ fn a_join_storm_heals_when_old_and_new_nodes_know_each_other() {
         &[(4_000, 1, Event::Suspected(NodeId(2))), (4_500, 3, Event::DeclaredDead(NodeId(0)))],
     );
     let detection = detection_of(&recorder);
-    assert_eq!((detection.false_suspicions, detection.false_deaths), (1, 1));
+    assert_eq!((detection.false_suspicions, detection.false_positives), (1, 1));
     // A join storm is no harmful fault, so members and observers count as healthy.
-    assert_eq!((detection.false_deaths_of_healthy, detection.false_deaths_of_healthy_at_healthy), (1, 1));
+    assert_eq!(
+        (detection.false_positives_of_healthy, detection.false_positives_of_healthy_at_healthy),
+        (1, 1)
+    );
 }
 
 #[test]
@@ -65,7 +68,7 @@ fn a_leave_must_become_known_and_crashed_nodes_are_not_awaited() {
     assert!(near(churn.missed_us.min, 400_000) && near(churn.missed_us.max, 600_000));
     assert_eq!(recorder.truth.generations.seconds(&(ms(1_000)..END)), [10.0, 2.0, 9.0, 2.0]);
     let detection = detection_of(&recorder);
-    assert_eq!((detection.failures, detection.false_deaths), (0, 0));
+    assert_eq!((detection.failures, detection.false_positives), (0, 0));
 }
 
 #[test]

@@ -14,7 +14,7 @@ fn a_crash_is_detected_by_one_node_and_then_by_all() {
     assert!(near(detection.first_suspect_us.max, 1_000_000));
     assert!(near(detection.first_dead_us.max, 2_000_000));
     assert!(near(detection.all_dead_us.max, 4_000_000));
-    assert_eq!((detection.false_suspicions, detection.false_deaths), (0, 0));
+    assert_eq!((detection.false_suspicions, detection.false_positives), (0, 0));
     assert_eq!(recorder.truth.generations.seconds(&(ms(1_000)..END)), [10.0, 10.0, 3.0]);
     assert_eq!(recorder.doubted(), [NodeId(2)]);
 }
@@ -42,7 +42,7 @@ fn a_dead_node_is_missed_unless_all_nodes_consider_it_dead_or_have_forgotten_it(
 }
 
 #[test]
-fn a_refuted_suspicion_and_a_false_death_count_separately() {
+fn a_refuted_suspicion_and_a_false_positive_count_separately() {
     let mut recorder = recorder(&[
         (2_000, 0, Event::Suspected(NodeId(1))),
         (2_100, 2, Event::Suspected(NodeId(1))),
@@ -56,13 +56,13 @@ fn a_refuted_suspicion_and_a_false_death_count_separately() {
     inspect(&mut recorder, 2, [Status::Alive, Status::Dead, Status::Alive], 0);
     let detection = detection_of(&recorder);
     assert_eq!((detection.failures, detection.undetected), (0, 0));
-    assert_eq!((detection.false_suspicions, detection.false_deaths), (2, 1));
-    assert_eq!(detection.false_deaths_of_healthy, 2, "each observer counts");
+    assert_eq!((detection.false_suspicions, detection.false_positives), (2, 1));
+    assert_eq!(detection.false_positives_of_healthy, 2, "each observer counts");
 }
 
 #[test]
-fn a_false_death_after_the_measured_phase_counts_too() {
-    let false_deaths = |first: u64, until: Option<u64>| {
+fn a_false_positive_after_the_measured_phase_counts_too() {
+    let false_positives = |first: u64, until: Option<u64>| {
         let mut events = vec![(first, 0, Event::DeclaredDead(NodeId(1)))];
         events.extend(until.map(|until| (until, 0, Event::Alive(NodeId(1)))));
         let (early, late): (Vec<_>, Vec<_>) = events.into_iter().partition(|(at, ..)| *at < 1_000);
@@ -76,18 +76,18 @@ fn a_false_death_after_the_measured_phase_counts_too() {
         let anomalies = result(&recorder)
             .anomalies
             .iter()
-            .filter(|anomaly| anomaly.kind == AnomalyKind::FalseDeath)
+            .filter(|anomaly| anomaly.kind == AnomalyKind::FalsePositive)
             .count();
         let counts = [detection.deaths_in_reach.map_or(0, |deaths| deaths.nodes), anomalies as u64];
-        assert_eq!(counts, [detection.false_deaths; 2]);
-        detection.false_deaths
+        assert_eq!(counts, [detection.false_positives; 2]);
+        detection.false_positives
     };
     assert_eq!(
-        [false_deaths(12_000, Some(13_000)), false_deaths(12_000, None), false_deaths(500, None)],
+        [false_positives(12_000, Some(13_000)), false_positives(12_000, None), false_positives(500, None)],
         [1, 1, 1]
     );
     assert_eq!(
-        [false_deaths(5_000, Some(13_000)), false_deaths(5_000, None), false_deaths(500, Some(900))],
+        [false_positives(5_000, Some(13_000)), false_positives(5_000, None), false_positives(500, Some(900))],
         [1, 1, 0]
     );
 }
@@ -112,7 +112,7 @@ fn a_leave_is_no_failure_and_causes_no_false_alarm() {
     inspect(&mut recorder, 2, [Status::Dead; 3], 0);
     let detection = detection_of(&recorder);
     assert_eq!((detection.failures, detection.undetected), (0, 0));
-    assert_eq!((detection.false_suspicions, detection.false_deaths), (1, 0));
+    assert_eq!((detection.false_suspicions, detection.false_positives), (1, 0));
     let membership = result(&recorder).membership;
     assert_eq!((membership.alive_pairs, membership.phantom_pairs, membership.wrongly_gone_pairs), (4, 0, 0));
     let report = &result(&recorder).faults[0];
@@ -138,20 +138,24 @@ fn a_false_alarm_that_began_before_the_measured_phase_counts_if_it_exists_in_it(
             feed(&mut recorder, &end(at));
         }
         let detection = detection_of(&recorder);
-        assert_eq!(detection.false_deaths_of_healthy, detection.false_deaths);
-        [detection.false_suspicions, detection.false_deaths]
+        assert_eq!(detection.false_positives_of_healthy, detection.false_positives);
+        [detection.false_suspicions, detection.false_positives]
     };
     assert_eq!([Some(950), Some(3_000), None].map(counted), [[0, 0], [2, 1], [2, 1]]);
 }
 
 #[test]
-fn a_false_death_says_whether_several_nodes_believed_it() {
+fn a_false_positive_says_whether_several_nodes_believed_it() {
     let dead = |at, observer| (at, observer, Event::DeclaredDead(NodeId(1)));
     let detection =
         detection_of(&recorder(&[dead(2_000, 0), (3_000, 0, Event::Alive(NodeId(1))), dead(4_000, 2)]));
-    assert_eq!((detection.false_deaths, detection.false_deaths_by_several), (1, 0), "not at the same time");
+    assert_eq!(
+        (detection.false_positives, detection.false_positives_by_several),
+        (1, 0),
+        "not at the same time"
+    );
     let detection = detection_of(&recorder(&[dead(2_000, 0), dead(3_000, 2)]));
-    assert_eq!((detection.false_deaths, detection.false_deaths_by_several), (1, 1));
+    assert_eq!((detection.false_positives, detection.false_positives_by_several), (1, 1));
 }
 
 #[test]

@@ -19,7 +19,7 @@ fn a_fault_heals_when_no_false_alarm_is_left_after_its_end() {
     feed(
         &mut recorder,
         &[
-            // A suspicion that becomes a false death does not heal the fault.
+            // A suspicion that becomes a false positive does not heal the fault.
             (3_100, 0, Event::DeclaredDead(NodeId(1))),
             (3_200, 2, Event::Alive(NodeId(1))),
             (3_300, 1, Event::Alive(NodeId(2))),
@@ -75,7 +75,7 @@ fn a_node_is_healthy_between_recurring_faults() {
 }
 
 #[test]
-fn false_deaths_of_healthy_members_exclude_nodes_hit_by_a_fault() {
+fn false_positives_of_healthy_members_exclude_nodes_hit_by_a_fault() {
     let fault = r#"{at = "0s", kind = "block", for = "1s", every = "5s", during = "10s", nodes = [2]}"#;
     let mut recorder = recurring(fault);
     let dead = |at, observer, member| (at, observer, Event::DeclaredDead(NodeId(member)));
@@ -86,7 +86,7 @@ fn false_deaths_of_healthy_members_exclude_nodes_hit_by_a_fault() {
     );
     let detection = detection_of(&recorder);
     // All declarations count, but the one by the blocked node is not at a healthy observer.
-    let counted = [detection.false_deaths_of_healthy, detection.false_deaths_of_healthy_at_healthy];
+    let counted = [detection.false_positives_of_healthy, detection.false_positives_of_healthy_at_healthy];
     assert_eq!(counted, [3, 1]);
 }
 
@@ -103,9 +103,9 @@ fn a_fault_between_two_groups_hits_their_nodes_only_in_the_view_of_the_other_gro
         feed(&mut recorder, &events);
         let detection = detection_of(&recorder);
         [
-            detection.false_deaths,
-            detection.false_deaths_of_healthy,
-            detection.false_deaths_of_healthy_at_healthy,
+            detection.false_positives,
+            detection.false_positives_of_healthy,
+            detection.false_positives_of_healthy_at_healthy,
         ]
     };
     for (observer, member) in [(0, 1), (1, 0)] {
@@ -189,12 +189,12 @@ fn a_death_after_a_cut_is_one_in_reach_and_delays_the_recovery() {
         longest_us: 1_000_000,
     };
     assert_eq!(detection_of(&recorder).deaths_in_reach, Some(expected));
-    assert_eq!(result(&recorder).faults[0].no_false_death_us, Some(4_000_000));
+    assert_eq!(result(&recorder).faults[0].no_false_positive_us, Some(4_000_000));
 }
 
 /// memberlist forgets dead members, so a long partition can last for ever.
 #[test]
-fn nodes_that_others_still_consider_dead_at_the_end_count_as_false_deaths() {
+fn nodes_that_others_still_consider_dead_at_the_end_count_as_false_positives() {
     let deaths = |heals: bool| {
         let mut recorder = faulty(&[(FaultKind::Partition, 0)]);
         recorder.begin(0, ms(2_000));
@@ -209,7 +209,7 @@ fn nodes_that_others_still_consider_dead_at_the_end_count_as_false_deaths() {
         inspect(&mut recorder, 0, [Status::Alive, status, Status::Alive], 0);
         inspect(&mut recorder, 1, [status, Status::Alive, Status::Alive], 0);
         let detection = detection_of(&recorder);
-        (detection.false_deaths, detection.deaths_in_reach.map(|deaths| deaths.lasting))
+        (detection.false_positives, detection.deaths_in_reach.map(|deaths| deaths.lasting))
     };
     assert_eq!([true, false].map(deaths), [(0, Some(0)), (2, Some(2))]);
 }

@@ -20,7 +20,7 @@ fn late_news_of_an_earlier_life_is_no_false_alarm() {
         Some(micros_between(recorder.truth.measured.start, ms(5_000)))
     );
     let before = detection_of(&recorder);
-    assert_eq!((before.failures, before.false_suspicions, before.false_deaths), (0, 0, 0));
+    assert_eq!((before.failures, before.false_suspicions, before.false_positives), (0, 0, 0));
 
     // From now on the observer knows the new life, so its suspicion is false.
     feed(&mut recorder, &[(8_000, 1, Event::Suspected(NodeId(2))), (8_100, 2, Event::Suspected(NodeId(1)))]);

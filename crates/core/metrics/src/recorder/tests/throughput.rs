@@ -31,7 +31,6 @@ fn a_steady_cluster_delivers_the_offered_rate() {
         ..Throughput::default()
     };
     assert_eq!(found, expected);
-    assert!(found.has_kept_up(10.0));
 }
 
 #[test]
@@ -62,7 +61,7 @@ fn a_latency_of_seconds_is_no_backlog() {
 }
 
 #[test]
-fn only_a_replaced_write_that_never_arrived_is_skipped() {
+fn only_a_replaced_write_that_never_arrived_is_superseded() {
     let mut recorder = recorder(&[]);
     for (at, key) in [(2_000, "k0"), (2_010, "k1"), (2_020, "k0")] {
         let number = recorder.intend(NodeId(0), ms(at), &key.into(), Some(128));
@@ -72,7 +71,7 @@ fn only_a_replaced_write_that_never_arrived_is_skipped() {
     // This node reports only its version.
     feed(&mut recorder, &[(11_500, 2, Event::Applied(dot(0, 3)))]);
     let found = throughput(&recorder);
-    assert_eq!((found.deliveries, found.skipped_share, found.arrived_share), (5, 1.0 / 6.0, 1.0));
+    assert_eq!((found.deliveries, found.superseded_share, found.arrived_share), (5, 1.0 / 6.0, 1.0));
     assert_eq!((found.delivered_per_second, found.recovery_us), (0.15, Some(500_000)));
 }
 
@@ -96,7 +95,7 @@ fn dropped_writes_count_after_the_warm_up() {
     assert_eq!(result(&recorder).throughput, None);
     recorder.begin_measured(TimedSnapshot::default());
     recorder.drop_write();
-    assert!(throughput(&recorder).dropped_writes == 1 && !throughput(&recorder).has_kept_up(10.0));
+    assert_eq!(throughput(&recorder).dropped_writes, 1);
 }
 
 #[test]

@@ -33,7 +33,7 @@ pub(crate) struct AwaitedPair {
     /// The time at which the node got the write, or a later write that replaced it.
     pub(crate) received_at: Option<Time>,
     /// Whether a later write to the same key replaced the write on its way, so that its value never arrived.
-    pub(crate) is_skipped: bool,
+    pub(crate) is_superseded: bool,
 }
 
 impl Reach<'_> {
@@ -69,8 +69,8 @@ impl Reach<'_> {
                 .replaced_at
                 .zip(received_at)
                 .is_some_and(|(replaced, received_at)| replaced <= received_at);
-            let is_skipped = was_replaced && self.reported[index] != Some(self.dot);
-            is_awaited.then_some(AwaitedPair { node: receiver.node, received_at, is_skipped })
+            let is_superseded = was_replaced && self.reported[index] != Some(self.dot);
+            is_awaited.then_some(AwaitedPair { node: receiver.node, received_at, is_superseded })
         })
     }
 

@@ -139,7 +139,7 @@ fn the_estimates_of_a_state_add_up_to_its_compressed_length_after_few_and_many_w
                     change(&mut store, 310, 9, values, random);
                 }
                 let error_percent = error_percent_of_transfers(&store, Names::Roster(300), 2_000);
-                assert!(error_percent.abs() <= 2.0, "{kind}, {writes} more writes: {error_percent} %");
+                assert!(error_percent.abs() <= 2.0, "{kind}, {writes} more writes: {error_percent}%");
             }
         }
     }
@@ -154,7 +154,7 @@ fn the_estimates_of_a_constant_state_with_unlike_pages_add_up_to_its_compressed_
         store.apply(&[entry(writer, 1, 0, value)]);
     }
     let error_percent = error_percent_of_transfers(&store, Names::Full, 20_000);
-    assert!(error_percent.abs() <= 3.0, "{error_percent} %");
+    assert!(error_percent.abs() <= 3.0, "{error_percent}%");
 }
 
 /// All states here have the same writers and counters, and share the cache of one thread.

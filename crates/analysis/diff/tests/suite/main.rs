@@ -1,3 +1,0 @@
-//! The integration tests of this crate, as one program.
-
-mod text;

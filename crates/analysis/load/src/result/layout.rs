@@ -1,0 +1,143 @@
+//! The tables of a load test.
+
+use rumormill_protocol::units;
+use rumormill_report::{
+    Layout, Status, Table,
+    layout::{Block, Fact, describe_clusters},
+};
+
+use super::{LoadResult, LoadStep, VariantLoad, rate, writes_per_second};
+use crate::{Cause, ErrorCounts};
+
+impl LoadResult {
+    /// The summary. It includes the steps only for a single row, and the HTML report has them for all.
+    pub fn layout(&self) -> Layout {
+        let clusters: Vec<_> =
+            self.variants.iter().filter_map(|variant| variant.conditions.as_ref()).collect();
+        let mut blocks = vec![Block::Table(self.table())];
+        if let [only] = &self.variants[..] {
+            blocks.insert(0, Block::Table(only.step_table()));
+        }
+
+        if self.variants.iter().any(|variant| variant.errors != ErrorCounts::default()) {
+            blocks.push(Block::Facts(vec![Fact::new(
+                "counts",
+                "summed over all steps at the reported rate; warnings quote one step",
+            )]));
+        }
+
+        let mut headlines = Vec::new();
+        if self.parameters().is_empty() {
+            blocks.push(Block::Facts(self.variants.iter().filter_map(first_failure).collect()));
+            headlines.extend(self.variants.iter().filter(|variant| variant.has_headline).map(headline));
+        }
+
+        Layout {
+            title: self.scenario.clone(),
+            invocation: self.invocation.clone(),
+            conditions: describe_clusters(&clusters),
+            blocks,
+            headlines,
+            thresholds: self.thresholds.clone(),
+            warnings: self.warnings.clone(),
+            status: self.status,
+        }
+    }
+
+    /// Each row at its sustained rate.
+    fn table(&self) -> Table {
+        let rows: Vec<_> =
+            self.variants.iter().map(|variant| (&variant.point, variant.name.as_str())).collect();
+        let mut table = Table::with_variants(&rows, &self.warnings);
+        let mut add = |heading, cell: fn(&VariantLoad) -> Option<String>| {
+            table.column(heading, self.variants.iter().map(cell))
+        };
+
+        add(["sustained", "writes/s"], |row| {
+            (row.has_answer() || row.sustained_step().is_some())
+                .then(|| row.sustained() + if row.has_answer() { "" } else { " !" })
+        });
+        add(["fails", "between"], |row| Some(row.breaks_between?.map(rate).join("–")));
+        add(["convergence", "p99"], |row| Some(row.sustained_step()?.convergence_p99?.to_string()));
+        add(["bandwidth", "per node"], |row| {
+            Some(units::bytes_per_second(row.sustained_step()?.bandwidth_bytes_per_second))
+        });
+        add(["", "bottleneck"], |row| (row.status != Status::Invalid).then(|| row.limited_by.to_string()));
+        add(["deliveries", "per CPU-s"], |row| row.sustained_step()?.deliveries_per_cpu_second.map(rate));
+        add(["undelivered", "writes"], |row| nonzero(row.errors.undelivered));
+        add(["lost", "keys"], |row| nonzero(row.errors.lost_keys));
+        add(["diverged", "nodes"], |row| nonzero(row.errors.diverged));
+        add(["false", "positives"], |row| nonzero(row.errors.false_positives));
+        if self.variants.len() > 1 && self.status >= Status::Fail {
+            add(["", "status"], |row| Some(row.status.to_string()));
+        }
+        table
+    }
+}
+
+impl VariantLoad {
+    /// The last step at each rate.
+    pub(super) fn step_table(&self) -> Table {
+        let steps = self.steps_by_rate();
+        let mut table = Table::with_labels("offered", steps.iter().map(|step| rate(step.offered_per_second)));
+        let mut add = |heading, cell: fn(&LoadStep) -> Option<String>| {
+            table.column(heading, steps.iter().copied().map(cell))
+        };
+
+        add(["delivered", "writes/s"], |step| Some(rate(step.delivered_per_second)));
+        add(["", "writes"], |step| Some(units::count(step.writes)));
+        add(["convergence", "p50"], |step| Some(step.convergence_p50?.to_string()));
+        add(["convergence", "p99"], |step| Some(step.convergence_p99?.to_string()));
+        add(["bandwidth", "per node"], |step| Some(units::bytes_per_second(step.bandwidth_bytes_per_second)));
+        add(["link", "use"], |step| step.link_share.map(percent));
+        add(["CPU", "use"], |step| step.cpu_share.map(percent));
+        add(["", "step"], |step| Some(step.outcome().to_owned()));
+        add(["undelivered", "writes"], |step| nonzero(step.lost_writes));
+        if steps.iter().any(|step| step.superseded_share > crate::judge::SUPERSEDED_MAX) {
+            add(["superseded", "writes"], |step| Some(percent(step.superseded_share)));
+        }
+        table
+    }
+}
+
+impl LoadStep {
+    /// The step as a line of progress.
+    pub(crate) fn summary(&self) -> String {
+        let p99 = self.convergence_p99.map(|p99| format!(", p99 {p99}")).unwrap_or_default();
+        format!(
+            "{}: {} delivered{p99}, {}",
+            writes_per_second(self.offered_per_second),
+            rate(self.delivered_per_second),
+            self.outcome()
+        )
+    }
+
+    const fn outcome(&self) -> &'static str {
+        if self.kept { "pass" } else { "fail" }
+    }
+}
+
+fn headline(variant: &VariantLoad) -> String {
+    let bottleneck =
+        variant.cause.as_ref().map_or_else(|| "none up to --max-rate".to_owned(), Cause::to_string);
+    format!("{} sustains {} writes/s; bottleneck: {bottleneck}", variant.name, variant.sustained())
+}
+
+/// Why the lowest failing step above the sustained rate failed.
+fn first_failure(variant: &VariantLoad) -> Option<Fact> {
+    let mut steps = variant.steps_by_rate().into_iter();
+    let step =
+        steps.find(|step| !step.kept && step.offered_per_second > variant.sustained_writes_per_second)?;
+    Some(Fact::new(
+        &variant.name,
+        format!("fails at {}: {}", writes_per_second(step.offered_per_second), step.problems.join("; ")),
+    ))
+}
+
+fn nonzero(count: u64) -> Option<String> {
+    (count > 0).then(|| units::count(count))
+}
+
+fn percent(share: f64) -> String {
+    format!("{:.0}%", share * 100.0)
+}

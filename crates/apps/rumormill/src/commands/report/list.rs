@@ -1,0 +1,44 @@
+//! `report` without a directory: lists the saved results.
+
+use std::{fs, path::Path};
+
+use rumormill_load::LoadResult;
+use rumormill_protocol::{printable, text::width};
+use rumormill_report::{Status, Summary};
+use rumormill_sweep::files::inside;
+use serde::Deserialize;
+
+const RUNS: &str = "runs";
+
+/// The fields that `summary.json` and `load.json` share.
+#[derive(Deserialize)]
+struct Entry {
+    started_at: String,
+    command: String,
+    status: Status,
+}
+
+/// One line per result in `runs/`, oldest first. Directories without a readable summary are left out.
+pub(super) fn text() -> String {
+    let directories = fs::read_dir(RUNS).into_iter().flatten().flatten().map(|entry| entry.path());
+    let mut results: Vec<_> =
+        directories.filter_map(|path| Some((read(&path)?, path.display().to_string()))).collect();
+    results.sort_by_key(|(entry, directory)| (entry.started_at.clone(), directory.clone()));
+
+    let Some(directory_width) = results.iter().map(|(_, directory)| width(directory)).max() else {
+        return format!("No results in {RUNS}/ yet. Create one with rumormill run, compare or load.\n");
+    };
+    let mut text = format!("{:20}  {:7}  {:directory_width$}  command\n", "date", "status", "path");
+    for (Entry { started_at, command, status }, directory) in results {
+        text += &printable(&format!("{started_at:20}  {status:7}  {directory:directory_width$}  {command}"));
+        text.push('\n');
+    }
+    text
+}
+
+fn read(directory: &Path) -> Option<Entry> {
+    let content = [Summary::FILE, LoadResult::NAME]
+        .iter()
+        .find_map(|name| inside::read_if_present(directory, name).ok()?)?;
+    serde_json::from_slice(&content).ok()
+}

@@ -1,0 +1,111 @@
+//! Runs the repetitions of an epidemic on all cores, and computes their statistics.
+
+use rumormill_harness::{Progress, environment, repeat};
+use rumormill_metrics::{
+    EpidemicResult, EpidemicRun, EpidemicTheory, Problem, Rounds, SCHEMA_VERSION, StandardErrors, mean,
+};
+use rumormill_scenario::{EpidemicSettings, Scenario, Spread, Stop};
+
+use crate::{Course, Epidemic};
+
+/// Runs all repetitions, or as many as finish before an interruption.
+///
+/// # Panics
+/// If the scenario describes a cluster.
+pub fn simulate(scenario: &Scenario, progress: &mut dyn Progress) -> EpidemicRun {
+    let settings = scenario.epidemic.as_ref().expect("the scenario is an epidemic");
+    let nodes = scenario.cluster.nodes as u32;
+    let seed = scenario.run.seed;
+
+    let epidemic = Epidemic::new(settings, nodes);
+    let courses = repeat(settings.repetitions, progress, |number, interrupted| {
+        epidemic.repetition_unless(seed, number, interrupted)
+    });
+    let is_interrupted = (courses.len() as u64) < settings.repetitions;
+
+    EpidemicRun {
+        schema_version: SCHEMA_VERSION,
+        seed,
+        scenario: scenario.name.clone(),
+        scenario_toml: Scenario { thresholds: Vec::new(), ..scenario.clone() }.to_toml(),
+        environment: environment(),
+        verdict: is_interrupted.then_some(Problem::Interrupted).into_iter().collect(),
+        nodes: u64::from(nodes),
+        epidemic: report(settings, nodes, &courses),
+    }
+}
+
+fn report(settings: &EpidemicSettings, nodes: u32, courses: &[Course]) -> EpidemicResult {
+    let EpidemicSettings { spread, fanout, calls, stop, k, .. } = *settings;
+    let stops = stop != Stop::Never;
+    let (copies_per_node, copies_error) = mean_share(courses, nodes, |course| course.copies_until_last);
+    let (traffic, traffic_error) = mean_share(courses, nodes, |course| course.copies);
+    // Count the nodes instead of subtracting from 1, which would leave a rounding error.
+    let (residue, residue_error) = mean_share(courses, nodes, |course| u64::from(nodes - course.knew));
+    let complete: Vec<f64> = courses.iter().map(|course| f64::from(course.knew == nodes)).collect();
+    let (complete, complete_error) = mean(&complete);
+    let mut theory = theory(settings, nodes);
+    theory.residue_of_traffic = (stops && spread == Spread::Push).then(|| (-traffic).exp());
+    EpidemicResult {
+        spread: spread.name().to_owned(),
+        fanout: u64::from(fanout),
+        calls: calls.name().to_owned(),
+        stop: stop.name().to_owned(),
+        k: stops.then_some(u64::from(k)),
+        repetitions: courses.len() as u64,
+        rounds_to_50: rounds(courses, |course| course.reached[0]),
+        rounds_to_90: rounds(courses, |course| course.reached[1]),
+        rounds_to_99: rounds(courses, |course| course.reached[2]),
+        rounds_to_100: rounds(courses, |course| course.reached[3]),
+        rounds_to_last: rounds(courses, |course| (course.knew > 1).then_some(course.last_arrival)),
+        rounds_to_learn: rounds(courses, |course| (course.knew > 1).then_some(course.mean_arrival)),
+        known_by_round: known_by_round(nodes, courses),
+        copies_per_node,
+        residue,
+        traffic,
+        complete: Some(complete),
+        standard_errors: StandardErrors {
+            copies_per_node: copies_error,
+            residue: residue_error,
+            traffic: traffic_error,
+            complete: complete_error,
+        },
+        theory,
+    }
+}
+
+/// The mean of a count by number of nodes, and its standard error.
+fn mean_share(courses: &[Course], nodes: u32, count: impl Fn(&Course) -> u64) -> (f64, f64) {
+    mean(&courses.iter().map(|course| count(course) as f64 / f64::from(nodes)).collect::<Vec<_>>())
+}
+
+fn rounds(courses: &[Course], time: fn(&Course) -> Option<f64>) -> Rounds {
+    Rounds::over(courses.iter().filter_map(time).collect())
+}
+
+/// The mean share of informed nodes by round. A repetition that has ended keeps its last value.
+fn known_by_round(nodes: u32, courses: &[Course]) -> Vec<f64> {
+    let rounds = courses.iter().map(|course| course.by_round.len()).max().unwrap_or(0);
+    let mut known = vec![0.0; rounds];
+    for course in courses {
+        for (round, known) in known.iter_mut().enumerate() {
+            *known += f64::from(*course.by_round.get(round).unwrap_or(&course.knew));
+        }
+    }
+    let all = f64::from(nodes) * courses.len() as f64;
+    known.into_iter().map(|known| known / all).collect()
+}
+
+fn theory(settings: &EpidemicSettings, nodes: u32) -> EpidemicTheory {
+    let theory = Epidemic::new(settings, nodes).theory();
+    EpidemicTheory {
+        rounds_to_50: theory.reached[0],
+        rounds_to_90: theory.reached[1],
+        rounds_to_99: theory.reached[2],
+        rounds_to_100: theory.reached[3],
+        rounds_formula: theory.reached_formula.map(str::to_owned),
+        residue: theory.residue,
+        residue_formula: theory.residue_formula.map(str::to_owned),
+        residue_of_traffic: None,
+    }
+}

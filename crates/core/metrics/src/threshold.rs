@@ -1,0 +1,226 @@
+//! Pass/fail criteria such as `convergence-p99 < 2s` or `bandwidth{variant=delta} < 2kB/s`.
+
+use std::fmt;
+
+use rumormill_protocol::{ParseNumberError, Unit};
+use thiserror::Error;
+
+use crate::{Metric, VariantResult};
+
+/// A bound on a metric, or on its change between two results (`bandwidth <= +10%`).
+#[derive(Clone, Debug)]
+pub struct Threshold {
+    metric: Box<Metric>,
+    selector: Selector,
+    is_upper: bool,
+    /// Whether a value equal to the bound fails.
+    is_strict: bool,
+    bound: Bound,
+    text: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Bound {
+    Value(f64),
+    /// A relative change: 0.1 means 10% more.
+    Change(f64),
+}
+
+/// The `key=value` pairs that restrict a threshold to some rows. An empty selector matches every row.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Selector(pub Vec<(String, String)>);
+
+/// A threshold that can't be parsed.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("the threshold \"{text}\" {kind}")]
+pub struct ThresholdError {
+    text: String,
+    kind: ErrorKind,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+enum ErrorKind {
+    #[error("needs <, <=, > or >=, as in \"detection-p99 <= 15s\"")]
+    NoComparison,
+    #[error("has a malformed selector: write it like \"bandwidth{{variant=delta}} < 2kB/s\"")]
+    Selector,
+    #[error(
+        "has an unknown metric \"{0}\": use a name such as bandwidth, convergence-p99 or detection \
+         (rumormill keys metrics lists them)"
+    )]
+    UnknownMetric(String),
+    #[error("has an unsupported percentile: use {0}-p90, {0}-p99, {0}-p999 or {0}-max")]
+    UnknownPercentile(String),
+    #[error("is relative, so it needs a second result: use diff")]
+    NoSecondResult,
+    #[error(transparent)]
+    Value(#[from] ParseNumberError),
+}
+
+impl Selector {
+    /// Splits `name{key=value,...}` into the name and its selector, or returns `None` if it is malformed.
+    pub fn split(subject: &str) -> Option<(&str, Self)> {
+        let Some((name, rest)) = subject.split_once('{') else {
+            return Some((subject.trim(), Self::default()));
+        };
+
+        let mut pairs = Vec::new();
+        for pair in rest.trim_end().strip_suffix('}')?.split(',') {
+            let (key, value) = pair.split_once('=')?;
+            pairs.push((key.trim().to_owned(), value.trim().trim_matches('"').to_owned()));
+        }
+        Some((name.trim(), Self(pairs)))
+    }
+}
+
+impl Threshold {
+    /// Parses a metric's name or path, an optional selector, a comparison operator and a value.
+    ///
+    /// # Errors
+    /// If a part is missing or malformed, or the value is a change such as `+10%` and `allows_change` is false.
+    pub fn parse(text: &str, allows_change: bool) -> Result<Self, ThresholdError> {
+        Self::parse_parts(text, allows_change).map_err(|kind| ThresholdError { text: text.to_owned(), kind })
+    }
+
+    fn parse_parts(text: &str, allows_change: bool) -> Result<Self, ErrorKind> {
+        let (subject, rest) = text.split_once(['<', '>']).ok_or(ErrorKind::NoComparison)?;
+        let is_upper = text[subject.len()..].starts_with('<');
+        let is_strict = !rest.starts_with('=');
+
+        let (name, selector) = Selector::split(subject).ok_or(ErrorKind::Selector)?;
+        let metric = Metric::find(name).ok_or_else(|| match name.rsplit_once("-p") {
+            Some((stem, digits))
+                if digits.parse::<f64>().is_ok() && Metric::find(&format!("{stem}-p999")).is_some() =>
+            {
+                ErrorKind::UnknownPercentile(stem.to_owned())
+            }
+            _ => ErrorKind::UnknownMetric(name.to_owned()),
+        })?;
+
+        let value = rest.strip_prefix('=').unwrap_or(rest).trim();
+        let bound = if value.starts_with(['+', '-']) && value.ends_with('%') {
+            if !allows_change {
+                return Err(ErrorKind::NoSecondResult);
+            }
+            Bound::Change(Unit::Share.parse(value)?)
+        } else {
+            Bound::Value(metric.unit.parse(value)?)
+        };
+
+        Ok(Self {
+            metric: Box::new(metric),
+            selector,
+            is_upper,
+            is_strict,
+            bound,
+            text: text.trim().to_owned(),
+        })
+    }
+
+    /// Whether `value` passes. It is in the metric's unit, or a fraction if the threshold [is a change](Self::is_change).
+    ///
+    /// A lower bound never passes an upper threshold, because the true value may be arbitrarily large.
+    pub fn accepts(&self, value: f64, is_lower_bound: bool) -> bool {
+        let (Bound::Value(bound) | Bound::Change(bound)) = self.bound;
+        match (self.is_upper, self.is_strict) {
+            (true, _) if is_lower_bound => false,
+            (true, true) => value < bound,
+            (true, false) => value <= bound,
+            (false, true) => value > bound,
+            (false, false) => value >= bound,
+        }
+    }
+
+    /// Whether a single run passes, or `None` if it didn't measure the metric.
+    pub fn is_met_by(&self, run: &VariantResult) -> Option<bool> {
+        self.metric.get(run).map(|measured| self.accepts(measured.value, measured.is_bound))
+    }
+
+    /// Whether the bound is relative to an earlier result.
+    pub const fn is_change(&self) -> bool {
+        matches!(self.bound, Bound::Change(_))
+    }
+
+    /// The bound in the metric's unit, or `None` if it is relative.
+    pub const fn value(&self) -> Option<f64> {
+        if let Bound::Value(value) = self.bound { Some(value) } else { None }
+    }
+
+    /// The metric that is judged.
+    pub const fn metric(&self) -> &Metric {
+        &self.metric
+    }
+
+    /// The rows that are judged.
+    pub const fn selector(&self) -> &Selector {
+        &self.selector
+    }
+}
+
+/// The threshold as the user wrote it.
+impl fmt::Display for Threshold {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(&self.text)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(text: &str) -> Threshold {
+        Threshold::parse(text, true).expect("a valid threshold")
+    }
+
+    #[test]
+    fn operators_differ_only_at_the_bound() {
+        for (operator, expected) in [
+            ("<", [true, false, false]),
+            ("<=", [true, true, false]),
+            (">", [false, false, true]),
+            (">=", [false, true, true]),
+        ] {
+            let threshold = parse(&format!("detection-p99 {operator} 15s"));
+            assert_eq!([14e6, 15e6, 16e6].map(|us| threshold.accepts(us, false)), expected, "{operator}");
+        }
+    }
+
+    #[test]
+    fn a_lower_bound_can_only_prove_that_a_value_is_large() {
+        assert!(!parse("convergence < 1h").accepts(1e6, true));
+        assert!(parse("convergence > 1ms").accepts(1e6, true));
+    }
+
+    #[test]
+    fn a_signed_percentage_is_a_change() {
+        let threshold = parse("bandwidth <= +10%");
+        assert_eq!([0.09, 0.11].map(|change| threshold.accepts(change, false)), [true, false]);
+        assert!(threshold.is_change());
+        assert_eq!(parse("superseded <= 10%").value(), Some(0.1));
+    }
+
+    #[test]
+    fn a_selector_has_any_number_of_pairs() {
+        let threshold = parse("bandwidth{variant=delta, nodes = 1k} < 2kB/s");
+        assert_eq!(threshold.value(), Some(2_000.0));
+        assert_eq!(
+            threshold.selector().0,
+            [("variant".into(), "delta".into()), ("nodes".into(), "1k".into())]
+        );
+    }
+
+    #[test]
+    fn mistakes_are_told_apart() {
+        for (text, kind) in [
+            ("bandwidth = 1kB/s", ErrorKind::NoComparison),
+            ("bandwidth{delta} < 1kB/s", ErrorKind::Selector),
+            ("bandwidth{variant=delta < 1kB/s", ErrorKind::Selector),
+            ("speed < 1s", ErrorKind::UnknownMetric("speed".into())),
+            ("convergence-p95 < 1s", ErrorKind::UnknownPercentile("convergence".into())),
+            ("bandwidth <= +10%", ErrorKind::NoSecondResult),
+        ] {
+            assert_eq!(Threshold::parse(text, false).expect_err(text).kind, kind);
+        }
+        assert!(Threshold::parse("bandwidth < 2s", false).is_err());
+    }
+}

@@ -1,0 +1,125 @@
+//! Two metrics against each other. The best settings of a variant are its Pareto front.
+
+use rumormill_metrics::{Better, Metric};
+
+use super::{Sweep, group_by};
+use crate::summary::{Parameter, Row, Status, Value};
+
+/// The variants under the same conditions.
+pub(super) struct Panel {
+    /// The values of the parameters that are no settings, such as `packet loss 5 %`. Empty without any.
+    pub(super) conditions: String,
+    pub(super) contenders: Vec<Contender>,
+}
+
+/// A variant or a protocol, with all its settings.
+pub(super) struct Contender {
+    pub(super) name: String,
+    pub(super) is_model: bool,
+    /// In the order of the first metric.
+    pub(super) settings: Vec<Setting>,
+}
+
+/// The metrics of one row.
+pub(super) struct Setting {
+    /// The values of the settings, such as `200 ms, 3`.
+    pub(super) label: String,
+    pub(super) values: [Value; 2],
+    pub(super) is_default: bool,
+    pub(super) has_failed: bool,
+    /// Whether no other setting of the contender is better in one metric, and as good in the other. A lower bound is never best.
+    pub(super) is_best: bool,
+}
+
+/// The parameters that move a point in its chart. These are the settings of the nodes, or the only parameter of a single variant.
+pub(super) fn setting_parameters<'a>(sweep: &'a Sweep<'_>) -> Vec<&'a Parameter> {
+    let is_only = sweep.parameters.len() == 1 && !sweep.has_variants;
+    let moves = |parameter: &&Parameter| !names_contender(parameter) && (is_only || is_setting(parameter));
+    sweep.parameters.iter().filter(moves).collect()
+}
+
+/// Whether one point can beat another. That needs settings to choose from, and metrics with a better direction.
+pub(super) fn has_order(sweep: &Sweep<'_>, metrics: &[Metric; 2]) -> bool {
+    sweep.parameters.iter().any(is_setting) && metrics.iter().all(|metric| metric.better != Better::Neither)
+}
+
+fn is_setting(parameter: &Parameter) -> bool {
+    parameter.is_of_nodes() || parameter.is_of_epidemic()
+}
+
+fn names_contender(parameter: &Parameter) -> bool {
+    ["protocol", "spread"].contains(&parameter.key.as_str())
+}
+
+/// The rows in which both metrics are valid, by their conditions.
+pub(super) fn panels(sweep: &Sweep<'_>, metrics: &[Metric; 2]) -> Vec<Panel> {
+    let settings = setting_parameters(sweep);
+    let unnamed: Vec<_> = sweep.parameters.iter().filter(|parameter| !names_contender(parameter)).collect();
+    let conditions_of = |row: &Row| {
+        let others = unnamed.iter().filter(|parameter| settings.iter().all(|own| own.key != parameter.key));
+        others.map(|parameter| parameter.phrase(&row.point)).collect::<Vec<_>>().join(", ")
+    };
+    let measured =
+        sweep.summary.rows.iter().filter_map(|row| Some((row, Setting::new(row, metrics, &settings)?)));
+    let mut panels = Vec::new();
+    for (conditions, rows) in group_by(measured, |(row, _)| conditions_of(row)) {
+        let named = group_by(rows, |(row, _)| sweep.name(row, &unnamed)).into_iter();
+        let contenders = named
+            .map(|(name, rows)| Contender::new(name, rows, metrics, has_order(sweep, metrics)))
+            .collect();
+        panels.push(Panel { conditions, contenders });
+    }
+    panels
+}
+
+impl Contender {
+    fn new(name: String, rows: Vec<(&Row, Setting)>, metrics: &[Metric; 2], has_order: bool) -> Self {
+        let is_model =
+            rows.iter().filter_map(|(row, _)| row.cluster()).any(|cluster| cluster.model_of.is_some());
+        let mut settings: Vec<_> = rows.into_iter().map(|(_, setting)| setting).collect();
+        settings.sort_by(|left, right| left.mean(0).total_cmp(&right.mean(0)));
+        let all_costs: Vec<_> = settings.iter().filter_map(|setting| setting.costs(metrics)).collect();
+        let is_beaten = |own: [f64; 2]| {
+            has_order
+                && all_costs.iter().any(|other| *other != own && other[0] <= own[0] && other[1] <= own[1])
+        };
+        for setting in &mut settings {
+            setting.is_best = setting.costs(metrics).is_some_and(|own| !is_beaten(own));
+        }
+        Self { name, is_model, settings }
+    }
+}
+
+impl Setting {
+    fn new(row: &Row, [x, y]: &[Metric; 2], parameters: &[&Parameter]) -> Option<Self> {
+        let labels: Vec<_> =
+            parameters.iter().map(|parameter| parameter.label(&row.point.value(&parameter.key))).collect();
+        Some(Self {
+            label: labels.join(", "),
+            values: [row.values.valid(x)?, row.values.valid(y)?],
+            is_default: parameters.iter().any(|parameter| parameter.is_of_nodes())
+                && row.cluster().is_some_and(|cluster| {
+                    !cluster.settings.iter().any(|setting| setting.starts_with("node."))
+                }),
+            has_failed: row.status == Status::Fail,
+            is_best: false,
+        })
+    }
+
+    /// The mean of the first (0) or the second (1) metric.
+    pub(super) const fn mean(&self, axis: usize) -> f64 {
+        self.values[axis].number
+    }
+
+    pub(super) fn is_bound(&self) -> bool {
+        self.values.iter().any(|value| value.is_lower_bound)
+    }
+
+    /// Both means, with signs for which less is better. `None` for a lower bound.
+    fn costs(&self, metrics: &[Metric; 2]) -> Option<[f64; 2]> {
+        let cost = |axis: usize| {
+            if metrics[axis].better == Better::Higher { -self.mean(axis) } else { self.mean(axis) }
+        };
+        if self.is_bound() { None } else { Some([cost(0), cost(1)]) }
+    }
+}

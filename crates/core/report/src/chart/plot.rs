@@ -1,0 +1,70 @@
+//! One chart of a result as a file, for `--plot`.
+
+use rumormill_metrics::{Measurement, Metric};
+
+use super::{
+    Drawing, Sweep, distribution::distribution, is_flat, rounds::rounds, slide, trade_off::trade_off_charts,
+};
+use crate::{
+    distribution::{Distribution, range},
+    layout::Layout,
+    summary::Report,
+};
+
+/// What to draw. The default is the report's first chart under its headline.
+#[derive(Clone, Debug, Default)]
+pub struct Plot {
+    /// Replaces the headline.
+    pub title: Option<String>,
+    /// Draws this histogram instead.
+    pub histogram: Option<Distribution>,
+    /// Draws these metrics instead.
+    pub metrics: Vec<Metric>,
+    /// Draws the second of these metrics against the first instead.
+    pub axes: Option<[Metric; 2]>,
+}
+
+impl Plot {
+    /// The SVG file, or `None` if the result has no data for it.
+    pub fn draw(&self, report: &Report) -> Option<String> {
+        let layout = Layout::without_figures(&report.summary);
+        let title = self
+            .title
+            .clone()
+            .or_else(|| self.axes.as_ref().map(|[x, y]| format!("{} vs. {}", y.name, x.name)));
+        let draw = |drawings: Vec<Drawing<'_>>| slide(&layout, title.as_deref(), &drawings);
+        let sweep = Sweep::new(&report.summary);
+
+        if let Some(histogram) = self.histogram {
+            return draw(vec![Box::new(move |size| distribution(histogram, report, size))]);
+        }
+        if let Some(axes) = &self.axes {
+            return draw(trade_off_charts(&sweep, axes));
+        }
+        if !self.metrics.is_empty() {
+            return draw(self.metrics.iter().flat_map(|metric| sweep.charts(metric)).collect());
+        }
+
+        let mut candidates = [sweep.main_charts(), histogram_charts(report)];
+        if report.summary.is_diff {
+            candidates.reverse();
+        }
+        candidates.into_iter().find_map(draw)
+    }
+}
+
+/// The three histograms, or the spread of an epidemic. A histogram is left out if it would be a single bar.
+pub(crate) fn histogram_charts(report: &Report) -> Vec<Drawing<'_>> {
+    if let [Measurement::Epidemic(run)] = &report.first_runs[..] {
+        return vec![Box::new(move |size| rounds(&run.epidemic, size))];
+    }
+
+    let mut drawings: Vec<Drawing<'_>> = Vec::new();
+    for which in Distribution::ALL {
+        let values = range(report.histograms.iter().filter_map(|histograms| histograms.get(which.metric())));
+        if values.is_some_and(|values| !is_flat([values.start, values.end].into_iter())) {
+            drawings.push(Box::new(move |size| distribution(which, report, size)));
+        }
+    }
+    drawings
+}

@@ -1,0 +1,191 @@
+//! Charts of a summary's rows: lines over a numeric parameter, and otherwise bars.
+
+use rumormill_metrics::{Level, Metric, Threshold};
+
+use super::{
+    Chart, Drawing, Line, LineChart, Mark, Size, VARIANTS_MAX, colours, escape,
+    frame::in_unit,
+    group_by, is_flat,
+    rows::{self, rows},
+};
+use crate::{
+    format::distinct,
+    summary::{Parameter, Row, Status, Summary},
+};
+
+/// With more lines, a metric gets one chart per value of another parameter.
+const LINES_MAX: usize = 5;
+/// The most metrics that lead a report.
+const MAIN_METRICS_MAX: usize = 3;
+
+pub(super) const STDDEV_CAPTION: &str = "Thin lines show one standard deviation across runs.";
+
+/// A summary with the parameters that its rows vary.
+pub(crate) struct Sweep<'a> {
+    pub(super) summary: &'a Summary,
+    pub(super) parameters: Vec<Parameter>,
+    pub(super) has_variants: bool,
+    thresholds: Vec<Threshold>,
+}
+
+impl<'a> Sweep<'a> {
+    pub(crate) fn new(summary: &'a Summary) -> Self {
+        Self {
+            summary,
+            parameters: summary.parameters(),
+            has_variants: summary.has_variants(),
+            thresholds: summary.parsed_thresholds(),
+        }
+    }
+
+    pub(crate) fn main_charts(&self) -> Vec<Drawing<'_>> {
+        self.main_metrics().iter().flat_map(|metric| self.charts(metric)).collect()
+    }
+
+    /// The charts of all other important metrics that differ between rows.
+    pub(crate) fn other_charts(&self) -> Vec<Drawing<'_>> {
+        let main = self.main_metrics();
+        let level = if self.parameters.len() == 1 { Level::Compared } else { Level::Matrix };
+        let metrics = self.summary.catalog(level).filter(|metric| {
+            let values = self.summary.rows.iter().filter_map(|row| Some(row.values.valid(metric)?.number));
+            metric.is_compared() && !main.contains(metric) && !is_flat(values)
+        });
+        metrics.flat_map(|metric| self.charts(metric)).collect()
+    }
+
+    /// The primary metric and those with a threshold. Bars leave room for the latencies as well.
+    fn main_metrics(&self) -> Vec<Metric> {
+        let primary = match self.summary.is_epidemic() {
+            false => "bandwidth",
+            true if self.summary.rows.iter().any(|row| row.values.exceeds("residue", 0.0)) => "residue",
+            true => "rounds",
+        };
+
+        let mut names = vec![primary];
+        names.extend(self.thresholds.iter().map(|threshold| threshold.metric().name.as_str()));
+        if Parameter::axis(&self.parameters).is_none() {
+            names.extend(["convergence", "detection"]);
+        }
+        distinct(names).into_iter().take(MAIN_METRICS_MAX).filter_map(Metric::find).collect()
+    }
+
+    /// The charts of one metric, which share their vertical axis.
+    pub(super) fn charts(&self, metric: &Metric) -> Vec<Drawing<'_>> {
+        let Some(axis) = Parameter::axis(&self.parameters) else {
+            let metric = metric.clone();
+            return vec![Box::new(move |size| self.bars(&metric, size))];
+        };
+
+        let rows = &self.summary.rows;
+        let has_many_lines =
+            self.has_variants || self.parameters.len() > 2 && rows.len() > LINES_MAX * axis.values.len();
+        let panel = self.parameters.iter().find(|other| has_many_lines && other.key != axis.key);
+        let known: Vec<_> = panel.into_iter().chain([axis]).collect();
+
+        let mut charts = Vec::new();
+        for (place, rows) in group_by(rows, |row| panel.map(|panel| panel.phrase(&row.point) + ": ")) {
+            let marks =
+                rows.into_iter().filter_map(|row| Some((self.name(row, &known), mark(row, metric, axis)?)));
+            let chart = LineChart::over(
+                axis,
+                place.unwrap_or_default() + &metric.label,
+                metric.unit,
+                Line::group(marks),
+            );
+            charts.push(LineChart {
+                thresholds: self.bounds(metric),
+                captions: self.captions(metric),
+                ..chart
+            });
+        }
+
+        let covered: Vec<_> = charts.iter().flat_map(LineChart::values).collect();
+        charts.into_iter().map(|chart| LineChart { covered: covered.clone(), ..chart }.drawing()).collect()
+    }
+
+    /// The words that tell a row from the others, leaving out the `known` parameters.
+    pub(super) fn name(&self, row: &Row, known: &[&Parameter]) -> String {
+        let others =
+            self.parameters.iter().filter(|parameter| known.iter().all(|other| other.key != parameter.key));
+        let mut words: Vec<_> = others.map(|parameter| parameter.phrase(&row.point)).collect();
+        if self.has_variants || words.is_empty() {
+            words.insert(0, row.variant.clone());
+        }
+        words.join(", ")
+    }
+
+    /// The value and the text of each threshold on a metric.
+    fn bounds(&self, metric: &Metric) -> Vec<(f64, String)> {
+        let thresholds = self.thresholds.iter().filter(|threshold| threshold.metric() == metric);
+        thresholds.filter_map(|threshold| Some((threshold.value()?, threshold.to_string()))).collect()
+    }
+
+    fn captions(&self, metric: &Metric) -> Vec<String> {
+        let has_stddev = self
+            .summary
+            .rows
+            .iter()
+            .filter_map(|row| row.values.valid(metric))
+            .any(|value| value.stddev.is_some());
+        if has_stddev { vec![STDDEV_CAPTION.to_owned()] } else { Vec::new() }
+    }
+
+    /// A bar for each row with a valid value, or `None` with fewer than two.
+    fn bars(&self, metric: &Metric, size: Size) -> Option<Chart> {
+        let (factor, label) = in_unit(metric.unit);
+        let series = group_by(&self.summary.rows, |row| {
+            if self.has_variants { row.variant.clone() } else { self.name(row, &[]) }
+        });
+
+        let mut bars = Vec::new();
+        for ((_, members), colour) in series.iter().zip(colours(series.iter().map(|(name, _)| name.as_str())))
+        {
+            for row in members {
+                let Some(value) = row.values.valid(metric) else { continue };
+                let [low, high] = value.range().map(|end| end * factor);
+                bars.push(rows::Row {
+                    colour,
+                    name: self.name(row, &[]),
+                    text: value.show(metric.unit),
+                    value: value.number * factor,
+                    low,
+                    high,
+                    is_bound: value.is_lower_bound,
+                });
+            }
+        }
+        if bars.len() < 2 {
+            return None;
+        }
+
+        let mut captions = self.captions(metric);
+        if bars.len() > VARIANTS_MAX {
+            captions.push(format!("The chart shows the first {VARIANTS_MAX} of {} bars.", bars.len()));
+            bars.truncate(VARIANTS_MAX);
+        }
+        let bounds = self.bounds(metric);
+        captions.extend(bounds.iter().map(|(_, text)| format!("Red line: {text}.")));
+
+        let bounds: Vec<_> = bounds.iter().map(|(value, _)| value * factor).collect();
+        let (svg, scale) = rows(&bars, &bounds, label, size)?;
+        Some(Chart {
+            kind: "bars",
+            title: format!("{}{scale}", metric.label),
+            captions,
+            legend: Vec::new(),
+            svg,
+        })
+    }
+}
+
+fn mark(row: &Row, metric: &Metric, axis: &Parameter) -> Option<Mark> {
+    let mut mark = Mark::new(axis.position(&row.point)?, row.values.valid(metric)?);
+    mark.has_failed = row.status == Status::Fail;
+    mark.attributes = format!(
+        r#"data-row="{}" data-metric="{}" data-value="{}""#,
+        escape(&row.name()),
+        escape(&metric.name),
+        row.values.metrics.get(&metric.name)?
+    );
+    Some(mark)
+}

@@ -1,0 +1,71 @@
+//! Comma-separated values (RFC 4180), as far as our tables use them.
+
+use rumormill_protocol::printable_lines;
+
+use super::error::FileProblem;
+
+/// The largest number that a table may contain, in seconds or bytes per second. No cluster sends a petabyte per second.
+pub(crate) const NUMBER_MAX: f64 = 1e15;
+
+/// Formats a field, with quotes if necessary. Control characters are escaped.
+/// An apostrophe in front of `=`, `+`, `-`, `@` or a tab prevents spreadsheets from running the text as a formula.
+pub fn field(text: &str) -> String {
+    let mut text = printable_lines(text);
+    if text.starts_with(['=', '+', '-', '@', '\t']) && text.parse::<f64>().is_err() {
+        text.insert(0, '\'');
+    }
+    if text.contains([',', '"', '\n', '\r']) { format!("\"{}\"", text.replace('"', "\"\"")) } else { text }
+}
+
+/// Parses a table into rows of fields. The first row is the header.
+///
+/// # Errors
+/// If the text is no table or is truncated.
+pub(crate) fn rows(text: &str) -> Result<Vec<Vec<String>>, FileProblem> {
+    let lines = csv::ReaderBuilder::new().has_headers(false).from_reader(text.as_bytes()).into_deserialize();
+    let rows: Result<Vec<_>, csv::Error> = lines.collect();
+    // The reader skips empty lines.
+    if !text.ends_with('\n') || rows.as_ref().is_ok_and(Vec::is_empty) {
+        return Err(FileProblem::Truncated);
+    }
+    rows.map_err(FileProblem::NoTable)
+}
+
+/// Formats a number with at most 3 decimals and no trailing zeros.
+pub(crate) fn format_number(value: f64) -> String {
+    // Adding 0 turns -0 into 0.
+    let text = format!("{:.3}", (value * 1e3).round() / 1e3 + 0.0);
+    text.trim_end_matches('0').trim_end_matches('.').to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn written_fields_read_back_unchanged() {
+        let fields = ["plain", "a,b", "say \"so\"", "two\nlines", "-1.5", ""];
+        let line: Vec<_> = fields.map(field).into();
+        let text = format!("1,2,3,4,5,6\r\n{}\r\n", line.join(","));
+        assert_eq!(rows(&text).expect("written above")[1], fields);
+    }
+
+    #[test]
+    fn a_truncated_table_is_rejected() {
+        for text in ["", "\n", "\u{0}\u{1}", "a,b\n1,2\n3,", "a,b\n1\n3,4\n"] {
+            assert!(rows(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_formula_becomes_text() {
+        assert_eq!(field("=1+1"), "'=1+1");
+        assert_eq!(field("@now"), "'@now");
+        assert_eq!(field("\t=1+1"), "'\t=1+1");
+    }
+
+    #[test]
+    fn numbers_are_short() {
+        assert_eq!([1.0, 0.5, 1234.5678, 0.0].map(format_number), ["1", "0.5", "1234.568", "0"]);
+    }
+}

@@ -1,0 +1,54 @@
+//! Thresholds as JUnit XML, which CI systems display as tests.
+
+use maud::html;
+use rumormill_protocol::printable;
+
+use crate::{layout::Layout, summary::Status};
+
+/// One test per threshold and row, or a single one for the status if there are no thresholds. In an invalid result,
+/// every test is an error.
+pub fn render(layout: &Layout) -> String {
+    let Layout { title, status, .. } = layout;
+    let mut tests = Vec::new();
+    for result in &layout.thresholds {
+        for check in &result.checks {
+            let failure = (!check.passed).then(|| format!("{} {}: {check}", Status::Fail, result.threshold));
+            tests.push((format!("{title}/{}", check.row), result.threshold.as_str(), failure));
+        }
+    }
+    if tests.is_empty() {
+        tests.push((title.clone(), "the result is valid", None));
+    }
+
+    let is_invalid = *status == Status::Invalid;
+    let errors = if is_invalid { tests.len() } else { 0 };
+    let failures = tests.iter().filter(|(.., failure)| failure.is_some() && !is_invalid).count();
+
+    let suites = html! {
+        testsuites name="rumormill" {
+            "\n"
+            testsuite name=(printable(title)) tests=(tests.len()) failures=(failures) errors=(errors) {
+                @for (class, name, failure) in &tests {
+                    "\n  "
+                    testcase classname=(printable(class)) name=(printable(name)) {
+                        @if is_invalid {
+                            error message={ (status) ": see the warnings in the suite's output" } {}
+                        } @else if let Some(message) = failure {
+                            failure message=(printable(message)) {}
+                        }
+                    }
+                }
+                "\n  "
+                system-out {
+                    @for (warning, line) in layout.warning_lines() {
+                        (printable(&format!("{} (rows: {})", line.text, warning.rows.join(", ")))) "\n"
+                    }
+                    (status)
+                }
+                "\n"
+            }
+            "\n"
+        }
+    };
+    format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n{}\n", suites.into_string())
+}

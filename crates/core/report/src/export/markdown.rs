@@ -1,0 +1,63 @@
+//! Markdown, for `summary.md` and comments on pull requests.
+
+use rumormill_protocol::is_hidden;
+
+use crate::layout::{Block, Fact, Layout, Table, threshold_line};
+
+/// The start of every summary, which tells it from a user's file.
+pub(crate) const BEGINNING: &str = "### rumormill ";
+
+/// The status as a heading, followed by conditions, tables, headlines, thresholds and warnings.
+pub fn render(layout: &Layout) -> String {
+    let mut parts = vec![format!("{BEGINNING}{}: {}\n", escape(&layout.title), layout.status)];
+    parts.push(list(layout.conditions.iter().cloned()));
+    parts.extend(layout.blocks.iter().map(|block| match block {
+        Block::Table(content) => table(content),
+        Block::Facts(facts) => list(facts.iter().cloned()),
+        Block::Histogram(..) => String::new(),
+    }));
+    parts.extend(layout.headlines.iter().map(|headline| format!("**{}**\n", escape(headline))));
+    parts.push(list(
+        layout.thresholds.iter().map(threshold_line).chain(layout.warning_lines().map(|(_, line)| line)),
+    ));
+
+    parts.retain(|part| !part.is_empty());
+    parts.join("\n")
+}
+
+fn list(facts: impl Iterator<Item = Fact>) -> String {
+    facts.map(|fact| format!("- **{}** {}\n", escape(&fact.label), escape(&fact.text))).collect()
+}
+
+/// A table with right-aligned values.
+pub fn table(table: &Table) -> String {
+    let mut text = line(&escape(&table.title), table.headings().map(|heading| escape(&heading)).collect());
+    text += &line("---", vec!["---:".to_owned(); table.columns.len()]);
+    for (label, cells) in &table.rows {
+        let label = if cells.is_empty() { format!("**{}**", escape(label)) } else { escape(label) };
+        text += &line(&label, cells.iter().map(|cell| escape(cell)).collect());
+    }
+    text
+}
+
+/// A line of a table.
+pub fn line(first: &str, cells: Vec<String>) -> String {
+    format!("| {first} | {} |\n", cells.join(" | "))
+}
+
+/// Escapes a text for Markdown. It stays on one line and cannot mention users.
+pub fn escape(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for c in text.chars() {
+        match c {
+            '\\' | '|' | '*' | '_' | '`' | '[' | ']' | '#' | '~' => escaped.extend(['\\', c]),
+            '<' => escaped += "&lt;",
+            '>' => escaped += "&gt;",
+            '&' => escaped += "&amp;",
+            '@' => escaped += "&#64;",
+            c if is_hidden(c) => escaped.push(' '),
+            c => escaped.push(c),
+        }
+    }
+    escaped
+}

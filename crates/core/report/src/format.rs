@@ -1,0 +1,63 @@
+//! Compact number formats for axes, parameters and conditions, which drop trailing zeros.
+
+use rumormill_protocol::units;
+
+/// Stands in a table for a value that wasn't measured or has too few samples.
+pub const NO_VALUE: &str = "–";
+
+/// Removes repeated items, keeping the order of first appearance.
+pub(crate) fn distinct<T: PartialEq>(items: impl IntoIterator<Item = T>) -> Vec<T> {
+    let mut all = Vec::new();
+    for item in items {
+        if !all.contains(&item) {
+            all.push(item);
+        }
+    }
+    all
+}
+
+/// A number with up to four significant digits, or a whole one from 1,000 on: `0.0167`, `2.5`, `10,000`.
+pub(crate) fn short_number(number: f64) -> String {
+    if number >= 1_000.0 {
+        return units::count(number.round() as u64);
+    }
+    format!("{number:.3e}").parse().unwrap_or(number).to_string()
+}
+
+/// Removes trailing zeros from the number of a label.
+fn trim_zeros(text: &str) -> String {
+    let Some((number, unit)) = text.split_once(' ') else { return text.to_owned() };
+    let number =
+        if number.contains('.') { number.trim_end_matches('0').trim_end_matches('.') } else { number };
+    format!("{number} {unit}")
+}
+
+pub(crate) fn bytes(value: f64) -> String {
+    if value == 0.0 { "0".to_owned() } else { trim_zeros(&units::bytes(value)) }
+}
+
+/// Bytes per second.
+pub(crate) fn rate(value: f64) -> String {
+    if value == 0.0 { "0".to_owned() } else { trim_zeros(&units::bytes_per_second(value)) }
+}
+
+/// Bits per second.
+pub(crate) fn bits(rate: f64) -> String {
+    if rate == 0.0 { "0".to_owned() } else { trim_zeros(&units::bits_per_second(rate / 8.0)) }
+}
+
+/// Seconds, shown in a suitable unit.
+pub(crate) fn time(seconds: f64) -> String {
+    if seconds == 0.0 {
+        "0".to_owned()
+    } else {
+        trim_zeros(&units::duration_us((seconds * 1e6).round() as u64))
+    }
+}
+
+/// A share in percent.
+pub(crate) fn percent(share: f64) -> String {
+    // The longest percentile axis ends at 99.9999 %, which needs at least four decimals.
+    let text = format!("{:.5}", share * 100.0);
+    format!("{}%", text.trim_end_matches('0').trim_end_matches('.'))
+}

@@ -1,0 +1,170 @@
+//! Decides what a reader sees, independently of the output format.
+
+mod all_metrics;
+mod conditions;
+mod differences;
+mod epidemic;
+mod extras;
+mod rows;
+mod single;
+mod stages;
+mod table;
+pub(crate) mod zones;
+
+use rumormill_metrics::{Histogram, Measurement};
+use rumormill_protocol::units;
+
+pub(crate) use self::all_metrics::all_metrics;
+pub use self::{conditions::describe_clusters, table::Table};
+use crate::{
+    distribution::Distribution,
+    summary::{Check, Headline, Invocation, Report, Status, Summary, ThresholdResult, Warning},
+};
+
+/// A threshold's line names at most this many failed rows. The table shows the status of all of them.
+const FAILED_ROWS_MAX: usize = 4;
+
+/// The parts of every result, in the order in which they are shown.
+#[derive(Clone, Debug, Default)]
+pub struct Layout {
+    /// The scenario's name.
+    pub title: String,
+    /// The date and the command, for formats that are read later.
+    pub invocation: Invocation,
+    /// What was measured.
+    pub conditions: Vec<Fact>,
+    /// The figures.
+    pub blocks: Vec<Block>,
+    /// The main findings, one line each.
+    pub headlines: Vec<String>,
+    /// The outcome of each threshold.
+    pub thresholds: Vec<ThresholdResult>,
+    /// The warnings, which tables refer to by their [`marked`] numbers.
+    pub warnings: Vec<Warning>,
+    /// The outcome.
+    pub status: Status,
+}
+
+/// A group of figures.
+#[derive(Clone, Debug)]
+pub enum Block {
+    /// A table.
+    Table(Table),
+    /// Labeled lines.
+    Facts(Vec<Fact>),
+    /// A distribution. Only the terminal draws it from here, because HTML has charts.
+    Histogram(Distribution, Histogram),
+}
+
+/// A labeled line of text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Fact {
+    /// A word or two.
+    pub label: String,
+    /// The value.
+    pub text: String,
+}
+
+impl Fact {
+    /// Creates a line.
+    pub fn new(label: impl Into<String>, text: impl Into<String>) -> Self {
+        Self { label: label.into(), text: text.into() }
+    }
+}
+
+/// How many metrics to show.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Detail {
+    /// The fixed summary.
+    Summary,
+    /// The summary, followed by every metric.
+    AllMetrics,
+}
+
+impl Layout {
+    /// Arranges the result of `run` or `compare`.
+    pub fn new(report: &Report, detail: Detail) -> Self {
+        let summary = &report.summary;
+        let mut blocks = match (&summary.rows[..], &report.first_runs[..]) {
+            ([_], [Measurement::Epidemic(run)]) => epidemic::blocks(run),
+            ([row], _) if row.cluster().is_some() => {
+                single::blocks(row, &summary.warnings, report.histograms.first())
+            }
+            _ => vec![Block::Table(rows::table(summary))],
+        };
+
+        blocks.extend(stages::table(summary).map(Block::Table));
+        blocks.extend(differences::table(summary, detail).map(Block::Table));
+        if detail == Detail::AllMetrics {
+            blocks.extend(all_metrics(report));
+        }
+
+        Self { blocks, ..Self::without_figures(summary) }
+    }
+
+    /// Everything but the blocks, for a command that has its own tables.
+    pub fn without_figures(summary: &Summary) -> Self {
+        Self {
+            title: summary.scenario.clone(),
+            invocation: summary.invocation.clone(),
+            conditions: conditions::describe(summary),
+            blocks: Vec::new(),
+            headlines: summary.headline.iter().map(headline).collect(),
+            thresholds: summary.thresholds.clone(),
+            warnings: summary.warnings.clone(),
+            status: summary.status,
+        }
+    }
+
+    /// Each warning with its marker, its code, and the row whose figures the message quotes.
+    pub(crate) fn warning_lines(&self) -> impl Iterator<Item = (&Warning, Fact)> {
+        self.warnings.iter().zip(1..).map(|(warning, number)| {
+            let effect = if warning.invalidates { " (invalid)" } else { "" };
+            let example = match warning.rows.first() {
+                Some(row) if warning.varies => format!(", e.g. in {row}"),
+                _ => String::new(),
+            };
+            (
+                warning,
+                Fact::new(
+                    format!("[{number}]"),
+                    format!("{}{effect}{example}: {}", warning.code, warning.text),
+                ),
+            )
+        })
+    }
+}
+
+/// Appends the numbers of the warnings that affect any of these rows to a label: `full [1,3]`.
+pub fn marked(label: &str, rows: &[String], warnings: &[Warning]) -> String {
+    let affecting =
+        (1..).zip(warnings).filter(|(_, warning)| rows.iter().any(|row| warning.rows.contains(row)));
+    let numbers: Vec<String> = affecting.map(|(number, _)| number.to_string()).collect();
+    if numbers.is_empty() { label.to_owned() } else { format!("{label} [{}]", numbers.join(",")) }
+}
+
+fn headline(Headline { subject, baseline, ratio, state_changes }: &Headline) -> String {
+    format!(
+        "{subject} uses {}× the bandwidth of {baseline} when {} of state changes per second",
+        units::significant(*ratio),
+        units::percent(*state_changes)
+    )
+}
+
+/// A threshold with its sign, and its value or the rows that failed it.
+pub(crate) fn threshold_line(result: &ThresholdResult) -> Fact {
+    let failed: Vec<&Check> = result.checks.iter().filter(|check| !check.passed).collect();
+    let outcome = match &result.checks[..] {
+        [only] if only.passed => only.to_string(),
+        all if failed.is_empty() => format!("all {} rows", all.len()),
+        _ => {
+            let mut named: Vec<_> =
+                failed.iter().take(FAILED_ROWS_MAX).map(|check| format!("{check} ({})", check.row)).collect();
+            if failed.len() > FAILED_ROWS_MAX {
+                named.push(format!("and {} more", failed.len() - FAILED_ROWS_MAX));
+            }
+            named.join(", ")
+        }
+    };
+    Fact::new(if result.passed { "✓" } else { "✗" }, format!("{}: {outcome}", result.threshold))
+}

@@ -1,0 +1,218 @@
+//! The lines that say what was measured. A quantity that differs between rows, zones or groups appears as a range.
+
+use rumormill_protocol::units;
+use rumormill_scenario::Clock;
+
+use super::Fact;
+use crate::{
+    format::{bits, bytes, distinct, percent, short_number, time},
+    summary::{Cluster, Conditions, Epidemic, Network, Row, Summary},
+};
+
+/// A scenario can have any number of settings. Its file has them all.
+const SETTINGS_MAX: usize = 6;
+
+pub(super) fn describe(summary: &Summary) -> Vec<Fact> {
+    let mut clusters = Vec::new();
+    let mut epidemics = Vec::new();
+    for conditions in summary.rows.iter().filter_map(|row| row.conditions.as_ref()) {
+        match conditions {
+            Conditions::Cluster(cluster) => clusters.push(&**cluster),
+            Conditions::Epidemic(epidemic) => epidemics.push(epidemic),
+        }
+    }
+
+    let mut facts = describe_clusters(&clusters);
+    facts.extend(runs(summary).map(|text| Fact::new("runs", text)));
+    facts.extend(describe_epidemics(&epidemics).unwrap_or_default());
+    facts
+}
+
+/// The cluster, network and workload of these rows, plus their faults, common settings and models if they have any.
+pub fn describe_clusters(clusters: &[&Cluster]) -> Vec<Fact> {
+    let Some(nodes) = range(clusters.iter().map(|cluster| cluster.nodes as f64), short_number) else {
+        return Vec::new();
+    };
+    let kinds = distinct(clusters.iter().map(|cluster| kind_of_nodes(cluster)));
+    let programs = distinct(clusters.iter().filter_map(|cluster| cluster.program.clone()));
+    let models = distinct(clusters.iter().filter_map(|cluster| cluster.model_of.clone()));
+
+    let mut facts = vec![
+        Fact::new("cluster", format!("{nodes} {}", kinds.join("; "))),
+        Fact::new("network", network(clusters)),
+        Fact::new("workload", workload(clusters)),
+        Fact::new("events", faults(clusters)),
+        Fact::new("settings", common_settings(clusters.iter().map(|cluster| &cluster.settings))),
+        Fact::new("program", programs.join(", ")),
+        Fact::new("model of", models.join(", ")),
+    ];
+    let caveats = distinct(clusters.iter().filter_map(|cluster| cluster.leaves_out.as_ref()));
+    facts.extend(caveats.into_iter().map(|text| Fact::new("caveat", text)));
+    facts.retain(|fact| !fact.text.is_empty());
+    facts
+}
+
+fn describe_epidemics(epidemics: &[&Epidemic]) -> Option<Vec<Fact>> {
+    let nodes = range(epidemics.iter().map(|epidemic| epidemic.nodes as f64), short_number)?;
+    let repetitions = range(epidemics.iter().map(|epidemic| epidemic.repetitions as f64), short_number)?;
+    Some(vec![
+        Fact::new("epidemic", format!("one rumor among {nodes} nodes")),
+        Fact::new("network", "modeled as a complete graph without latency or loss"),
+        Fact::new("settings", common_settings(epidemics.iter().map(|epidemic| &epidemic.settings))),
+        Fact::new("runs", format!("{repetitions} repetitions")),
+    ])
+}
+
+fn is_real_time(cluster: &Cluster) -> bool {
+    !cluster.backend.has_virtual_time() && cluster.clock != Some(Clock::Stepped)
+}
+
+fn kind_of_nodes(cluster: &Cluster) -> String {
+    if cluster.backend.has_virtual_time() {
+        let fidelity = cluster.fidelity.as_ref().map(|name| format!(", {name} fidelity")).unwrap_or_default();
+        return format!("simulated nodes{fidelity} (bytes and latency modeled)");
+    }
+
+    let place = match cluster.agents {
+        0 => String::new(),
+        1 => " on 1 agent".to_owned(),
+        agents => format!(" on {agents} agents"),
+    };
+    if is_real_time(cluster) {
+        format!("real nodes{place}, real time (bytes and latency measured)")
+    } else {
+        "real nodes, stepped clock (bytes measured, latency modeled)".to_owned()
+    }
+}
+
+fn network(clusters: &[&Cluster]) -> String {
+    let networks: Vec<&Network> = clusters.iter().map(|cluster| &cluster.network).collect();
+    let all =
+        |field: fn(&Network) -> &Vec<f64>| networks.iter().flat_map(move |network| field(network)).copied();
+
+    let mut parts = Vec::new();
+    let real_time = clusters.iter().filter(|cluster| is_real_time(cluster));
+    let real = distinct(
+        real_time.map(|cluster| if cluster.backend.has_hosts() { "real network" } else { "loopback" }),
+    );
+    parts.extend(real.iter().map(ToString::to_string));
+    parts.extend(
+        nonzero_range(networks.iter().map(|network| network.zones as f64), short_number)
+            .map(|zones| zones + " zones"),
+    );
+
+    // In real time, the model only adds to whatever the real network does.
+    let added = if real.is_empty() { "" } else { "added " };
+    let latency = nonzero_range(all(|network| &network.latency_seconds), time);
+    parts.push(format!("{} {added}latency", latency.as_deref().unwrap_or("no")));
+    parts
+        .extend(nonzero_range(all(|network| &network.jitter_seconds), time).map(|jitter| jitter + " jitter"));
+    let loss = nonzero_range(all(|network| &network.loss), percent);
+    parts.push(format!("{} {added}loss", loss.as_deref().unwrap_or("no")));
+
+    let up = link_rates(networks.iter().flat_map(|network| &network.up_bits_per_second));
+    let down = link_rates(networks.iter().flat_map(|network| &network.down_bits_per_second));
+    if up.is_none() && down.is_none() {
+        parts.push(if real.is_empty() { "unlimited bandwidth" } else { "no rate limit" }.to_owned());
+    }
+    parts.extend(up.map(|rate| rate + " up"));
+    parts.extend(down.map(|rate| rate + " down"));
+    parts.join(", ")
+}
+
+/// `None` if all links are unlimited.
+fn link_rates<'a>(mut rates: impl Iterator<Item = &'a Option<u64>> + Clone) -> Option<String> {
+    let limited = range(rates.clone().flatten().map(|rate| *rate as f64), bits)?;
+    Some(if rates.any(Option::is_none) { limited + " or unlimited" } else { limited })
+}
+
+fn workload(clusters: &[&Cluster]) -> String {
+    let workloads = clusters.iter().map(|cluster| &cluster.workload);
+    let mut parts = Vec::new();
+
+    let rate = nonzero_range(workloads.clone().map(|workload| workload.writes_per_second), short_number);
+    parts.push(rate.map_or_else(|| "no writes".to_owned(), |rate| rate + " writes/s"));
+    parts.extend(counted(workloads.clone().filter_map(|workload| workload.writers), "writer", "writers"));
+
+    let kinds = distinct(workloads.clone().filter_map(|workload| match workload.values.as_str() {
+        "json" => Some("JSON values"),
+        "random" => Some("random values"),
+        "file" => Some("values from a file"),
+        _ => None,
+    }));
+    if !kinds.is_empty() {
+        let size = range(workloads.clone().filter_map(|workload| workload.write_bytes), bytes);
+        parts.push(size.map(|size| size + " ").unwrap_or_default() + &kinds.join(" or "));
+    }
+
+    let state = nonzero_range(workloads.map(|workload| workload.state_bytes_per_node.unwrap_or(0.0)), bytes);
+    parts.extend(state.map(|size| size + " of state per node"));
+    parts.join(", ")
+}
+
+fn faults(clusters: &[&Cluster]) -> String {
+    let mut parts = Vec::new();
+    for kind in distinct(clusters.iter().flat_map(|cluster| cluster.faults.keys())) {
+        let counts = clusters.iter().map(|cluster| cluster.faults.get(kind).copied().unwrap_or(0));
+        parts.push(
+            counted(counts, "node", "nodes")
+                .map_or_else(|| kind.clone(), |nodes| format!("{kind} ({nodes})")),
+        );
+    }
+    parts.join(", ")
+}
+
+/// The settings that no row contradicts. Swept ones have a column instead.
+fn common_settings<'a>(rows: impl Iterator<Item = &'a Vec<String>> + Clone) -> String {
+    let mut common = rows.clone().next().cloned().unwrap_or_default();
+    common.retain(|setting| rows.clone().all(|settings| settings.contains(setting)));
+
+    if common.len() > SETTINGS_MAX {
+        let more = common.split_off(SETTINGS_MAX).len();
+        common.push(format!("and {more} more"));
+    }
+    common.join(", ")
+}
+
+/// The runs and samples behind each row.
+fn runs(summary: &Summary) -> Option<String> {
+    let rows = &summary.rows;
+    let durations = rows.iter().filter_map(Row::cluster).map(|cluster| cluster.measured_seconds);
+    let samples = rows.iter().map(|row| row.samples);
+    let mut text = format!(
+        "{} × {}",
+        range(samples.clone().map(|samples| samples.runs as f64), short_number)?,
+        range(durations, time)?
+    );
+
+    let writes = counted(samples.clone().map(|samples| samples.writes), "write", "writes");
+    let crashes = counted(samples.clone().map(|samples| samples.crashes), "crash", "crashes");
+    let counts: Vec<_> = writes.into_iter().chain(crashes).collect();
+    if !counts.is_empty() {
+        text += &format!(" ({})", counts.join(", "));
+    }
+    if rows.len() > 1 {
+        text += " per row";
+    }
+    if !summary.is_diff && rows.iter().any(|row| row.samples.runs > 1) {
+        text += ", mean ± σ";
+    }
+    Some(text)
+}
+
+fn counted(counts: impl Iterator<Item = u64> + Clone, singular: &str, plural: &str) -> Option<String> {
+    let noun = if counts.clone().all(|count| count == 1) { singular } else { plural };
+    let counts = nonzero_range(counts.map(|count| count as f64), |count| units::count(count as u64))?;
+    Some(format!("{counts} {noun}"))
+}
+
+/// The smallest and the largest value, or only one if they look the same.
+fn range(values: impl Iterator<Item = f64> + Clone, show: fn(f64) -> String) -> Option<String> {
+    let low = show(values.clone().reduce(f64::min)?);
+    let high = show(values.reduce(f64::max)?);
+    Some(if low == high { low } else { format!("{low} to {high}") })
+}
+
+fn nonzero_range(values: impl Iterator<Item = f64> + Clone, show: fn(f64) -> String) -> Option<String> {
+    if values.clone().all(|value| value == 0.0) { None } else { range(values, show) }
+}

@@ -1,0 +1,46 @@
+//! How far each backend is from the last one, for `compare --backends`.
+
+use rumormill_metrics::{Difference, Metric};
+use rumormill_protocol::units;
+
+use super::{Detail, Table};
+use crate::{
+    format::NO_VALUE,
+    summary::{Status, Summary},
+};
+
+pub(super) fn table(summary: &Summary, detail: Detail) -> Option<Table> {
+    let mut table = Table::new("first seed", ["difference", "tolerance", "agreement"]);
+    for row in &summary.rows {
+        let Some(Difference { reference, .. }) = row.differences.first() else { continue };
+        let mut sides = summary
+            .rows
+            .iter()
+            .filter(|other| other.point == row.point && [&row.variant, reference].contains(&&other.variant));
+        let mark = if sides.any(|side| side.status == Status::Invalid) { " !" } else { "" };
+
+        table.heading(&format!("{} vs. {reference}", row.name()));
+        for difference in &row.differences {
+            if let Some(metric) = Metric::find(&difference.metric)
+                && (difference.allowed.is_some() || detail == Detail::AllMetrics)
+            {
+                table.row(&metric.label, cells(difference, mark));
+            }
+        }
+    }
+    (!table.is_empty()).then_some(table)
+}
+
+fn cells(difference: &Difference, mark: &str) -> Vec<String> {
+    let agreement = match (difference.within, difference.allowed) {
+        (Some(true), _) => "within",
+        (Some(false), _) => "OUTSIDE",
+        (None, Some(_)) => "few samples",
+        (None, None) => NO_VALUE,
+    };
+    vec![
+        difference.share().map_or_else(|| "from 0".to_owned(), units::change) + mark,
+        difference.allowed_share().map_or_else(|| NO_VALUE.to_owned(), units::percent),
+        agreement.to_owned(),
+    ]
+}

@@ -1,0 +1,89 @@
+//! The fixed rules by which metrics join bandwidth, convergence and detection in a summary.
+
+use rumormill_metrics::Metric;
+use rumormill_protocol::Unit;
+
+use crate::summary::Row;
+
+/// When a metric is shown.
+#[derive(Clone, Copy)]
+enum Rule {
+    /// Whenever it was measured, which is only in scenarios with zones, joins or the like.
+    Measured,
+    /// When it exceeds this value in some row.
+    Above(f64),
+}
+
+const NONZERO: Rule = Rule::Above(0.0);
+
+/// The name of each metric, the two lines of its heading, and its rule.
+const EXTRAS: [(&str, [&str; 2], Rule); 21] = [
+    ("superseded", ["superseded", "writes"], Rule::Above(0.05)),
+    ("undelivered", ["undelivered", "writes"], NONZERO),
+    ("undelivered-new", ["undelivered", "to new nodes"], NONZERO),
+    ("disappeared", ["disappeared", "writes"], NONZERO),
+    ("lost-keys", ["lost", "keys"], NONZERO),
+    ("diverged", ["diverged", "nodes"], NONZERO),
+    ("false-positives", ["false", "positives"], NONZERO),
+    ("unnoticed", ["undetected", "crashes"], NONZERO),
+    ("dropped-writes", ["dropped", "writes"], NONZERO),
+    ("backlog-grows", ["growing", "backlogs"], NONZERO),
+    ("bandwidth-across", ["cross-zone", "traffic total"], Rule::Measured),
+    ("cost-across", ["cross-zone", "cost/month"], Rule::Measured),
+    ("join-known", ["join known", "to all p50"], Rule::Measured),
+    ("join-knows", ["joiner knows", "all p50"], Rule::Measured),
+    ("data", ["data synced", "p50"], Rule::Measured),
+    ("leave-known", ["leave known", "to all p50"], Rule::Measured),
+    ("restart-missing", ["restart", "downtime p50"], Rule::Measured),
+    ("partition", ["partition", "detected"], Rule::Measured),
+    ("recovery", ["membership", "recovery"], Rule::Measured),
+    ("leader-known", ["new leader", "p50"], Rule::Measured),
+    ("agree", ["agreement", "p50"], Rule::Measured),
+];
+
+/// The extra metrics of these rows, with their headings.
+pub(super) fn extras(rows: &[Row]) -> Vec<(Metric, [&'static str; 2])> {
+    let mut shown = Vec::new();
+    for (name, heading, rule) in EXTRAS {
+        let metric = named(name);
+        let applies = rows.iter().any(|row| match rule {
+            Rule::Measured => row.values.get(&metric).is_some(),
+            Rule::Above(floor) => row.values.exceeds(name, floor),
+        });
+        if applies {
+            shown.push((metric, heading));
+        }
+    }
+
+    // A warm boot has a boot time too, but it says nothing about the protocol.
+    if rows
+        .iter()
+        .filter_map(Row::cluster)
+        .any(|cluster| cluster.settings.iter().any(|setting| setting == "cluster.boot=join"))
+    {
+        shown.push((named("boot"), ["all nodes", "joined"]));
+    }
+    shown
+}
+
+pub(super) fn named(name: &str) -> Metric {
+    Metric::find(name).expect("layouts name only metrics of the catalog")
+}
+
+/// A row's value with its standard deviation. `None` if it is missing, or a percentile with too few samples.
+pub(super) fn cell(row: &Row, metric: &Metric) -> Option<String> {
+    if row.samples.too_few_for(metric).is_some() {
+        return None;
+    }
+    let value = row.values.get(metric)?;
+    let shown = value.show(metric.unit);
+
+    // A relative deviation after a percentage would read as percentage points.
+    match value.stddev {
+        Some(stddev) if value.number > 0.0 && !value.is_lower_bound && metric.unit != Unit::Share => {
+            let percent = 100.0 * stddev / value.number;
+            Some(format!("{shown} ±{percent:.*}%", usize::from((0.05..0.95).contains(&percent))))
+        }
+        _ => Some(shown),
+    }
+}

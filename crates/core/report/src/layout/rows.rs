@@ -1,0 +1,69 @@
+//! The table of a comparison or a sweep, with one line per row.
+
+use rumormill_metrics::{Level, Metric, bandwidth::WIRE};
+use rumormill_protocol::units;
+
+use super::{
+    Table,
+    extras::{cell, extras, named},
+    marked,
+};
+use crate::summary::{Parameter, Point, Status, Summary, Warning};
+
+const MAIN_COLUMNS: [(&str, [&str; 2]); 4] = [
+    ("bandwidth", ["bandwidth", "per node"]),
+    ("convergence", ["convergence", "p50"]),
+    ("convergence-p99", ["convergence", "p99"]),
+    ("detection", ["detection", "p50"]),
+];
+
+impl Table {
+    /// Starts a table whose rows are variants at sweep points, with their warning markers and parameter values.
+    pub fn with_variants(rows: &[(&Point, &str)], warnings: &[Warning]) -> Self {
+        let labels =
+            rows.iter().map(|(point, variant)| marked(variant, &[point.row_name(variant)], warnings));
+        let mut table = Self::with_labels("variant", labels);
+
+        for parameter in Parameter::varied_by(rows.iter().map(|(point, _)| *point)) {
+            let key = rows[0].0.short_key(&parameter.key);
+
+            let values = rows.iter().map(|(point, _)| Some(parameter.label(&point.value(&parameter.key))));
+            table.column(["", if parameter.is_write_rate() { "writes/s" } else { key }], values);
+        }
+        table.end_keys();
+        table
+    }
+}
+
+pub(super) fn table(summary: &Summary) -> Table {
+    let rows = &summary.rows;
+    let variants: Vec<_> = rows.iter().map(|row| (&row.point, row.variant.as_str())).collect();
+    let mut table = Table::with_variants(&variants, &summary.warnings);
+
+    let thresholds = summary.parsed_thresholds();
+    let mut columns: Vec<(Metric, [&str; 2])> = if summary.is_epidemic() {
+        summary.catalog(Level::Matrix).map(|metric| (metric.clone(), ["", metric.name.as_str()])).collect()
+    } else {
+        MAIN_COLUMNS.map(|(name, heading)| (named(name), heading)).into()
+    };
+    columns.extend(extras(rows));
+    for metric in thresholds.iter().map(rumormill_metrics::Threshold::metric) {
+        if columns.iter().all(|(shown, _)| shown != metric) {
+            columns.push((metric.clone(), ["", &metric.name]));
+        }
+    }
+
+    for (metric, heading) in &columns {
+        table.column(*heading, rows.iter().map(|row| cell(row, metric)));
+        if metric.is(WIRE) {
+            table.column(
+                ["", "relative"],
+                rows.iter().map(|row| Some(units::significant(row.relative?) + "×")),
+            );
+        }
+    }
+    if rows.iter().any(|row| row.status >= Status::Fail) {
+        table.column(["", "status"], rows.iter().map(|row| Some(row.status.to_string())));
+    }
+    table
+}

@@ -1,0 +1,82 @@
+//! A summary with one row, which leaves room for percentiles and histograms.
+
+use rumormill_metrics::{Histograms, content, detection::FALSE_POSITIVES, throughput};
+
+use super::{
+    Block, Fact, Table,
+    extras::{cell, extras, named},
+    marked,
+};
+use crate::{
+    distribution::Distribution,
+    format::NO_VALUE,
+    summary::{Row, Warning},
+};
+
+const STATISTICS: [&str; 5] = ["mean", "p50", "p90", "p99", "max"];
+
+/// The label of each line, the prefix of its metrics, and the name of its mean.
+const LINES: [(&str, &str, &str); 3] = [
+    ("bandwidth/node", "bandwidth", "bandwidth"),
+    ("convergence", "convergence", "convergence-mean"),
+    ("detection", "detection", "detection-mean"),
+];
+
+pub(super) fn blocks(row: &Row, warnings: &[Warning], histograms: Option<&Histograms>) -> Vec<Block> {
+    let mut table = Table::new(&marked(&row.variant, &[row.name()], warnings), STATISTICS);
+    for (label, prefix, mean) in LINES {
+        let cells = STATISTICS.map(|statistic| {
+            let name = if statistic == "mean" { mean.to_owned() } else { format!("{prefix}-{statistic}") };
+            cell(row, &named(&name))
+        });
+        if cells.iter().any(Option::is_some) {
+            table.row(label, cells.map(|cell| cell.unwrap_or_else(|| NO_VALUE.to_owned())).into());
+        }
+    }
+
+    let mut blocks = vec![Block::Table(table), Block::Facts(facts(row))];
+    for distribution in Distribution::ALL {
+        let histogram = histograms.and_then(|all| all.get(distribution.metric()));
+        blocks.extend(histogram.map(|histogram| Block::Histogram(distribution, histogram.clone())));
+    }
+    blocks
+}
+
+fn facts(row: &Row) -> Vec<Fact> {
+    let mut facts = Vec::new();
+    facts.extend(throughput(row).map(|text| Fact::new("throughput", text)));
+    facts.extend(consistency(row).map(|text| Fact::new("consistency", text)));
+    facts.extend(cell(row, &FALSE_POSITIVES.metric()).map(|text| Fact::new("false positives", text)));
+
+    for (metric, heading) in extras(std::slice::from_ref(row)) {
+        if !metric.is(throughput::SUPERSEDED) && !metric.is(FALSE_POSITIVES) {
+            facts.extend(cell(row, &metric).map(|text| Fact::new(heading.join(" "), text)));
+        }
+    }
+    facts
+}
+
+fn throughput(row: &Row) -> Option<String> {
+    let [delivered, offered, superseded] =
+        [throughput::DELIVERED, throughput::OFFERED, throughput::SUPERSEDED].map(|spec| {
+            let metric = spec.metric();
+            Some(row.values.get(&metric)?.show(metric.unit))
+        });
+    let superseded = superseded.map(|fraction| format!(", {fraction} superseded")).unwrap_or_default();
+    Some(format!("{} of {} writes/s{superseded}", delivered?, offered?))
+}
+
+/// `None` if the replicas are damaged, because the counts then have lines of their own.
+fn consistency(row: &Row) -> Option<String> {
+    let counts = [content::DIVERGED, content::LOST_KEYS].map(|spec| row.values.get(&spec.metric()));
+    if counts.iter().flatten().any(|count| count.number > 0.0) {
+        return None;
+    }
+
+    let scope = if counts[0].is_some() { " in every run" } else { "" };
+    Some(match (row.not_checked, counts[0]) {
+        (Some(reason), _) => format!("not checked{scope}: {reason}"),
+        (None, Some(count)) if !count.is_lower_bound => "all replicas equal".to_owned(),
+        (None, _) => format!("not checked{scope}"),
+    })
+}

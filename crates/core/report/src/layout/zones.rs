@@ -1,0 +1,123 @@
+//! Tables with a row and a column for each zone: traffic, delays of writes, and live nodes that were declared
+//! dead.
+
+use std::collections::BTreeSet;
+
+use rumormill_metrics::VariantResult;
+use rumormill_protocol::Unit;
+
+use super::Table;
+use crate::format::NO_VALUE;
+
+/// One metric for each pair of zones.
+pub(crate) struct ZoneMatrix {
+    pub(crate) title: &'static str,
+    pub(crate) prefixes: Prefixes,
+    pub(crate) zones: Vec<String>,
+    pub(crate) rows: Vec<Vec<Option<Cell>>>,
+}
+
+/// The words in front of a zone's name.
+pub(crate) struct Prefixes {
+    pub(crate) row: &'static str,
+    pub(crate) column: &'static str,
+}
+
+const FROM_TO: Prefixes = Prefixes { row: "from", column: "to" };
+
+pub(crate) struct Cell {
+    pub(crate) text: String,
+    pub(crate) value: u64,
+}
+
+/// The terminal shows tables with pairs of zones up to this number of zones. The HTML report always has them.
+const TERMINAL_ZONES_MAX: usize = 4;
+
+/// The tables of these runs, which are empty without zones.
+pub(super) fn tables(runs: &[VariantResult]) -> Vec<Table> {
+    let mut tables = vec![arrivals(runs)];
+    for run in runs {
+        for ZoneMatrix { title, prefixes: Prefixes { row, column }, zones, rows } in matrices(run) {
+            if zones.len() > TERMINAL_ZONES_MAX {
+                continue;
+            }
+
+            let mut table = Table::new(&run.name, zones.iter().map(|zone| format!("{column} {zone}")));
+            table.heading(&format!("{title} (first seed)"));
+            for (zone, cells) in zones.iter().zip(rows) {
+                let cells =
+                    cells.into_iter().map(|cell| cell.map_or_else(|| NO_VALUE.to_owned(), |cell| cell.text));
+                table.row(&format!("{row} {zone}"), cells.collect());
+            }
+            tables.push(table);
+        }
+    }
+    tables
+}
+
+/// The time until all nodes of a zone have a write.
+fn arrivals(runs: &[VariantResult]) -> Table {
+    let zones: BTreeSet<&String> = runs.iter().flat_map(|run| run.convergence.by_zone.keys()).collect();
+    let mut table =
+        Table::with_labels("convergence p50 by zone (first seed)", zones.iter().copied().cloned());
+    for run in runs {
+        let medians = zones.iter().map(|zone| {
+            let times = &run.convergence.by_zone.get(*zone)?.t100_us;
+            (times.count > 0).then(|| Unit::Micros.show(times.p50 as f64))
+        });
+        table.column(["", &run.name], medians);
+    }
+    table
+}
+
+pub(crate) fn matrices(variant: &VariantResult) -> Vec<ZoneMatrix> {
+    let mut all = vec![
+        matrix(variant, "Traffic between zones", FROM_TO, bytes),
+        matrix(variant, "Time until a write reaches a node, p50", FROM_TO, delay),
+        matrix(
+            variant,
+            "False positives of live nodes, share of all pairs",
+            Prefixes { row: "nodes of", column: "declare" },
+            false_positives,
+        ),
+    ];
+    all.retain(|matrix| matrix.rows.iter().flatten().any(Option::is_some));
+    all
+}
+
+/// A table with a `cell` for each pair of zones.
+fn matrix(
+    variant: &VariantResult,
+    title: &'static str,
+    prefixes: Prefixes,
+    cell: fn(&VariantResult, &str, &str) -> Option<Cell>,
+) -> ZoneMatrix {
+    let zones: Vec<String> = variant.bandwidth.between_zones.keys().cloned().collect();
+    let mut rows = Vec::new();
+    for row in &zones {
+        rows.push(zones.iter().map(|column| cell(variant, row, column)).collect());
+    }
+    ZoneMatrix { title, prefixes, zones, rows }
+}
+
+fn bytes(variant: &VariantResult, from: &str, to: &str) -> Option<Cell> {
+    let value = *variant.bandwidth.between_zones.get(from)?.get(to)?;
+    let text = Unit::Rate.show(value as f64 / variant.measured_seconds);
+    Some(Cell { text, value })
+}
+
+fn delay(variant: &VariantResult, from: &str, to: &str) -> Option<Cell> {
+    let times = variant.convergence.by_zone.get(to)?.from.get(from).filter(|times| times.count > 0)?;
+    let text = Unit::Micros.show(times.p50 as f64);
+    Some(Cell { text, value: times.p50 })
+}
+
+fn false_positives(variant: &VariantResult, observer: &str, member: &str) -> Option<Cell> {
+    let observers = &variant.detection.by_zone;
+    let zone = observers.get(observer)?;
+    let value = *zone.false_positive_pairs.get(member)?;
+    // A node does not observe itself, so there are fewer pairs inside a zone.
+    let all = zone.nodes * observers.get(member)?.nodes.saturating_sub(u64::from(observer == member));
+    let text = Unit::Share.show(value as f64 / all.max(1) as f64);
+    Some(Cell { text, value })
+}

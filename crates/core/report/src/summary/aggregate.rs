@@ -1,0 +1,112 @@
+//! How the runs of a row combine into one value per metric.
+
+use std::collections::BTreeSet;
+
+use rumormill_metrics::{
+    Family, Histogram, Histograms, Metric, Percentiles, Statistic, VariantResult, mean, metrics,
+};
+
+use super::{Value, Values};
+
+/// The merged histograms of a row. They are stored as sparse counts, because a sweep can have thousands of rows.
+#[derive(Clone, Debug, Default)]
+pub(super) struct MergedHistograms {
+    counts: Vec<(Percentiles, Vec<(u64, u64)>)>,
+    /// Distributions that lack some of the row's samples, so that their percentiles would mislead.
+    incomplete: BTreeSet<&'static str>,
+}
+
+impl MergedHistograms {
+    /// Adds the distributions that are valid in this run.
+    pub(super) fn add(&mut self, run: &VariantResult, histograms: &Histograms) {
+        for distribution in Histograms::rows() {
+            let is_valid = run.trusts(&distribution.at(Statistic::P50).metric());
+            let histogram = if is_valid { histograms.get(distribution) } else { None };
+
+            let summary = distribution.summary(run);
+            if summary.at_least.is_some() || summary.count != histogram.map_or(0, Histogram::count) {
+                self.incomplete.insert(distribution.path());
+            }
+
+            let Some(histogram) = histogram else { continue };
+            match self.counts.iter_mut().find(|(known, _)| *known == distribution) {
+                Some((_, counts)) => {
+                    let mut sum = histogram.clone();
+                    sum.add_entries(counts.iter().copied());
+                    *counts = sum.entries();
+                }
+                None => self.counts.push((distribution, histogram.entries())),
+            }
+        }
+    }
+
+    pub(super) fn expand(&self) -> Histograms {
+        let mut histograms = Histograms::default();
+        for (distribution, counts) in &self.counts {
+            let mut histogram = Histogram::default();
+            histogram.add_entries(counts.iter().copied());
+            histograms.keep(*distribution, histogram);
+        }
+        histograms
+    }
+}
+
+/// Combines the runs of a row.
+///
+/// - Counts of lost or wrong data are summed, so that a single bad run can't be averaged away.
+/// - Tail percentiles come from the merged histogram. Without a complete one, they are those of the worst run.
+/// - Everything else is the mean, with the standard deviation across runs.
+///
+/// Except in sums, invalid values count only if no run has a valid one.
+pub(super) fn aggregate(runs: &[&Values], merged: &MergedHistograms) -> Values {
+    if let [only] = runs {
+        return (*only).clone();
+    }
+
+    let mut names: BTreeSet<&String> = runs.iter().flat_map(|run| run.metrics.keys()).collect();
+    let mut measured: Vec<Metric> =
+        metrics().iter().filter(|metric| names.remove(&metric.name)).cloned().collect();
+    // The rest are the bytes by cause, which the catalog doesn't list.
+    measured.extend(names.into_iter().filter_map(|name| Metric::find(name)));
+
+    let histograms = merged.expand();
+    let complete: Vec<_> = histograms
+        .iter()
+        .filter(|(distribution, _)| !merged.incomplete.contains(distribution.path()))
+        .collect();
+
+    let mut row = Values::default();
+    for metric in &measured {
+        let histogram = complete.iter().find(|(distribution, _)| distribution.path() == metric.field);
+        row.set(metric, Some(combine(metric, runs, histogram.map(|(_, histogram)| *histogram))));
+    }
+    row
+}
+
+fn combine(metric: &Metric, runs: &[&Values], histogram: Option<&Histogram>) -> Value {
+    let mut values: Vec<Value> = runs.iter().filter_map(|run| run.get(metric)).collect();
+    // A run whose replicas weren't compared may hide any amount of divergence.
+    let is_partly_checked = metric.family == Family::Content && values.len() < runs.len();
+    if !metric.is_error_count() && values.iter().any(|value| !value.is_invalid) {
+        values.retain(|value| !value.is_invalid);
+    }
+
+    let numbers: Vec<f64> = values.iter().map(|value| value.number).collect();
+    let tail = metric.statistic.and_then(Statistic::quantile).filter(|quantile| *quantile > 0.5);
+    let (number, stddev) = match (tail, histogram) {
+        _ if metric.is_error_count() => (numbers.iter().sum(), None),
+        (Some(quantile), Some(histogram)) => (histogram.quantile(quantile) as f64, None),
+        (Some(_), None) => (numbers.iter().copied().fold(0.0, f64::max), None),
+        (None, _) => {
+            let (mean, standard_error) = mean(&numbers);
+            (mean, (numbers.len() > 1).then(|| standard_error * (numbers.len() as f64).sqrt()))
+        }
+    };
+
+    Value {
+        number,
+        stddev,
+        is_lower_bound: is_partly_checked || values.iter().any(|value| value.is_lower_bound),
+        is_invalid: values.iter().any(|value| value.is_invalid),
+    }
+}

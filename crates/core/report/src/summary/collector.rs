@@ -1,0 +1,303 @@
+//! Builds a [`Summary`] from runs that finish in any order.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rumormill_metrics::{
+    Difference, Histograms, Level, Measurement, Metric, Problem, Threshold, Verdict, bandwidth::WIRE, mean,
+    metrics, workload::CHANGED,
+};
+
+use super::{
+    Conditions, Headline, Invocation, Point, Report, Row, Run, Status, Summary, Values,
+    aggregate::{MergedHistograms, aggregate},
+    is_sync_behind, merge_warnings, thresholds,
+};
+
+/// The metrics that count lost data. A protocol can save any amount of bandwidth by losing data.
+const LOSSES: [&str; 6] =
+    ["undelivered", "undelivered-new", "disappeared", "refused", "lost-keys", "diverged"];
+
+/// The variants that ratios refer to.
+#[derive(Clone, Copy, Debug)]
+pub struct Reference {
+    /// The denominator of the `relative` column. Where this variant is absent, the first row takes its place.
+    pub baseline: &'static str,
+    /// The numerator and the denominator of the headline.
+    pub headline: [&'static str; 2],
+}
+
+/// Collects runs. Create it with the plan, call [`add`](Self::add) for each result, and take a
+/// [`summary`](Self::summary) at any time. Runs that are still missing make their rows invalid.
+pub struct Collector {
+    /// The thresholds to judge.
+    pub thresholds: Vec<Threshold>,
+    /// The rows to compare with. Without them, the summary has no ratios.
+    pub reference: Option<Reference>,
+    /// Metrics that each run should list in addition to the usual columns.
+    pub extra_metrics: Vec<Metric>,
+    /// The summary without aggregates and run metrics.
+    outline: Summary,
+    is_sweep: bool,
+    rows: Vec<RowData>,
+    runs: Vec<RunData>,
+}
+
+#[derive(Default)]
+struct RowData {
+    /// The indexes of its runs, in the order of their repetitions.
+    runs: Vec<usize>,
+    histograms: MergedHistograms,
+    first_run: Option<Measurement>,
+}
+
+struct RunData {
+    row: usize,
+    verdict: Verdict,
+    values: Option<Values>,
+}
+
+impl Collector {
+    /// Starts a summary of these planned runs, each given by its point, variant and seed. Rows appear in the order
+    /// of their first runs.
+    pub fn new(
+        scenario: &str,
+        invocation: Invocation,
+        plan: impl IntoIterator<Item = (Point, String, u64)>,
+    ) -> Self {
+        let mut outline = Summary {
+            schema_version: Summary::SCHEMA_VERSION,
+            invocation,
+            scenario: scenario.to_owned(),
+            ..Summary::default()
+        };
+        let mut rows: Vec<RowData> = Vec::new();
+        let mut runs = Vec::new();
+
+        let mut row_indexes = BTreeMap::new();
+        for (point, variant, seed) in plan {
+            let row = *row_indexes.entry(point.row_name(&variant)).or_insert(rows.len());
+            if row == rows.len() {
+                rows.push(RowData::default());
+                outline.rows.push(Row { variant: variant.clone(), point: point.clone(), ..Row::default() });
+            }
+            rows[row].runs.push(runs.len());
+            runs.push(RunData { row, verdict: Verdict::from_iter([Problem::MissingVariant]), values: None });
+            outline.runs.push(Run {
+                variant,
+                point,
+                seed,
+                repetition: rows[row].runs.len() as u64,
+                ..Run::default()
+            });
+        }
+
+        let stems = outline.stems();
+        for (run, data) in outline.runs.iter_mut().zip(&runs) {
+            run.directory = format!("{}-r{}", stems[data.row], run.repetition);
+        }
+
+        Self {
+            thresholds: Vec::new(),
+            reference: None,
+            extra_metrics: Vec::new(),
+            is_sweep: outline.is_sweep(),
+            outline,
+            rows,
+            runs,
+        }
+    }
+
+    /// The planned rows and runs, with their names and directories but no metrics.
+    pub const fn outline(&self) -> &Summary {
+        &self.outline
+    }
+
+    /// Keeps the start time of the earlier command whose runs this one continues.
+    pub fn continue_from(&mut self, earlier: &Summary) {
+        self.outline.invocation.started_at.clone_from(&earlier.invocation.started_at);
+    }
+
+    /// Adds the result of the planned run with this index.
+    pub fn add(&mut self, index: usize, measurement: Measurement) {
+        let data = &mut self.runs[index];
+        data.verdict = measurement.verdict().clone();
+        data.values = Some(Values::read(&measurement));
+
+        let run = &mut self.outline.runs[index];
+        run.verdict = Some(data.verdict.status);
+        let is_first = run.repetition == 1;
+
+        let row = &mut self.outline.rows[data.row];
+        row.samples.runs += 1;
+        if is_first || row.conditions.is_none() {
+            row.conditions = Some(Conditions::new(&measurement));
+        }
+
+        match &measurement {
+            Measurement::Cluster(result, record) => {
+                let variant = &result.variants[0];
+                run.event_hash.clone_from(&variant.event_hash);
+                self.rows[data.row].histograms.add(variant, &record.histograms);
+
+                row.samples.add(variant);
+                row.not_checked = row.not_checked.or(variant.content.not_checked);
+                // In an interrupted run, writes that were still in flight look like anomalies.
+                row.has_anomaly |= !variant.verdict.unfinished
+                    && variant.anomalies.iter().any(rumormill_metrics::Anomaly::is_bad);
+                if is_first {
+                    row.stages.clone_from(&variant.stages);
+                }
+            }
+            Measurement::Epidemic(result) => {
+                for metric in metrics() {
+                    let error = result.epidemic.estimate(metric).and_then(|estimate| estimate.standard_error);
+                    run.standard_errors.extend(error.map(|error| (metric.name.clone(), error)));
+                }
+            }
+        }
+
+        if is_first && !self.is_sweep {
+            self.rows[data.row].first_run = Some(measurement);
+        }
+    }
+
+    /// Records that the run with this index ended with an error instead of a result.
+    pub fn add_failure(&mut self, index: usize) {
+        self.runs[index].verdict = Verdict::from_iter([Problem::FailedVariant]);
+    }
+
+    /// Records how the backends at a point differ.
+    pub fn add_differences(&mut self, point: &Point, differences: &[Difference]) {
+        for row in self.outline.rows.iter_mut().filter(|row| row.point == *point) {
+            row.differences =
+                differences.iter().filter(|found| found.variant == row.variant).cloned().collect();
+        }
+    }
+
+    /// The merged histograms of each row.
+    pub fn histograms(&self) -> impl Iterator<Item = Histograms> {
+        self.rows.iter().map(|row| row.histograms.expand())
+    }
+
+    /// The summary with the data for its charts.
+    pub fn report(&self) -> Report {
+        Report {
+            summary: self.summary(),
+            histograms: if self.is_sweep { Vec::new() } else { self.histograms().collect() },
+            first_runs: self.rows.iter().filter_map(|row| row.first_run.clone()).collect(),
+        }
+    }
+
+    /// Aggregates and judges the runs so far.
+    pub fn summary(&self) -> Summary {
+        let mut summary = self.outline.clone();
+
+        let listed = metrics().iter().filter(|metric| metric.level >= Level::Listed);
+        let listed: Vec<_> =
+            listed.chain(&self.extra_metrics).chain(self.thresholds.iter().map(Threshold::metric)).collect();
+        for (run, data) in summary.runs.iter_mut().zip(&self.runs) {
+            run.warnings = data.verdict.remarks().cloned().collect();
+            for metric in &listed {
+                run.values.set(metric, data.values.as_ref().and_then(|values| values.get(metric)));
+            }
+        }
+
+        let mut verdicts = Vec::new();
+        for (row, data) in summary.rows.iter_mut().zip(&self.rows) {
+            let runs = data.runs.iter().map(|&index| &self.runs[index]);
+            let values: Vec<_> = runs.clone().filter_map(|run| run.values.as_ref()).collect();
+            row.values = aggregate(&values, &data.histograms);
+            row.status =
+                data.runs.iter().map(|&index| summary.runs[index].status()).max().unwrap_or_default();
+
+            let codes: BTreeSet<_> =
+                runs.clone().flat_map(|run| run.verdict.remarks()).map(|remark| &remark.code).collect();
+            row.warnings = codes.into_iter().cloned().collect();
+            verdicts.extend(runs.map(|run| (row.name(), &run.verdict)));
+        }
+        summary.warnings = merge_warnings(&verdicts);
+
+        summary.thresholds =
+            self.thresholds.iter().map(|threshold| thresholds::judge(threshold, &mut summary.rows)).collect();
+        summary.status = summary.rows.iter().map(|row| row.status).max().unwrap_or(Status::Invalid);
+
+        if let Some(reference) = self.reference
+            && summary.rows.len() > 1
+        {
+            self.add_ratios(&mut summary, reference.baseline);
+            summary.headline = self.headline(&summary.rows, reference.headline);
+        }
+        summary
+    }
+
+    /// Compares the variants within each point. If every point has just one, compares the points with the first.
+    fn add_ratios(&self, summary: &mut Summary, baseline: &str) {
+        let has_variants = summary.has_variants();
+        let rows = &mut summary.rows;
+
+        let mut groups = BTreeMap::<String, Vec<usize>>::new();
+        for (index, row) in rows.iter().enumerate() {
+            groups
+                .entry(if has_variants { row.point.to_string() } else { String::new() })
+                .or_default()
+                .push(index);
+        }
+        for group in groups.into_values() {
+            let baseline =
+                group.iter().copied().find(|&index| rows[index].variant == baseline).unwrap_or(group[0]);
+            for index in group {
+                rows[index].relative = self.ratio(rows, index, baseline);
+            }
+        }
+    }
+
+    fn headline(&self, rows: &[Row], [subject, baseline]: [&str; 2]) -> Option<Headline> {
+        if self.is_sweep {
+            return None;
+        }
+        let numerator = rows.iter().position(|row| row.variant == subject)?;
+        let denominator = rows.iter().position(|row| row.variant == baseline)?;
+
+        Some(Headline {
+            subject: subject.to_owned(),
+            baseline: baseline.to_owned(),
+            ratio: self.ratio(rows, numerator, denominator)?,
+            state_changes: rows[denominator].values.valid(&CHANGED.metric())?.number,
+        })
+    }
+
+    /// The mean of the per-seed bandwidth ratios, or `None` if either row's bandwidth can't be taken at face value.
+    fn ratio(&self, rows: &[Row], numerator: usize, denominator: usize) -> Option<f64> {
+        if !is_comparable(&rows[numerator]) || !is_comparable(&rows[denominator]) {
+            return None;
+        }
+
+        let wire = WIRE.metric();
+        let bandwidth = |run: &usize| Some(self.runs[*run].values.as_ref()?.valid(&wire)?.number);
+        let pairs = self.rows[numerator].runs.iter().zip(&self.rows[denominator].runs);
+        let ratios: Vec<f64> =
+            pairs.map(|(above, below)| Some(bandwidth(above)? / bandwidth(below)?)).collect::<Option<_>>()?;
+        Some(mean(&ratios).0).filter(|ratio| ratio.is_finite())
+    }
+}
+
+fn is_comparable(row: &Row) -> bool {
+    row.status != Status::Invalid
+        && !row.warnings.iter().any(|code| is_sync_behind(code))
+        && !LOSSES.iter().any(|name| row.values.exceeds(name, 0.0))
+}
+
+impl From<Measurement> for Report {
+    /// The report of a single run, which knows neither its command nor its thresholds.
+    fn from(run: Measurement) -> Self {
+        let machine = run.environment().clone();
+        let invocation = Invocation { version: machine.version.clone(), machine, ..Invocation::default() };
+        let mut collector = Collector::new(
+            run.scenario(),
+            invocation,
+            [(Point::default(), run.variant().to_owned(), run.seed())],
+        );
+        collector.add(0, run);
+        collector.report()
+    }
+}

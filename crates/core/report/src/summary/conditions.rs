@@ -1,0 +1,231 @@
+//! What a row measured. Values come from the run where it measured them, and otherwise from its scenario.
+
+use std::collections::BTreeMap;
+
+use rumormill_metrics::{EpidemicResult, Measurement, VariantResult};
+use rumormill_scenario::{BackendKind, Clock, Rate};
+use serde::{Deserialize, Serialize};
+use toml::{Table, Value};
+
+use super::redact_setting;
+use crate::format::distinct;
+
+/// The prefixes of settings that can appear in [`Cluster::settings`].
+const LISTED: [&str; 6] = ["cluster.", "group ", "network.", "node.", "price_per_gb", "workload."];
+/// The settings that have their own field, or say little about a result.
+const UNLISTED: [&str; 14] = [
+    "cluster.age",
+    "cluster.keys_per_node",
+    "cluster.value_bytes",
+    "network.between",
+    "network.down",
+    "network.jitter",
+    "network.latency",
+    "network.loss",
+    "network.rate",
+    "workload.trace",
+    "workload.values",
+    "workload.write_bytes",
+    "workload.writers",
+    "workload.writes_per_second",
+];
+
+/// The conditions of a row.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "lowercase")]
+pub enum Conditions {
+    /// Nodes on a network.
+    Cluster(Box<Cluster>),
+    /// A rumor in an abstract population.
+    Epidemic(Epidemic),
+}
+
+/// The nodes, network and workload of a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Cluster {
+    /// The number of nodes after the boot.
+    pub nodes: u64,
+    /// Where the nodes ran.
+    pub backend: BackendKind,
+    /// The clock of real nodes.
+    pub clock: Option<Clock>,
+    /// The fidelity of a simulation.
+    pub fidelity: Option<String>,
+    /// The number of agents that ran the nodes, or 0 if they ran in one process.
+    pub agents: u64,
+    /// The name and version of the program that ran as each node.
+    pub program: Option<String>,
+    /// The implementation that the nodes imitate, if they are our model of it.
+    pub model_of: Option<String>,
+    /// What the model leaves out.
+    pub leaves_out: Option<String>,
+    /// The modeled network. In real time, the real network's latency and loss come on top.
+    pub network: Network,
+    /// The measured workload.
+    pub workload: Workload,
+    /// The length of the measured phase.
+    pub measured_seconds: f64,
+    /// The number of nodes that joined, left or were hit by each kind of fault. A node counts once per fault.
+    pub faults: BTreeMap<String, u64>,
+    /// Other settings that differ from the defaults, as `key=value`.
+    pub settings: Vec<String>,
+}
+
+/// The links between nodes. A list has each distinct value, because zones and groups can have their own.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Network {
+    /// The number of zones, or 0.
+    pub zones: u64,
+    /// One-way latencies.
+    pub latency_seconds: Vec<f64>,
+    /// The maximum random latency on top of that.
+    pub jitter_seconds: Vec<f64>,
+    /// Fractions of lost packets.
+    pub loss: Vec<f64>,
+    /// Upload rates. `None` means unlimited.
+    pub up_bits_per_second: Vec<Option<u64>>,
+    /// Download rates. `None` means unlimited.
+    pub down_bits_per_second: Vec<Option<u64>>,
+}
+
+/// The writes and the state of a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Workload {
+    /// The rate at which writes were offered to the whole cluster.
+    pub writes_per_second: f64,
+    /// The number of nodes that write, unless all do.
+    pub writers: Option<u64>,
+    /// `json`, `random` or `file`.
+    pub values: String,
+    /// The mean size of a written value.
+    pub write_bytes: Option<f64>,
+    /// The mean size of all values that a node owns.
+    pub state_bytes_per_node: Option<f64>,
+}
+
+/// The population and rules of an epidemic.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Epidemic {
+    /// The size of the population.
+    pub nodes: u64,
+    /// The number of finished repetitions.
+    pub repetitions: u64,
+    /// The rules, as `key=value`.
+    pub settings: Vec<String>,
+}
+
+impl Conditions {
+    pub(super) fn new(run: &Measurement) -> Self {
+        match run {
+            Measurement::Cluster(result, _) => {
+                let changed = result.changed_settings.as_deref().unwrap_or_default();
+                Self::Cluster(Box::new(Cluster::new(run.scenario_toml(), changed, &result.variants[0])))
+            }
+            Measurement::Epidemic(run) => {
+                let EpidemicResult { spread, fanout, calls, stop, k, repetitions, .. } = &run.epidemic;
+                let mut settings = vec![
+                    format!("spread={spread}"),
+                    format!("fanout={fanout}"),
+                    format!("calls={calls}"),
+                    format!("stop={stop}"),
+                ];
+                settings.extend(k.map(|k| format!("k={k}")));
+                Self::Epidemic(Epidemic { nodes: run.nodes, repetitions: *repetitions, settings })
+            }
+        }
+    }
+
+    pub(super) fn cluster(&self) -> Option<&Cluster> {
+        match self {
+            Self::Cluster(cluster) => Some(cluster),
+            Self::Epidemic(_) => None,
+        }
+    }
+}
+
+impl Cluster {
+    /// Describes a run, given its complete scenario file and the settings that differ from the defaults.
+    pub fn new(scenario_toml: &str, changed_settings: &[String], run: &VariantResult) -> Self {
+        let mut faults = BTreeMap::new();
+        for fault in &run.faults {
+            let nodes: &mut u64 = faults.entry(fault.kind.name().to_owned()).or_default();
+            *nodes = nodes.saturating_add(fault.nodes);
+        }
+        for (kind, count) in [("join", run.churn.joined), ("leave", run.churn.left)] {
+            if count > 0 {
+                faults.insert(kind.to_owned(), count);
+            }
+        }
+
+        let settings = changed_settings.iter().filter(|setting| {
+            LISTED.iter().any(|prefix| setting.starts_with(prefix))
+                && !UNLISTED.iter().any(|key| setting.starts_with(key))
+        });
+        let workload = run.workload.clone().unwrap_or_default();
+
+        Self {
+            nodes: run.nodes,
+            backend: run.backend.unwrap_or_default(),
+            clock: run.clock,
+            fidelity: run.fidelity.clone(),
+            agents: run.fleet.as_ref().map_or(0, |fleet| fleet.agents.len() as u64),
+            program: run.program_version.as_ref().map(|version| format!("{} {version}", run.protocol)),
+            // For a library, this field holds its command line, which may contain secrets.
+            model_of: if run.is_library() { None } else { run.follows.clone() },
+            leaves_out: run.leaves_out.clone(),
+            network: Network::new(&scenario_toml.parse().unwrap_or_default()),
+            workload: Workload {
+                writes_per_second: run.throughput.map_or(0.0, |throughput| throughput.offered_per_second),
+                writers: workload.writers,
+                values: workload.values,
+                write_bytes: workload.write_bytes,
+                state_bytes_per_node: workload.state_bytes_per_node,
+            },
+            measured_seconds: run.measured_seconds,
+            faults,
+            settings: settings.map(|setting| redact_setting(setting)).collect(),
+        }
+    }
+}
+
+impl Network {
+    fn new(scenario: &Table) -> Self {
+        let common = scenario.get("network");
+        let zones = list(scenario.get("zones")).len();
+        let groups = list(scenario.get("group"));
+
+        // The common table describes every pair of zones that has no table of its own.
+        let mut links: Vec<&Value> = list(common.and_then(|network| network.get("between"))).iter().collect();
+        if zones == 0 || links.len() < zones * (zones + 1) / 2 {
+            links.extend(common);
+        }
+        let values =
+            |key: &'static str| links.iter().map(move |link| link.get(key).or_else(|| common?.get(key)));
+        let of_groups = |key: &'static str| groups.iter().filter_map(move |group| group.get(key)).map(Some);
+
+        Self {
+            zones: zones as u64,
+            latency_seconds: distinct(values("latency").map(seconds)),
+            jitter_seconds: distinct(values("jitter").map(seconds)),
+            loss: distinct(values("loss").map(|loss| loss.and_then(Value::as_float).unwrap_or(0.0))),
+            up_bits_per_second: distinct(values("rate").chain(of_groups("up")).map(bits_per_second)),
+            down_bits_per_second: distinct(values("down").chain(of_groups("down")).map(bits_per_second)),
+        }
+    }
+}
+
+fn list(value: Option<&Value>) -> &[Value] {
+    value.and_then(Value::as_array).map_or(&[], Vec::as_slice)
+}
+
+fn seconds(value: Option<&Value>) -> f64 {
+    let duration = value.and_then(Value::as_str).and_then(|text| humantime::parse_duration(text).ok());
+    duration.unwrap_or_default().as_secs_f64()
+}
+
+fn bits_per_second(value: Option<&Value>) -> Option<u64> {
+    value?.as_str()?.parse::<Rate>().ok()?.bits_per_second
+}

@@ -1,0 +1,128 @@
+//! The outcome of a threshold in each row that it selects.
+
+use std::fmt;
+
+use rumormill_metrics::{Selector, Threshold};
+use rumormill_protocol::{Unit, units};
+use serde::{Deserialize, Serialize};
+
+use super::{Point, Row, Status, Value, values::to_base_unit};
+
+/// One threshold, judged in every row that it applies to.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ThresholdResult {
+    /// The threshold as the user wrote it.
+    pub threshold: String,
+    /// Whether every check passed.
+    pub passed: bool,
+    /// One check per selected row.
+    pub checks: Vec<Check>,
+}
+
+impl ThresholdResult {
+    /// Combines the checks of a threshold.
+    pub fn new(threshold: &impl fmt::Display, checks: Vec<Check>) -> Self {
+        Self { threshold: threshold.to_string(), passed: checks.iter().all(|check| check.passed), checks }
+    }
+}
+
+/// One threshold in one row.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Check {
+    /// The name of the row.
+    pub row: String,
+    /// Whether the value meets the threshold.
+    pub passed: bool,
+    /// The judged value, or `None` if the metric wasn't measured.
+    pub value: Option<f64>,
+    /// The unit of the value. Times are in seconds.
+    pub unit: Unit,
+    /// Whether the true value may be larger.
+    pub is_lower_bound: bool,
+    /// Whether the value comes from an incomplete run or an overloaded machine.
+    pub is_invalid: bool,
+    /// The sample count, if the value is a percentile that has too few samples to appear in the table.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub few_samples: Option<u64>,
+}
+
+impl Check {
+    /// Records that `value`, which is in `unit`, has passed or failed.
+    pub fn new(row: String, passed: bool, value: Option<Value>, unit: Unit) -> Self {
+        Self {
+            row,
+            passed,
+            value: value.map(|value| to_base_unit(unit, value.number)),
+            unit: if unit == Unit::Micros { Unit::Seconds } else { unit },
+            is_lower_bound: value.is_some_and(|value| value.is_lower_bound),
+            is_invalid: value.is_some_and(|value| value.is_invalid),
+            few_samples: None,
+        }
+    }
+}
+
+/// The judged value.
+impl fmt::Display for Check {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Some(number) = self.value else { return out.write_str("not measured") };
+        let (number, unit) =
+            if self.unit == Unit::Seconds { (number * 1e6, Unit::Micros) } else { (number, self.unit) };
+        let value =
+            Value { number, stddev: None, is_lower_bound: self.is_lower_bound, is_invalid: self.is_invalid };
+        out.write_str(&value.show(unit))?;
+
+        match self.few_samples {
+            Some(samples) => write!(out, " from only {} samples", units::count(samples)),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Judges the aggregate of each selected row and updates its status. A missing or invalid value fails.
+pub(super) fn judge(threshold: &Threshold, rows: &mut [Row]) -> ThresholdResult {
+    let metric = threshold.metric();
+    let mut checks = Vec::new();
+    for row in rows.iter_mut().filter(|row| row.point.is_selected(&row.variant, threshold.selector())) {
+        let value = row.values.get(metric);
+        let passed = value
+            .is_some_and(|value| !value.is_invalid && threshold.accepts(value.number, value.is_lower_bound));
+
+        row.status = row.status.max(Status::from_passed(passed));
+        checks.push(Check {
+            few_samples: row.samples.too_few_for(metric),
+            ..Check::new(row.name(), passed, value, metric.unit)
+        });
+    }
+    ThresholdResult::new(threshold, checks)
+}
+
+/// A threshold that applies to no row, and so could never fail.
+#[derive(Debug, thiserror::Error)]
+#[error("the threshold \"{threshold}\" selects no row: choose from {}", choices.join(", "))]
+pub struct UnmatchedSelector {
+    threshold: String,
+    choices: Vec<String>,
+}
+
+/// Checks that a threshold's selector matches at least one of these rows, given by their points and variants.
+///
+/// # Errors
+/// If it matches none.
+pub fn check_selector<'a>(
+    threshold: &impl fmt::Display,
+    selector: &Selector,
+    rows: impl IntoIterator<Item = (&'a Point, &'a str)>,
+) -> Result<(), UnmatchedSelector> {
+    let mut choices = Vec::new();
+    for (point, variant) in rows {
+        if point.is_selected(variant, selector) {
+            return Ok(());
+        }
+        choices.push(format!("variant={variant}"));
+        choices.extend(point.pairs().map(|(key, value)| format!("{}={value}", point.short_key(key))));
+    }
+
+    choices.sort();
+    choices.dedup();
+    Err(UnmatchedSelector { threshold: threshold.to_string(), choices })
+}

@@ -1,0 +1,55 @@
+//! Merges the warnings of many runs, so that each code is reported once.
+
+use rumormill_metrics::{Problem, Verdict};
+use serde::{Deserialize, Serialize};
+
+/// A problem that occurred in at least one run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Warning {
+    /// The code, such as `sync-behind`.
+    pub code: String,
+    /// Whether it made some run invalid.
+    pub invalidates: bool,
+    /// The message of a run in the first of `rows`.
+    pub text: String,
+    /// Whether other runs have a different message, usually because of other figures.
+    pub varies: bool,
+    /// The names of the affected rows.
+    pub rows: Vec<String>,
+}
+
+/// One warning per code, starting with those that invalidate a run. `runs` pairs each verdict with its row's name.
+pub fn merge_warnings(runs: &[(String, &Verdict)]) -> Vec<Warning> {
+    let reasons = runs.iter().map(|(row, verdict)| (row, &verdict.reasons, true));
+    let warnings = runs.iter().map(|(row, verdict)| (row, &verdict.warnings, false));
+
+    let mut merged: Vec<Warning> = Vec::new();
+    for (row, remarks, invalidates) in reasons.chain(warnings) {
+        for remark in remarks {
+            // A run can report a code several times, for example once per lost host.
+            let same_code = remarks.iter().filter(|other| other.code == remark.code);
+            let text = same_code.map(|other| other.text.as_str()).collect::<Vec<_>>().join(" ");
+
+            let Some(known) = merged.iter_mut().find(|known| known.code == remark.code) else {
+                merged.push(Warning {
+                    code: remark.code.clone(),
+                    invalidates,
+                    text,
+                    varies: false,
+                    rows: vec![row.clone()],
+                });
+                continue;
+            };
+            known.varies |= known.text != text;
+            if !known.rows.contains(row) {
+                known.rows.push(row.clone());
+            }
+        }
+    }
+    merged
+}
+
+/// Whether this code says that sync rounds were left out, which makes a strategy look cheaper than it is.
+pub fn is_sync_behind(code: &str) -> bool {
+    code == Problem::SyncBehind { share: 0.0 }.code()
+}

@@ -1,0 +1,84 @@
+//! Renders a layout as text for a terminal.
+
+mod bars;
+mod histograms;
+mod table;
+
+use console::Style;
+use rumormill_protocol::{
+    printable,
+    text::{paragraph_within, width},
+};
+
+pub use self::table::table;
+use crate::{
+    layout::{Block, Fact, Layout, threshold_line},
+    summary::Status,
+};
+
+/// The line width, in columns.
+pub const WIDTH: usize = 80;
+
+/// What the terminal shows besides the result.
+#[derive(Clone, Debug, Default)]
+pub struct Options {
+    /// Whether to use ANSI colors. They are the only control characters in the output.
+    pub has_color: bool,
+    /// Lines before the status. They aren't wrapped, so that commands can be copied.
+    pub hints: Vec<String>,
+    /// The text after the status, usually the path of the HTML report.
+    pub location: String,
+}
+
+/// Conditions, tables, headlines, thresholds, warnings and status, separated by blank lines.
+pub fn render(layout: &Layout, options: &Options) -> String {
+    let plain = || Style::new().force_styling(options.has_color);
+
+    let mut parts = vec![facts(&layout.conditions, &plain().dim())];
+    parts.extend(layout.blocks.iter().map(|block| match block {
+        Block::Table(content) => table(content, WIDTH),
+        Block::Facts(content) => facts(content, &plain()),
+        Block::Histogram(distribution, histogram) => histograms::render(*distribution, histogram),
+    }));
+    parts.push(
+        layout
+            .headlines
+            .iter()
+            .map(|line| paint(&paragraph_within(WIDTH, "", line), &plain().bold()))
+            .collect(),
+    );
+
+    let thresholds = layout.thresholds.iter().map(|result| {
+        item(&threshold_line(result), &if result.passed { plain().green() } else { plain().red() })
+    });
+    parts.push(thresholds.collect());
+    let warnings = layout.warning_lines().map(|(warning, line)| {
+        item(&line, &if warning.invalidates { plain().red() } else { plain().yellow() })
+    });
+    parts.push(warnings.collect());
+
+    let style = if layout.status >= Status::Fail { plain().red() } else { plain().green() };
+    let status = format!("{}  {}", style.bold().apply_to(layout.status), printable(&options.location));
+    let hints: String = options.hints.iter().map(|hint| format!("hint: {}\n", printable(hint))).collect();
+    parts.push(format!("{hints}{}\n", status.trim_end()));
+
+    parts.retain(|part| !part.is_empty());
+    parts.join("\n")
+}
+
+fn facts(facts: &[Fact], style: &Style) -> String {
+    let label_width = facts.iter().map(|fact| width(&printable(&fact.label))).max().unwrap_or(0);
+    let lines = facts.iter().map(|fact| {
+        paragraph_within(WIDTH, &format!("{:label_width$}  ", printable(&fact.label)), &fact.text)
+    });
+    paint(&lines.collect::<String>(), style)
+}
+
+fn item(line: &Fact, style: &Style) -> String {
+    paint(&paragraph_within(WIDTH, &format!("{} ", line.label), &line.text), style)
+}
+
+/// Styles each line by itself, so that no color leaks if the output is cut.
+fn paint(text: &str, style: &Style) -> String {
+    text.lines().map(|line| format!("{}\n", style.apply_to(line))).collect()
+}
