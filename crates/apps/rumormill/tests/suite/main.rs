@@ -32,6 +32,7 @@ mod protocols;
 mod report;
 mod reproduce;
 mod scenarios;
+mod summary;
 mod support;
 mod sweep;
 mod sync;

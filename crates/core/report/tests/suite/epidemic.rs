@@ -1,39 +1,13 @@
-//! Tests of the text for an epidemic, with a hand-made result.
+//! The terminal output of a synthetic epidemic.
 
-use rumormill_metrics::{
-    Environment, EpidemicResult, EpidemicTheory, METHOD_VERSION, Rounds, RunResult, SCHEMA_VERSION,
-    StandardErrors, VariantResult, Verdict,
-};
-use rumormill_report::{Detail, comparison};
-use rumormill_scenario::BackendKind;
+use rumormill_metrics::{EpidemicResult, EpidemicTheory, Rounds, StandardErrors};
+use rumormill_report::Detail;
 
-fn result(epidemic: EpidemicResult) -> RunResult {
-    let variant = VariantResult::from_epidemic("epidemic".into(), 1_000, Verdict::default(), epidemic);
-    RunResult {
-        schema_version: SCHEMA_VERSION,
-        method_version: METHOD_VERSION,
-        tool: "rumormill 0.1.0".into(),
-        seed: 1,
-        backend: BackendKind::Sim,
-        scenario: "epidemic".into(),
-        scenario_toml: None,
-        changed_settings: None,
-        environment: Environment::default(),
-        verdict: Verdict::from_variants(std::slice::from_ref(&variant)),
-        variants: vec![variant],
-        differences: Vec::new(),
-    }
-}
-
-/// The cells of the row that begins with this label.
-fn row<'a>(text: &'a str, label: &str) -> Vec<&'a str> {
-    let line = text.lines().find(|line| line.trim_start().starts_with(label)).expect("the row exists");
-    line.trim_start()[label.len()..].split_whitespace().collect()
-}
+use crate::support::{epidemic, render, row};
 
 #[test]
 fn measured_and_theoretical_values_are_in_the_same_row() {
-    let result = result(EpidemicResult {
+    let result = epidemic(EpidemicResult {
         spread: "push".into(),
         fanout: 1,
         calls: "rounds".into(),
@@ -48,21 +22,23 @@ fn measured_and_theoretical_values_are_in_the_same_row() {
         },
         ..EpidemicResult::default()
     });
-    let text = comparison(&result, &[], Detail::Main);
-    assert!(text.contains("push, fanout 1, calls rounds, stop never, 2 repetitions"), "{text}");
-    assert_eq!(row(&text, "all knew"), ["18.50", "0.5000", "0.7071", "19.00", "2", "17.87"]);
-    assert_eq!(row(&text, "50% of the nodes knew"), ["–", "–", "–", "–", "0", "–"]);
-    assert_eq!(row(&text, "until the last knew"), ["7.960", "0", "–"]);
+    let text = render(&result.into(), Detail::Summary);
+    for setting in ["spread=push", "fanout=1", "calls=rounds", "stop=never"] {
+        assert!(text.contains(setting), "{text}");
+    }
+    assert_eq!(row(&text, "all know"), ["18.50", "0.5000", "0.7071", "–", "2", "17.87"]);
+    assert_eq!(row(&text, "50% know"), ["–", "–", "–", "–", "0", "–"]);
+    assert_eq!(row(&text, "copies per node until the last arrival"), ["7.960", "0", "–"]);
     assert!(text.contains("log2 N + ln N + 1") && !text.contains("e^-traffic"));
-    assert!(text.lines().all(|line| line.chars().count() <= 100), "{text}");
-    for word in ["Bandwidth", "Detection", "measured 0"] {
+    assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
+    for word in ["bandwidth", "detection"] {
         assert!(!text.contains(word), "{text}");
     }
 }
 
 #[test]
 fn small_residues_have_enough_digits() {
-    let result = result(EpidemicResult {
+    let result = epidemic(EpidemicResult {
         repetitions: 100,
         residue: 4.0e-6,
         k: Some(3),
@@ -70,8 +46,8 @@ fn small_residues_have_enough_digits() {
         theory: EpidemicTheory { residue_of_traffic: Some(0.0022), ..EpidemicTheory::default() },
         ..EpidemicResult::default()
     });
-    let text = comparison(&result, &[], Detail::Main);
-    assert_eq!(row(&text, "residue "), ["4.0e-6", "1.0e-7", "–"]);
-    assert_eq!(row(&text, "residue, compared with e^-traffic"), ["4.0e-6", "1.0e-7", "0.0022"]);
-    assert!(text.contains(", k 3,"));
+    let text = render(&result.into(), Detail::Summary);
+    assert_eq!(row(&text, "residue (fraction never informed)"), ["4.0e-6", "1.0e-7", "–"]);
+    assert_eq!(row(&text, "e^-traffic"), ["0.0022"]);
+    assert!(text.contains("k=3"));
 }

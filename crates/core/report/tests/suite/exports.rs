@@ -1,27 +1,30 @@
-//! Tests of the files beside a result, with a hand-made result and recording.
+//! The files of a result, generated from synthetic runs.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use rumormill_metrics::{
-    CensoredHistogram, Environment, EpidemicResult, FaultReport, Histogram, Histograms, METHOD_VERSION,
-    NodeTraffic, Opinions, Problem, Record, RunResult, SAMPLES_MAX, SCHEMA_VERSION, Span, VariantResult,
-    Verdict, convergence, detection, usage,
+    CensoredHistogram, EpidemicResult, FaultReport, Measurement, NodeTraffic, Opinions, Record, RunResult,
+    SAMPLES_MAX, Span, VariantResult, convergence, detection, usage,
 };
 use rumormill_report::{
-    Detail, Export, Index, IndexEntry, MergedHistograms, Picture, comparison, export_names, exports,
-    is_export, possible_names, read_exports,
+    Detail, Export, Layout, Report, Summary,
+    chart::Plot,
+    export::{junit, markdown},
+    histogram_files, is_export, read_histograms, read_record, run_file_names, run_files, summary_file_names,
+    summary_files,
 };
-use rumormill_scenario::{BackendKind, FaultKind};
+use rumormill_scenario::FaultKind;
 use serde_json::Value;
+
+use crate::support::{OVERFLOW, Run, column, epidemic, file, histogram, judge, render, report, run};
+
+type Files = BTreeMap<String, Vec<u8>>;
 
 /// A name that tries to break out of HTML, tables and file names.
 const HOSTILE: &str = "</script><b onload=\"x\">|'=cmd\n../a,";
-
-fn histogram(times_us: impl IntoIterator<Item = u64>) -> Histogram {
-    let mut histogram = Histogram::default();
-    times_us.into_iter().for_each(|us| histogram.record(Duration::from_micros(us)));
-    histogram
-}
 
 fn record(variant: &mut VariantResult, samples: usize) -> Record {
     let mut record = Record::default();
@@ -63,14 +66,14 @@ fn record(variant: &mut VariantResult, samples: usize) -> Record {
     record
 }
 
-fn variant(name: &str) -> VariantResult {
-    let verdict = Verdict::from_iter([Problem::Overflows { connections: 2, is_by_fault: false }]);
-    let mut variant = VariantResult::from_epidemic(name.into(), 100, verdict, EpidemicResult::default());
-    variant.epidemic = None;
-    variant.protocol = "rumormill".into();
-    variant.measured_seconds = 30.0;
+/// A run with data for every file, and a time series of this length.
+fn recorded(name: &str, samples: usize) -> Run {
+    let mut run = run(name, 1_234.5).problem(OVERFLOW);
+    run.result.scenario = HOSTILE.into();
+    run.result.scenario_toml = Some("# </script><b onload>\n[network]\nlatency = \"300ms\"".into());
+
+    let variant = &mut run.result.variants[0];
     let bandwidth = &mut variant.bandwidth;
-    bandwidth.wire_bytes_per_node_per_second.mean = 1_234.5;
     bandwidth.layers_bytes_per_node_per_second.wire = 1_234.5;
     bandwidth.layers_bytes_per_node_per_second.payload = 1_000.25;
     bandwidth.by_cause_bytes_per_node_per_second =
@@ -85,107 +88,104 @@ fn variant(name: &str) -> VariantResult {
         ..FaultReport::default()
     };
     variant.faults = vec![fault(2_000_000, Some(5_000_000)), fault(2_000_000, None)];
-    variant
+    run.record = record(variant, samples);
+    run
 }
 
-fn run(names: &[&str], samples: usize) -> (RunResult, Vec<Record>) {
-    let mut variants: Vec<_> = names.iter().map(|name| variant(name)).collect();
-    let records = variants.iter_mut().map(|variant| record(variant, samples)).collect();
-    let result = RunResult {
-        schema_version: SCHEMA_VERSION,
-        method_version: METHOD_VERSION,
-        tool: "rumormill 0.1.0".into(),
-        seed: 1,
-        backend: BackendKind::Sim,
-        scenario_toml: Some("# </script><b onload>\n[network]\nlatency = \"300ms\"".into()),
-        changed_settings: Some(vec!["network.latency=300ms".into()]),
-        scenario: HOSTILE.into(),
-        environment: Environment { optimised: true, ..Environment::default() },
-        verdict: Verdict::from_variants(&variants),
-        variants,
-        differences: Vec::new(),
-    };
-    (result, records)
+fn by_name(files: impl IntoIterator<Item = Export>) -> Files {
+    files.into_iter().map(|export| (export.name, export.content)).collect()
 }
 
-fn made(result: &RunResult, records: &[Record]) -> BTreeMap<String, Vec<u8>> {
-    files(result, records).into_iter().map(|export| (export.name, export.content)).collect()
+fn files_of_run(run: &Run) -> Files {
+    by_name(run_files(&run.measurement()))
 }
 
-fn files(result: &RunResult, records: &[Record]) -> Vec<Export> {
-    exports(result, &serde_json::to_string(result).expect("plain data"), records)
+fn files_of_summary(report: &Report) -> Files {
+    let histograms = histogram_files(&report.summary, report.histograms.iter().cloned());
+    by_name(histograms.chain(summary_files(report, &Layout::new(report, Detail::Summary))))
 }
 
-fn text<'a>(files: &'a BTreeMap<String, Vec<u8>>, name: &str) -> &'a str {
+/// Every file, text and chart that can be generated from a run.
+fn all_outputs(run: &Run) -> Files {
+    let report = judge(std::slice::from_ref(run), "bandwidth < 1B/s");
+    let mut files = files_of_summary(&report);
+    files.extend(files_of_run(run));
+    files.extend(by_name([
+        Export::new("terminal", render(&report, Detail::AllMetrics)),
+        Export::new("junit.xml", junit::render(&Layout::new(&report, Detail::Summary))),
+        Export::new("plot.svg", Plot::default().draw(&report).unwrap_or_default()),
+    ]));
+    files
+}
+
+fn read_back(result: &RunResult, files: &Files) -> Result<Run, String> {
+    let record =
+        read_record(result, &|name| Ok(files.get(name).cloned())).map_err(|error| error.to_string())?;
+    Ok(Run { point: Default::default(), result: result.clone(), record })
+}
+
+fn replacing(files: &Files, name: &str, content: &[u8]) -> Files {
+    let mut files = files.clone();
+    files.insert(name.to_owned(), content.to_vec());
+    files
+}
+
+fn text<'a>(files: &'a Files, name: &str) -> &'a str {
     std::str::from_utf8(&files[name]).expect("text")
 }
 
 #[test]
-fn all_files_can_be_created_again_from_the_stored_files() {
-    let (result, records) = run(&["delta", HOSTILE, "DELTA"], 60);
-    let mut files = made(&result, &records);
-    // No other file needs the opinions or the bytes of each node, so they stay as they are.
-    assert!(files.remove("events.csv").is_some() && files.remove("nodes.csv").is_some());
-    let again = read_exports(&result, |name| Ok(files.get(name).cloned())).expect("written above");
-    assert_eq!(again.missing, [""; 0]);
-    let remade = made(&result, &again.records);
-    assert_eq!(files.keys().collect::<Vec<_>>(), remade.keys().collect::<Vec<_>>());
-    for (name, content) in &files {
-        // The theoretical curve is stored only at the points of the measured curve.
-        assert!(*content == remade[name], "{name} has changed");
+fn all_files_can_be_regenerated_from_the_saved_files() {
+    for name in ["delta", HOSTILE] {
+        let run = recorded(name, 60);
+        let mut files = all_outputs(&run);
+        // No other file needs the opinions or the bytes of each node, so they aren't read back.
+        assert!(files.remove("events.csv").is_some() && files.remove("nodes.csv").is_some());
+        let remade = all_outputs(&read_back(&run.result, &files).expect("written above"));
+        assert_eq!(files.keys().collect::<Vec<_>>(), remade.keys().collect::<Vec<_>>());
+        for (name, content) in &files {
+            assert!(*content == remade[name], "{name} has changed");
+        }
     }
-    let folded: std::collections::BTreeSet<_> = files.keys().map(|name| name.to_lowercase()).collect();
-    assert_eq!(folded.len(), files.len(), "file names are unique without upper and lower case");
-    for name in files.keys() {
-        assert!(
-            name.trim_start_matches("histograms/")
-                .chars()
-                .all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c)),
-            "{name}"
-        );
-    }
+}
+
+#[test]
+fn merged_histograms_have_the_samples_of_all_runs() {
+    let files = files_of_summary(&report(&[recorded("delta", 0), recorded("delta", 0)]));
+    let merged = read_histograms("delta", &|name| Ok(files.get(name).cloned())).expect("written above");
+    assert_eq!(merged.get(convergence::T100).expect("a histogram").count(), 40);
 }
 
 #[test]
 fn distributions_with_missing_events_belong_to_their_run() {
-    let (mut result, mut records) = run(&["delta"], 60);
+    let mut run = recorded("delta", 60);
     let mut times = CensoredHistogram::default();
     times.record_observed(Duration::from_secs(3));
     times.record_censored(Duration::from_secs(20));
-    result.variants[0].detection.all_dead_us = records[0].histograms.keep(detection::ALL_DEAD, times);
-    let files = made(&result, &records);
-    let again = read_exports(&result, |name| Ok(files.get(name).cloned())).expect("written above");
-    assert_eq!(again.missing, [""; 0]);
+    run.result.variants[0].detection.all_dead_us = run.record.histograms.keep(detection::ALL_DEAD, times);
+    let files = files_of_run(&run);
+    assert_eq!(read_back(&run.result, &files).err(), None);
 }
 
 #[test]
-fn missing_files_and_files_of_other_runs_are_reported() {
-    let (result, records) = run(&["delta"], 60);
-    let none = read_exports(&result, |_| Ok(None)).expect("missing files are no error");
-    assert_eq!(none.missing.len(), 2, "{:?}", none.missing);
-    let files = made(&result, &none.records);
-    assert_eq!(files.keys().collect::<Vec<_>>(), ["metrics.prom", "report.html", "result.md", "summary.csv"]);
-    let mut other = result.clone();
-    other.variants[0].convergence.pairs_us.p50 += 1;
-    let files = made(&result, &records);
-    let stale = read_exports(&other, |name| Ok(files.get(name).cloned())).expect("a readable file");
+fn missing_files_are_tolerated_and_histograms_of_other_runs_are_rejected() {
+    let run = recorded("delta", 60);
+    let bare = read_back(&run.result, &Files::new()).expect("the files are optional");
+    assert_eq!(files_of_run(&bare).keys().collect::<Vec<_>>(), ["metrics.prom"]);
+
+    let other = run.clone().with(|variant| variant.convergence.pairs_us.p50 += 1);
     assert!(
-        stale.missing[0].contains("belongs to another run, because its convergence.pairs_us"),
-        "{:?}",
-        stale.missing
+        read_back(&other.result, &files_of_run(&run))
+            .is_err_and(|why| why.starts_with("histograms/delta.hlog: "))
     );
-    assert!(stale.records[0].histograms.iter().next().is_none());
 }
 
 #[test]
 fn a_corrupt_file_is_an_error_and_no_panic() {
-    let (result, records) = run(&["delta"], 60);
-    let files = made(&result, &records);
-    let with = |broken: &str, content: &[u8]| {
-        let file =
-            |name: &str| Ok(if name == broken { Some(content.to_vec()) } else { files.get(name).cloned() });
-        read_exports(&result, file).map(|_| ()).map_err(|error| error.to_string())
-    };
+    let run = recorded("delta", 60);
+    let files = files_of_run(&run);
+    let with =
+        |broken: &str, content: &[u8]| read_back(&run.result, &replacing(&files, broken, content)).map(drop);
     for content in [
         &b"Tag=scheduler_lag_us,0.0,1.0,1.0,AAAA\n"[..],
         b"Tag=scheduler_lag_us,0.0,1.0,1.0,!!!!\n",
@@ -214,23 +214,10 @@ fn a_corrupt_file_is_an_error_and_no_panic() {
 /// Numbers that no run writes, but that a damaged or foreign file can contain.
 const IMPOSSIBLE: [&str; 7] = ["1e308", "-1e308", "-1", "18446744073709551615", "nan", "inf", ""];
 
-/// Makes every text and chart from a result.
-fn make_all(result: &RunResult, records: &[Record]) -> Vec<String> {
-    let mut entry = IndexEntry::new("r01".into(), "cluster.nodes=3".into(), 1, 1);
-    entry.finish_with(result, &[]);
-    let index = Index { scenario: "index".into(), repetitions: 1, runs: vec![entry], ..Index::default() };
-    let mut texts = vec![comparison(result, &[], Detail::Full), comparison(result, &[], Detail::Main)];
-    texts.extend(Picture::default().of_result(result, records));
-    texts.extend(Picture::default().of_index(&index, &MergedHistograms::default()));
-    let files = files(result, records).into_iter().chain(index.exports(&MergedHistograms::default()));
-    texts.extend(files.filter_map(|file| String::from_utf8(file.content).ok()));
-    texts
-}
-
 #[test]
 fn impossible_numbers_in_a_table_are_an_error_and_no_panic() {
-    let (result, records) = run(&["delta"], 30);
-    let files = made(&result, &records);
+    let run = recorded("delta", 30);
+    let files = files_of_run(&run);
     let name = "series.csv";
     let lines: Vec<Vec<&str>> = text(&files, name).lines().map(|line| line.split(',').collect()).collect();
     for column in 0..lines[0].len() {
@@ -239,16 +226,13 @@ fn impossible_numbers_in_a_table_are_an_error_and_no_panic() {
                 let mut lines = lines.clone();
                 lines[changed].iter_mut().for_each(|line| line[column] = number);
                 let table: String = lines.iter().map(|line| line.join(",") + "\n").collect();
-                let file = |wanted: &str| {
-                    let content = files.get(wanted).cloned();
-                    Ok(if wanted == name { Some(table.clone().into_bytes()) } else { content })
-                };
-                match read_exports(&result, file) {
-                    Ok(kept) => drop(make_all(&result, &kept.records)),
-                    Err(error) => assert!(error.to_string().starts_with(name), "{error}"),
+                let read = read_back(&run.result, &replacing(&files, name, table.as_bytes()));
+                match &read {
+                    Ok(run) => drop(all_outputs(run)),
+                    Err(error) => assert!(error.starts_with(name), "{error}"),
                 }
                 if ["1e308", "nan", "inf"].contains(&number) && lines[0][column].ends_with("_s") {
-                    assert!(read_exports(&result, file).is_err(), "{} {number}", lines[0][column]);
+                    assert!(read.is_err(), "{} {number}", lines[0][column]);
                 }
             }
         }
@@ -271,9 +255,9 @@ fn numbers(json: &Value, path: &str, found: &mut Vec<String>) {
 
 #[test]
 fn impossible_numbers_in_a_result_cause_no_panic() {
-    let (result, records) = run(&["delta"], 3);
-    let json = serde_json::to_value(&result).expect("a result is plain data");
-    let files = made(&result, &records);
+    let run = recorded("delta", 3);
+    let json = serde_json::to_value(&run.result).expect("a result is plain data");
+    let files = files_of_run(&run);
     let mut paths = Vec::new();
     numbers(&json, "", &mut paths);
     assert!(paths.len() > 100, "{paths:?}");
@@ -282,96 +266,66 @@ fn impossible_numbers_in_a_result_cause_no_panic() {
             let Ok(number) = serde_json::from_str::<Value>(number) else { continue };
             let mut json = json.clone();
             *json.pointer_mut(&path).expect("it was found") = number.clone();
-            let read = RunResult::read(&json);
+            let read = Measurement::read(&json);
             assert!(number.as_f64() != Some(1e308) || read.is_err(), "{path}");
-            let Ok(result) = read else { continue };
-            let Ok(kept) = read_exports(&result, |name| Ok(files.get(name).cloned())) else { continue };
-            let texts = std::panic::catch_unwind(|| make_all(&result, &kept.records));
+            let Ok(Measurement::Cluster(result, _)) = read else { continue };
+            let Ok(run) = read_back(&result, &files) else { continue };
+            let texts = std::panic::catch_unwind(|| all_outputs(&run));
             assert!(texts.is_ok(), "{path} = {number}");
         }
     }
 }
 
 #[test]
-fn the_names_of_a_results_files_are_known() {
-    let names = |result: &RunResult| -> Vec<String> {
-        let mut names = export_names(result);
-        names.sort();
-        names
-    };
-    for variants in [&["delta"][..], &["delta", HOSTILE, "DELTA"]] {
-        let (mut result, mut records) = run(variants, 60);
-        for (name, content) in made(&result, &records) {
+fn file_names_are_known_plain_and_unique() {
+    let runs = ["delta", HOSTILE, "DELTA"].map(|name| recorded(name, 60));
+    let report = report(&runs);
+    let epidemic = epidemic(EpidemicResult { known_by_round: vec![0.1, 1.0], ..EpidemicResult::default() });
+    let is_plain = |name: &str| name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.=".contains(c));
+
+    for (files, known) in [
+        (files_of_summary(&report), summary_file_names(&report.summary)),
+        (files_of_run(&runs[1]), run_file_names(HOSTILE)),
+        (by_name(run_files(&epidemic)), run_file_names(epidemic.variant())),
+    ] {
+        let folded: BTreeSet<_> = known.iter().map(|name| name.to_lowercase()).collect();
+        assert_eq!(folded.len(), known.len(), "names collide on a case-insensitive file system");
+        for (name, content) in files {
+            assert!(known.contains(&name) && is_plain(name.trim_start_matches("histograms/")), "{name}");
             assert!(is_export(&name, &content) && !is_export(&name, b"mine"), "{name}");
         }
-        assert!(names(&result).iter().eq(made(&result, &records).keys()));
-        let possible = possible_names(variants.iter().copied(), false);
-        assert!(names(&result).iter().all(|name| possible.contains(name)));
-        // A run without writes has no curve.
-        result.variants[0] = VariantResult { convergence: Default::default(), ..result.variants[0].clone() };
-        records[0].histograms = Histograms::default();
-        records[0].histograms.keep(usage::SCHEDULER_LAG, histogram([1]));
-        result.variants[0].detection = Default::default();
-        assert!(names(&result).iter().eq(made(&result, &records).keys()));
     }
-    let (mut result, _) = run(&["delta"], 0);
-    let epidemic = EpidemicResult { known_by_round: vec![0.1, 1.0], ..EpidemicResult::default() };
-    result.variants = vec![VariantResult::from_epidemic("push".into(), 100, Verdict::default(), epidemic)];
-    assert!(names(&result).iter().eq(made(&result, &[Record::default()]).keys()));
+
+    let [first, hostile, last] = [0, 1, 2].map(|index| report.summary.runs[index].directory.as_str());
+    assert_eq!([first, last], ["delta-r1", "DELTA-2-r1"]);
+    assert!(is_plain(hostile), "{hostile}");
 }
 
 #[test]
-fn the_page_escapes_texts_and_has_the_path_of_each_metric() {
-    let (result, records) = run(&["delta", HOSTILE], 60);
-    let files = made(&result, &records);
-    let page = text(&files, "report.html");
+fn the_page_is_escaped_and_self_contained_and_embeds_the_summary() {
+    let report = report(&["delta", HOSTILE].map(|name| recorded(name, 60)));
+    let page = file(&report, "report.html");
     assert!(!page.contains("<b onload") && page.matches("</script>").count() == 1, "a name was not escaped");
     for outside in ["http://", "https://", "src=", "@import", "url("] {
         assert!(!page.contains(outside), "{outside}");
     }
-    for said in ["<p class=\"note\">Settings: network.latency=300ms</p>", "\nlatency = &quot;300ms&quot;\n"] {
-        assert!(page.contains(said), "{said}");
-    }
-    let json = serde_json::to_value(&result).expect("a result is plain data");
-    let attribute = |cell: &str, name: &str| {
-        let (_, rest) = cell.split_once(&format!("{name}=\"")).expect("the attribute exists");
-        rest.split_once('"').expect("it ends").0.to_owned()
-    };
-    // The table of the study names its variants, and all others give their positions.
-    let by_position = page.replace("data-cell=\"\" data-variant=", "");
-    let cells: Vec<_> = by_position.split("data-variant=").skip(1).collect();
-    assert!(cells.len() > 80, "{} metrics", cells.len());
-    for cell in cells {
-        let cell = format!("data-variant={cell}");
-        let index: usize = attribute(&cell, "data-variant").parse().expect("a number");
-        let path = attribute(&cell, "data-path");
-        let written = path.split('.').fold(&json["variants"][index], |at, key| &at[key]);
-        let value: f64 = attribute(&cell, "data-value").parse().expect("a number");
-        assert_eq!(written.as_f64(), Some(value), "{path}");
-    }
-    for kind in [
-        "intervals",
-        "causes",
-        "layers",
-        "convergence",
-        "percentiles",
-        "detection",
-        "timeline",
-        "causes-over-time",
-    ] {
+    assert!(page.contains("\nlatency = &quot;300ms&quot;"));
+    for kind in ["bars", "causes", "layers", "convergence", "percentiles", "timeline", "causes-over-time"] {
         assert!(page.contains(&format!("data-chart=\"{kind}\"")), "{kind}");
     }
-    let (_, embedded) = page.split_once("id=\"result\">").expect("the result is embedded");
+    let (_, embedded) = page.split_once("id=\"summary\">").expect("the summary is embedded");
     let embedded = embedded.split_once("</script>").expect("it ends").0;
-    assert_eq!(serde_json::from_str::<Value>(embedded).expect("valid JSON"), json);
+    assert_eq!(serde_json::from_str::<Summary>(embedded).expect("valid JSON"), report.summary);
 }
 
 #[test]
 fn files_of_a_long_run_have_a_limited_size() {
-    let (result, records) =
-        run(&["one", "two", "three", "four", "five", "six", "seven", "eight", "nine"], SAMPLES_MAX);
-    let files = made(&result, &records);
-    for (name, most) in [("report.html", 3 << 20), ("series.csv", 2 << 20), ("histograms/one.hlog", 64 << 10)]
+    let runs = ["one", "two", "three", "four", "five", "six", "seven", "eight", "nine"]
+        .map(|name| recorded(name, SAMPLES_MAX));
+    let mut files = files_of_summary(&report(&runs));
+    files.extend(files_of_run(&runs[0]));
+    for (name, most) in
+        [("report.html", 3 << 20), ("series.csv", 256 << 10), ("histograms/one.hlog", 64 << 10)]
     {
         assert!(files[name].len() < most, "{name} takes {} B", files[name].len());
     }
@@ -379,8 +333,8 @@ fn files_of_a_long_run_have_a_limited_size() {
 
 #[test]
 fn causes_in_the_time_series_add_up_and_faults_are_marked() {
-    let (result, records) = run(&["delta"], 60);
-    let files = made(&result, &records);
+    let run = recorded("delta", 60);
+    let files = files_of_run(&run);
     let lines: Vec<Vec<_>> =
         text(&files, "series.csv").lines().map(|line| line.split(',').collect()).collect();
     let index = |name: &str| lines[0].iter().position(|column| *column == name).expect("the column exists");
@@ -408,8 +362,8 @@ fn causes_in_the_time_series_add_up_and_faults_are_marked() {
 
 #[test]
 fn the_curve_ends_at_the_share_of_nodes_that_received_the_write() {
-    let (result, records) = run(&["delta"], 60);
-    let files = made(&result, &records);
+    let run = recorded("delta", 60);
+    let files = files_of_run(&run);
     let curve: Vec<_> = text(&files, "convergence.csv").lines().skip(1).map(str::to_owned).collect();
     let number =
         |line: &str, index: usize| line.split(',').nth(index).and_then(|text| text.parse::<f64>().ok());
@@ -421,8 +375,8 @@ fn the_curve_ends_at_the_share_of_nodes_that_received_the_write() {
 
 #[test]
 fn metrics_follow_the_exposition_format() {
-    let (result, records) = run(&["delta", HOSTILE], 60);
-    let files = made(&result, &records);
+    let run = recorded(HOSTILE, 60);
+    let files = files_of_run(&run);
     let mut families = Vec::new();
     for line in text(&files, "metrics.prom").lines() {
         if let Some(head) = line.strip_prefix("# TYPE ") {
@@ -440,30 +394,46 @@ fn metrics_follow_the_exposition_format() {
     }
     let exposed = text(&files, "metrics.prom");
     assert!(exposed.contains("variant=\"</script><b onload=\\\"x\\\">|'=cmd\\n../a,\""), "{exposed}");
-    let lag = result.variants[0].scheduler_lag_us;
+    let lag = run.result.variants[0].scheduler_lag_us;
     let line = format!("protocol=\"rumormill\",quantile=\"0.99\"}} {}\n", lag.p99 as f64 / 1e6);
     assert!(exposed.contains(&line), "{line}");
 }
 
 #[test]
 fn markdown_tables_escape_names_and_mention_no_users() {
-    let (result, records) = run(&["delta", "@someone|<b>"], 60);
-    let files = made(&result, &records);
-    let markdown = text(&files, "result.md");
-    let rows: Vec<_> = markdown.lines().filter(|line| line.starts_with('|')).collect();
-    assert!(rows.len() > 30, "{markdown}");
-    for row in rows {
-        assert_eq!(row.replace("\\|", "").matches('|').count(), 4, "{row}");
+    let report = report(&["delta", "@someone|<b>"].map(|name| recorded(name, 60)));
+    let markdown = markdown::render(&Layout::new(&report, Detail::AllMetrics));
+    for table in markdown.split("\n\n").filter(|part| part.starts_with('|')) {
+        // Section headings leave out their empty cells.
+        let rows = table.lines().filter(|row| !row.starts_with("| **"));
+        let widths: BTreeSet<_> = rows.map(|row| row.replace("\\|", "").matches('|').count()).collect();
+        assert_eq!(widths.len(), 1, "{table}");
     }
     assert!(!markdown.contains('@') && !markdown.contains("<b>"), "{markdown}");
-    assert!(markdown.contains("\nSettings: network.latency=300ms\n"), "{markdown}");
-    assert!(markdown.contains("| Bandwidth (sent per node), mean | 1.23 kB/s | 1.23 kB/s |"), "{markdown}");
+    assert!(markdown.contains("| 1.23 kB/s | 1.23 kB/s |"), "{markdown}");
+}
+
+#[test]
+fn sweep_points_are_in_base_units_and_escaped() {
+    let report = report(
+        &["network.latency=20ms, node.mode==x<b>", "network.latency=1s, node.mode=y"]
+            .map(|point| run("=cmd,<b>", 1.0).at(point)),
+    );
+    assert!(!file(&report, "report.html").contains("<b>"));
+    for table in ["summary.csv", "runs.csv"].map(|name| file(&report, name)) {
+        assert_eq!(column(&table, "network.latency"), ["0.02", "1"]);
+        assert_eq!(column(&table, "node.mode"), ["'=x<b>", "y"]);
+        assert_eq!(column(&table, "variant"), ["'=cmd,<b>"; 2]);
+    }
 }
 
 #[test]
 fn texts_of_a_foreign_result_reach_no_file_unescaped() {
     const TEXT: &str = "<img src=x>\u{1b}[2J\u{202e}";
-    let (mut result, records) = run(&["delta", TEXT], 60);
+    let mut run = recorded(TEXT, 60);
+    let result = &mut run.result;
+    result.scenario = TEXT.into();
+    result.verdict.warnings[0].text = TEXT.into();
     result.tool = TEXT.into();
     result.environment.commit = TEXT.into();
     for variant in &mut result.variants {
@@ -477,16 +447,16 @@ fn texts_of_a_foreign_result_reach_no_file_unescaped() {
             .by_cause_bytes_per_node_per_second
             .insert(format!("a.b{TEXT}\nown_metric 1"), 900.0);
     }
-    let files = made(&result, &records);
+    let files = all_outputs(&run);
     for (name, content) in &files {
         let content = String::from_utf8_lossy(content);
         assert!(!content.contains('\u{1b}'), "{name} has control characters");
-        // The page contains result.json as it is, but shows none of it.
+        // The page contains summary.json as it is, but shows none of it.
         assert!(
             name == "report.html" || !content.contains('\u{202e}'),
             "{name} changes the direction of text"
         );
-        let is_markup = name.ends_with(".md") || name.ends_with(".html");
+        let is_markup = [".md", ".html", ".svg", ".xml"].iter().any(|extension| name.ends_with(extension));
         assert!(!is_markup || !content.contains("<img"), "{name} has foreign markup");
     }
     let metrics = text(&files, "metrics.prom");

@@ -1,9 +1,10 @@
 //! The integration tests of `report`. They are one program, because each program takes time to link.
 
-mod answers;
-mod catalogue;
-mod comparison;
+mod catalog;
+mod charts;
+mod collector;
 mod epidemic;
 mod exports;
-mod index;
+mod layout;
 mod published;
+mod support;

@@ -1,39 +1,37 @@
-//! Checks that the documents quote the kept results correctly. If a table differs, the test prints the right
+//! Checks that the documents quote the saved results correctly. If a table differs, the test prints the right
 //! one.
 
-use rumormill_load::{LoadResult, rate};
-use rumormill_metrics::{RunResult, Summary, VariantResult};
+use std::{fs, path::Path};
+
+use rumormill_load::{LoadResult, rate, writes_per_second};
+use rumormill_metrics::{EpidemicRun, RunResult, Summary, VariantResult};
 use rumormill_protocol::units;
-use rumormill_report::{Detail, comparison};
+use rumormill_report::{Detail, Report};
+use serde::de::DeserializeOwned;
+
+use crate::support::render;
 
 const README: &str = include_str!("../../../../../README.md");
 const METRICS: &str = include_str!("../../../../../docs/results/measurements.md");
 const REAL_NODES: &str = include_str!("../../../../../docs/results/models.md");
 
-/// The text of a kept result.
-macro_rules! kept {
-    ($directory:expr) => {
-        include_str!(concat!("../../../../../bench-results/", $directory, "/result.json"))
-    };
+/// Parses a file in `bench-results/`.
+fn saved<T: DeserializeOwned>(name: &str) -> T {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../bench-results").join(name);
+    let text = fs::read_to_string(path).unwrap_or_else(|error| panic!("{name}: {error}"));
+    serde_json::from_str(&text).unwrap_or_else(|error| panic!("{name}: {error}"))
 }
 
-/// The kept cells of the experiment on state: number of the directory, cluster size, compression and strategy.
-macro_rules! state {
-    ($number:literal, $nodes:literal, $compression:literal, $sync:literal) => {
-        kept!(concat!("state/", $number, "-nodes=", $nodes, "-compression=", $compression, "-sync=", $sync))
-    };
-}
-
-fn result(text: &str) -> RunResult {
-    let result: RunResult = serde_json::from_str(text).expect("a result");
+fn variant(directory: &str) -> VariantResult {
+    let mut result: RunResult = saved(&format!("{directory}/result.json"));
     assert!(result.verdict.status.is_valid(), "only valid results are quoted: {:?}", result.verdict);
-    result
+    result.variants.remove(0)
 }
 
-fn variant(text: &str) -> VariantResult {
-    let mut result = result(text);
-    assert_eq!(result.variants.len(), 1, "a cell has one variant");
-    result.variants.remove(0)
+/// All runs in a directory, in the order of its summary.
+fn variants(directory: &str) -> Vec<VariantResult> {
+    let summary: rumormill_report::Summary = saved(&format!("{directory}/summary.json"));
+    summary.runs.iter().map(|run| variant(&format!("{directory}/{}", run.directory))).collect()
 }
 
 /// A row of a Markdown table.
@@ -52,104 +50,46 @@ fn is_shown(table: &str) {
 }
 
 #[test]
-fn the_readme_shows_the_output_of_a_kept_result() {
-    let shown = comparison(&result(kept!("compare-10000")), &[], Detail::Main);
-    let block = README.split("```").find(|block| block.starts_with("\nfull needs "));
-    for line in block.expect("README has the output of a command").lines() {
+fn the_readme_shows_the_output_of_a_saved_result() {
+    let report = Report { summary: saved("compare-10000/summary.json"), ..Report::default() };
+    let shown = render(&report, Detail::Summary);
+    let block = README.split("```").find(|block| block.contains("\ncluster   10,000 "));
+    let lines =
+        block.expect("the README shows the output").lines().skip_while(|line| !line.starts_with("cluster "));
+    // The status line ends with a path, which isn't part of the result.
+    for line in lines.filter(|line| !line.starts_with(&format!("{}  ", report.summary.status))) {
         assert!(
-            shown.lines().any(|other| other == line),
+            shown.lines().any(|other| line
+                .strip_suffix(" ...")
+                .map_or(other == line, |start| other.starts_with(start))),
             "README shows {line:?}, and not a line of:\n{shown}"
         );
     }
 }
 
 #[test]
-fn the_table_of_state_transfer_equals_the_kept_results() {
-    let wire = |text| units::bytes(variant(text).bandwidth.wire_bytes_per_node_per_second.mean);
+fn the_table_of_state_transfer_equals_the_saved_results() {
     let rows = [
-        (
-            "full state every second",
-            [
-                state!("001", "100", "zstd", "full"),
-                state!("007", "1000", "zstd", "full"),
-                state!("013", "10000", "zstd", "full"),
-            ],
-        ),
-        (
-            "without compression",
-            [
-                state!("004", "100", "none", "full"),
-                state!("010", "1000", "none", "full"),
-                state!("016", "10000", "none", "full"),
-            ],
-        ),
-        (
-            "deltas",
-            [
-                state!("002", "100", "zstd", "delta-tree"),
-                state!("008", "1000", "zstd", "delta-tree"),
-                state!("014", "10000", "zstd", "delta-tree"),
-            ],
-        ),
-        (
-            "digests every second",
-            [
-                state!("003", "100", "zstd", "digest"),
-                state!("009", "1000", "zstd", "digest"),
-                state!("015", "10000", "zstd", "digest"),
-            ],
-        ),
-        (
-            "without compression",
-            [
-                state!("006", "100", "none", "digest"),
-                state!("012", "1000", "none", "digest"),
-                state!("018", "10000", "none", "digest"),
-            ],
-        ),
+        ("full state every second", "full", "zstd"),
+        ("without compression", "full", "none"),
+        ("deltas", "delta-tree", "zstd"),
+        ("digests every second", "digest", "zstd"),
+        ("without compression", "digest", "none"),
     ];
-    let rows = rows.map(|(name, cells)| row([name.to_owned()].into_iter().chain(cells.map(wire))));
+    let rows = rows.map(|(name, sync, compression)| {
+        let cells = [100, 1_000, 10_000].map(|nodes| {
+            let run = variant(&format!("state/{sync}-nodes={nodes}-compression={compression}-r1"));
+            units::bytes(run.bandwidth.wire_bytes_per_node_per_second.mean)
+        });
+        row([name.to_owned()].into_iter().chain(cells))
+    });
     is_shown(&table(&["wire bytes per node and second", "100 nodes", "1,000", "10,000"], rows));
 }
 
 #[test]
-fn the_table_of_detection_with_loss_equals_the_kept_results() {
-    let rows = [
-        (
-            "0%",
-            [
-                kept!("detection/001-loss=0.0/r01"),
-                kept!("detection/001-loss=0.0/r02"),
-                kept!("detection/001-loss=0.0/r03"),
-            ],
-        ),
-        (
-            "1%",
-            [
-                kept!("detection/002-loss=0.01/r01"),
-                kept!("detection/002-loss=0.01/r02"),
-                kept!("detection/002-loss=0.01/r03"),
-            ],
-        ),
-        (
-            "5%",
-            [
-                kept!("detection/003-loss=0.05/r01"),
-                kept!("detection/003-loss=0.05/r02"),
-                kept!("detection/003-loss=0.05/r03"),
-            ],
-        ),
-        (
-            "10%",
-            [
-                kept!("detection/004-loss=0.1/r01"),
-                kept!("detection/004-loss=0.1/r02"),
-                kept!("detection/004-loss=0.1/r03"),
-            ],
-        ),
-    ];
-    let rows = rows.map(|(loss, runs)| {
-        let runs = runs.map(variant);
+fn the_table_of_detection_with_loss_equals_the_saved_results() {
+    let rows = [("0%", "0.0"), ("1%", "0.01"), ("5%", "0.05"), ("10%", "0.1")].map(|(loss, value)| {
+        let runs = [1, 2, 3].map(|run| variant(&format!("detection/delta-tree-loss={value}-r{run}")));
         let middle = |times: fn(&VariantResult) -> &Summary| {
             let mut medians = runs.each_ref().map(|run| times(run).p50);
             medians.sort_unstable();
@@ -181,37 +121,22 @@ fn the_table_of_detection_with_loss_equals_the_kept_results() {
 }
 
 #[test]
-fn the_table_of_epidemics_equals_the_kept_results() {
-    let rows = [
-        (
-            "push",
-            [
-                kept!("epidemics/001-calls=rounds-spread=push"),
-                kept!("epidemics/003-calls=poisson-spread=push"),
-                kept!("epidemics/005-calls=periodic-spread=push"),
-            ],
-        ),
-        (
-            "push-pull",
-            [
-                kept!("epidemics/002-calls=rounds-spread=push-pull"),
-                kept!("epidemics/004-calls=poisson-spread=push-pull"),
-                kept!("epidemics/006-calls=periodic-spread=push-pull"),
-            ],
-        ),
-    ];
-    let rounds = |text| {
-        let epidemic = variant(text).epidemic.expect("an epidemic");
-        format!("{:.1}", epidemic.rounds_to_100.mean)
-    };
-    let rows = rows.map(|(name, cells)| row([name.to_owned()].into_iter().chain(cells.map(rounds))));
+fn the_table_of_epidemics_equals_the_saved_results() {
+    let rows = ["push", "push-pull"].map(|spread| {
+        let cells = ["rounds", "poisson", "periodic"].map(|calls| {
+            let run: EpidemicRun =
+                saved(&format!("epidemics/epidemic-calls={calls}-spread={spread}-r1/result.json"));
+            assert!(run.verdict.status.is_valid());
+            format!("{:.1}", run.epidemic.rounds_to_100.mean)
+        });
+        row([spread.to_owned()].into_iter().chain(cells))
+    });
     is_shown(&table(&["spread", "synchronous rounds", "Poisson clocks", "periodic clocks"], rows));
 }
 
 #[test]
-fn the_table_of_backends_equals_the_kept_result() {
-    let result = result(kept!("backends"));
-    let [sim, local] = &result.variants[..] else { panic!("two backends") };
+fn the_table_of_backends_equals_the_saved_result() {
+    let [sim, local] = &variants("backends")[..] else { panic!("two backends") };
     let of = |name: &str, metric: fn(&VariantResult) -> f64, shown: fn(f64) -> String| {
         let [sim, local] = [sim, local].map(metric);
         let difference = (sim / local - 1.0) * 100.0;
@@ -233,14 +158,14 @@ fn the_table_of_backends_equals_the_kept_result() {
 }
 
 #[test]
-fn the_table_of_10_000_real_nodes_equals_the_kept_results() {
+fn the_table_of_10_000_real_nodes_equals_the_saved_results() {
     let runs = [
-        ("idle", kept!("real-10000/idle")),
-        ("10 writes of 1 kB per second", kept!("real-10000/writes")),
-        ("100 crashes", kept!("real-10000/crash")),
+        ("idle", "real-10000/idle"),
+        ("10 writes of 1 kB per second", "real-10000/writes"),
+        ("100 crashes", "real-10000/crash"),
     ];
-    let rows = runs.map(|(name, text)| {
-        let result: serde_json::Value = serde_json::from_str(text).expect("a result");
+    let rows = runs.map(|(name, directory)| {
+        let result: serde_json::Value = saved(&format!("{directory}/result.json"));
         let variant = &result["variants"][0];
         let number = |path| variant.pointer(path).and_then(serde_json::Value::as_f64).expect("a number");
         row([
@@ -255,10 +180,10 @@ fn the_table_of_10_000_real_nodes_equals_the_kept_results() {
     is_shown(&table(&["scenario", "clock", "verdict", "bandwidth", "memory", "wall clock"], rows));
 }
 
-/// Bytes and times differ by at most 10 %.
+/// Bytes and times differ by at most 10%.
 #[test]
 fn simulated_memberlist_matches_the_library() {
-    let sizes = [kept!("library/100"), kept!("library/1000")].map(result);
+    let sizes = ["library/100", "library/1000"].map(variants);
     let mut rows = Vec::new();
     let time = |us: f64| units::duration_us(us as u64);
     let metrics: [(&str, Read, Show); 4] = [
@@ -269,8 +194,8 @@ fn simulated_memberlist_matches_the_library() {
     ];
     for (name, metric, shown) in metrics {
         let mut cells = vec![name.to_owned()];
-        for result in &sizes {
-            let [sim, real] = &result.variants[..] else { panic!("two variants") };
+        for runs in &sizes {
+            let [sim, real] = &runs[..] else { panic!("two variants") };
             let [sim, real] = [sim, real].map(metric);
             assert!((sim / real - 1.0).abs() <= 0.1, "{name}: {sim} simulated, {real} measured");
             cells.extend([shown(real), shown(sim)]);
@@ -286,14 +211,12 @@ type Read = fn(&VariantResult) -> f64;
 /// Formats a metric.
 type Show = fn(f64) -> String;
 
-/// Idle bytes differ by at most 25 %, and times by at most 15 %.
+/// Idle bytes differ by at most 25%, and times by at most 15%.
 /// A pause of 12 s kills no node, and all others notice one of 30 s.
 #[test]
 fn simulated_cassandra_nodes_match_real_ones() {
-    let sizes = [
-        [kept!("cassandra/real-6"), kept!("cassandra/simulated-6")],
-        [kept!("cassandra/real-12"), kept!("cassandra/simulated-12")],
-    ];
+    let sizes =
+        [["cassandra/real-6", "cassandra/simulated-6"], ["cassandra/real-12", "cassandra/simulated-12"]];
     let metrics: [(&str, Read); 3] = [
         ("sent per node and second, idle", |v| {
             v.bandwidth.undisturbed_wire_bytes_per_node_per_second.unwrap_or_default()
@@ -329,25 +252,22 @@ fn simulated_cassandra_nodes_match_real_ones() {
 }
 
 #[test]
-fn the_table_of_real_load_tests_equals_the_kept_results() {
-    let results = [
-        include_str!("../../../../../bench-results/real-load/rumormill/load.json"),
-        include_str!("../../../../../bench-results/real-load/chitchat/load.json"),
-        include_str!("../../../../../bench-results/real-load/libp2p/load.json"),
-        include_str!("../../../../../bench-results/real-load/serf/load.json"),
-    ];
-    let rows = results.map(|text| {
-        let result: LoadResult = serde_json::from_str(text).expect("a load test");
+fn the_table_of_real_load_tests_equals_the_saved_results() {
+    let rows = ["rumormill", "chitchat", "libp2p", "serf"].map(|name| {
+        let result: LoadResult = saved(&format!("real-load/{name}/load.json"));
         let [variant] = &result.variants[..] else { panic!("one variant") };
-        assert!(result.finished && variant.confirmed, "{}", variant.answer);
-        let mut steps = variant.steps_by_rate().into_iter();
-        let step = steps
-            .find(|step| step.offered_per_second == variant.sustained_writes_per_second)
+        assert!(result.finished && variant.confirmed, "{}", variant.name);
+        // The last step at this rate is the one that confirmed it.
+        let step = variant
+            .steps
+            .iter()
+            .rfind(|step| step.offered_per_second == variant.sustained_writes_per_second)
             .expect("a step has the rate");
         let p99 = step.convergence_p99.expect("the step has writes").to_string();
+        let bound = if variant.is_lower_bound() { "at least " } else { "" };
         row([
             variant.name.clone(),
-            variant.sustained(),
+            format!("{bound}{}", writes_per_second(variant.sustained_writes_per_second)),
             rate(step.delivered_per_second),
             p99,
             units::bytes_per_second(step.bandwidth_bytes_per_second),

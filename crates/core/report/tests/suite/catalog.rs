@@ -1,50 +1,43 @@
-//! Checks that each metric of the catalogue appears in all tables and files of its level. So a new metric
-//! needs only a line in the catalogue.
+//! Checks that each metric of the catalog appears in all tables and files of its level. So a new metric
+//! needs only a line in the catalog.
 
 use rumormill_diff::{ComparedCell, Comparison, Criteria, Sides};
 use rumormill_metrics::{
-    Busiest, Conflicts, ConsensusResult, DeathsInReach, ElectionResult, Environment, EpidemicResult,
-    LastTimes, Level, METHOD_VERSION, Metric, QueueDepths, Record, Reduction, RunResult, SCHEMA_VERSION,
-    Staleness, Throughput, Utilization, VariantResult, Verdict, cause_path, metrics,
+    Busiest, Conflicts, ConsensusResult, DeathsInReach, ElectionResult, EpidemicResult, LastTimes, Level,
+    Measurement, Metric, QueueDepths, Reduction, Staleness, Throughput, Utilization, VariantResult,
+    cause_path, metrics,
 };
-use rumormill_report::{Detail, Index, IndexEntry, MergedHistograms, comparison, exports};
-use rumormill_scenario::BackendKind;
+use rumormill_report::{
+    Detail, Report, run_files,
+    summary::{Invocation, Point},
+};
+use serde_json::Value;
 
-/// A variant in which all these metrics have a value. Metrics that `diff` compares get a value that depends
+use crate::support::{epidemic, file, render, run};
+
+/// A run in which all these metrics have a value. Metrics that `diff` compares get a value that depends
 /// on the seed. Panics if `result.json` lacks the block of a metric.
-fn with_all(variant: &VariantResult, metrics: &[&Metric], seed: u64) -> VariantResult {
-    let mut json = serde_json::to_value(variant).expect("a variant is plain data");
+fn with_all(run: &Measurement, metrics: &[&Metric], seed: u64) -> Measurement {
+    let mut result: Value = serde_json::from_str(&run.json()).expect("JSON");
+    result["seed"] = seed.into();
+    let json = match run {
+        Measurement::Cluster(..) => &mut result["variants"][0],
+        Measurement::Epidemic(_) => &mut result,
+    };
     for metric in metrics {
         let value = if metric.is_compared() { 100 * seed } else { 100 };
         let (block, key) = metric.path.rsplit_once('.').unwrap_or(("", &metric.path));
         let pointer = block.split('.').filter(|key| !key.is_empty()).map(|key| format!("/{key}"));
         let block = json.pointer_mut(&pointer.collect::<String>()).and_then(|block| block.as_object_mut());
         let block = block.unwrap_or_else(|| panic!("{} is not in result.json", metric.path));
-        let is_flag = block.get(key).is_some_and(serde_json::Value::is_boolean);
+        let is_flag = block.get(key).is_some_and(Value::is_boolean);
         block.insert(key.to_owned(), if is_flag { true.into() } else { value.into() });
         // Times and rounds have values only if their count is above 0.
         for recorded in ["count", "reached"] {
             block.entry(recorded).and_modify(|count| *count = 100.into());
         }
     }
-    serde_json::from_value(json).expect("all metrics are numbers")
-}
-
-fn result(seed: u64, variant: VariantResult) -> RunResult {
-    RunResult {
-        schema_version: SCHEMA_VERSION,
-        method_version: METHOD_VERSION,
-        tool: "rumormill".into(),
-        seed,
-        backend: BackendKind::Sim,
-        scenario: "all".into(),
-        scenario_toml: None,
-        changed_settings: None,
-        environment: Environment::default(),
-        verdict: Verdict::from_variants(std::slice::from_ref(&variant)),
-        variants: vec![variant],
-        differences: Vec::new(),
-    }
+    Measurement::read(&result).expect("all metrics are numbers")
 }
 
 /// The name of a metric in Prometheus format. Percentiles are a label there, and times are in seconds.
@@ -91,53 +84,44 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
     cluster.bandwidth.reduction = Some(reduction);
     cluster.convergence.last_times = Some(LastTimes::default());
     cluster.detection.deaths_in_reach = Some(DeathsInReach::default());
-    let epidemic =
-        VariantResult::from_epidemic("push".into(), 10, Verdict::default(), EpidemicResult::default());
-    for (variant, is_epidemic) in [(cluster, false), (epidemic, true)] {
+    let cluster = run("delta", 0.0).with(|variant| *variant = cluster).measurement();
+    let epidemic = epidemic(EpidemicResult { repetitions: 100, ..EpidemicResult::default() });
+    for (template, is_epidemic) in [(cluster, false), (epidemic, true)] {
         let all: Vec<_> =
             metrics().iter().filter(|metric| metric.path.starts_with("epidemic.") == is_epidemic).collect();
         assert!(all.len() > 10);
-        let result = |seed| result(seed, with_all(&variant, &all, seed));
-        let old = result(1);
-        let new = result(2);
-        let mut run = IndexEntry::new("001".into(), String::new(), 1, 1);
-        run.finish_with(&old, &[]);
-        let index = Index { scenario: "all".into(), repetitions: 1, runs: vec![run], ..Index::default() };
-        let files = [
-            exports(&old, &serde_json::to_string(&old).expect("plain data"), &[Record::default()]),
-            index.exports(&MergedHistograms::default()),
-        ]
-        .concat();
-        let text = |name: &str| {
-            let file = files.iter().find(|file| file.name == name).expect("the file exists");
-            String::from_utf8(file.content.clone()).expect("text")
-        };
-        let [before, after] =
-            [old.clone(), new].map(|run| vec![ComparedCell { name: String::new(), runs: vec![run] }]);
-        let sides = Sides { old: before, new: after };
-        let found = Comparison::of_settings(&sides, &Criteria::default(), &Default::default())
+        let runs = [1, 2].map(|seed| with_all(&template, &all, seed));
+        let report = Report::from(runs[0].clone());
+        let terminal = render(&report, Detail::AllMetrics).split_whitespace().collect::<Vec<_>>().join(" ");
+        let page = file(&report, "report.html");
+        let tables = ["summary.csv", "runs.csv"].map(|name| file(&report, name));
+        let prometheus = run_files(&runs[0]).into_iter().find(|file| file.name == "metrics.prom");
+        let prometheus =
+            prometheus.map(|file| String::from_utf8(file.content).expect("text")).unwrap_or_default();
+
+        let [old, new] = runs.map(|run| ComparedCell::group([(Point::default(), run)]));
+        let found = Comparison::of_settings(&Sides { old, new }, &Criteria::default(), &Default::default())
             .expect("both results are valid");
-        let table = found.text();
-        let terminal = comparison(&old, &[], Detail::Full);
-        let [page, markdown, csv, prometheus] =
-            ["report.html", "result.md", "metrics.csv", "metrics.prom"].map(text);
+        let table = found.markdown(&found.report(Invocation::default(), &[]).summary);
+
         for metric in all {
-            let Metric { path, label, level, .. } = metric;
-            assert!(prometheus.contains(&exposed(path)), "{path} is not in metrics.prom");
+            let Metric { name, path, label, level, .. } = metric;
+            assert!(report.summary.has(metric), "{path} is not in summary.json");
+            assert!(is_epidemic || prometheus.contains(&exposed(path)), "{path} is not in metrics.prom");
             // `promtool check metrics` refuses these names.
             let reserved =
                 ["_count{", "_sum{", "_total{", "_bucket{", "_us_", "_ms_", "_ms{", "_s{", "_gb{", "_gb_"];
             assert!(reserved.iter().all(|part| !exposed(path).contains(part)), "{path} has a reserved name");
             if *level >= Level::Full {
-                // Epidemics have their own table in the terminal.
-                assert!(is_epidemic || terminal.contains(label.as_str()), "{path} is not in the terminal");
-                assert!(page.contains(&format!("data-path=\"{path}\"")), "{path} is not on the page");
-                assert!(markdown.contains(&format!("\n| {label} |")), "{path} is not in result.md");
+                assert!(terminal.contains(label.as_str()), "{path} is not in the terminal");
+                assert!(page.contains(&format!(">{label}<")), "{path} is not in report.html");
             }
-            let head = csv.lines().next().expect("a head");
-            assert_eq!(head.split(',').any(|name| name == path), *level >= Level::Listed, "{path}");
-            let is_in_diff =
-                found.diff.rows.iter().any(|row| row.metric == *metric) && table.contains(label.as_str());
+            for table in &tables {
+                let header = table.lines().next().expect("a header");
+                assert_eq!(header.split(',').any(|column| column == name), *level >= Level::Listed, "{path}");
+            }
+            let is_in_diff = found.diff.rows.iter().any(|row| row.metric == *metric)
+                && table.contains(&format!("| {name} |"));
             assert_eq!(is_in_diff, metric.is_compared(), "{path} in diff");
         }
     }

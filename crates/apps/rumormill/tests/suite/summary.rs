@@ -1,0 +1,353 @@
+//! The summary in the terminal and in the result directory. `UPDATE_EXPECT=1` updates the snapshots.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::Path,
+    process::Output,
+    time::Instant,
+};
+
+use expect_test::expect_file;
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::support::{command, output};
+
+const TINY: &str = "--on sim --nodes 5 --duration 5s";
+
+/// A library that boots normally and exits on its first write.
+const DYING_LIBRARY: &str = "
+import os, rumormill
+
+class Node(rumormill.Node):
+    def write(self, key, value):
+        os._exit(7)
+
+rumormill.run(Node, lacks=['suspected', 'dead'])
+";
+
+fn home() -> TempDir {
+    tempfile::tempdir().expect("a temporary directory")
+}
+
+#[track_caller]
+fn stdout(output: &Output, code: i32) -> String {
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(output.status.code(), Some(code), "{text}{}", String::from_utf8_lossy(&output.stderr));
+    text.into_owned()
+}
+
+/// Runs a command, checks its exit code, and returns its standard output.
+#[track_caller]
+fn run(home: &TempDir, arguments: &str, code: i32) -> String {
+    stdout(&output(home.path(), arguments), code)
+}
+
+fn read(home: &TempDir, name: &str) -> String {
+    fs::read_to_string(home.path().join(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
+}
+
+fn json(text: &str) -> Value {
+    serde_json::from_str(text).expect("JSON")
+}
+
+fn records(table: &str) -> Vec<BTreeMap<String, String>> {
+    csv::Reader::from_reader(table.as_bytes()).deserialize().collect::<Result<_, _>>().expect("valid CSV")
+}
+
+fn entries(directory: &Path) -> BTreeSet<String> {
+    let entries = fs::read_dir(directory).expect("a directory");
+    entries.map(|entry| entry.expect("an entry").file_name().to_string_lossy().into_owned()).collect()
+}
+
+/// The first word of the last line.
+fn status(text: &str) -> Option<&str> {
+    text.lines().last()?.split(' ').next()
+}
+
+fn assert_snapshot(name: &str, text: &str) {
+    expect_file![format!("{}/tests/snapshots/{name}.txt", env!("CARGO_MANIFEST_DIR"))].assert_eq(text);
+}
+
+fn assert_fits(text: &str) {
+    assert!(text.lines().all(|line| line.chars().count() <= 80), "wider than 80 columns:\n{text}");
+}
+
+/// Checks a command's output against its snapshot, and that `report` repeats it. Returns the number of lines.
+fn check_summary(name: &str, arguments: &str, code: i32) -> usize {
+    let home = home();
+    let text = run(&home, &format!("{arguments} --on sim --out out"), code);
+    assert_snapshot(name, &text);
+    assert_fits(&text);
+
+    let page = read(&home, "out/report.html");
+    fs::remove_file(home.path().join("out/report.html")).expect("removable");
+    assert_eq!(run(&home, "report out", 0), text);
+    assert!(read(&home, "out/report.html") == page, "the regenerated page differs");
+    text.lines().count()
+}
+
+#[test]
+fn a_run_with_all_histograms_fits_in_45_lines() {
+    assert!(check_summary("run", "run --preset crash --nodes 20 --rate 20 --sync delta", 0) <= 45);
+}
+
+#[test]
+fn a_comparison_fits_in_20_lines() {
+    assert!(check_summary("compare", "compare --nodes 10", 0) <= 20);
+}
+
+#[test]
+fn a_sweep_over_one_parameter_matches_its_snapshot() {
+    check_summary(
+        "sweep-one",
+        "run --nodes 5,10,20 --duration 5s --repetitions 2 --threshold convergence<1s",
+        0,
+    );
+}
+
+#[test]
+fn a_sweep_over_two_parameters_matches_its_snapshot() {
+    let arguments =
+        "compare --sync full,delta --nodes 5,10 --rate 1,20 --duration 10s --threshold bandwidth<4kB/s";
+    check_summary("sweep-two", arguments, 1);
+}
+
+#[test]
+fn a_load_test_matches_its_snapshot() {
+    let arguments = "load --nodes 5 --duration 5s --set network.rate=1mbit --set cluster.keys_per_node=200";
+    check_summary("load", arguments, 0);
+}
+
+#[test]
+fn a_diff_matches_its_snapshot() {
+    let home = home();
+    run(&home, &format!("run {TINY} --out old"), 0);
+    run(&home, &format!("run {TINY} --set node.protocol_period=200ms --out new"), 0);
+    let text = run(&home, "diff old new --out out", 1);
+    assert_fits(&text);
+
+    // CPU time and memory depend on the machine, and so do the widths of their columns.
+    let lines = text.lines().filter(|line| !line.contains("  cpu") && !line.contains("  memory"));
+    let masked: String =
+        lines.map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ") + "\n").collect();
+    assert_snapshot("diff", &masked);
+}
+
+#[test]
+fn a_failed_threshold_fails_in_every_output_and_again_from_the_saved_scenario() {
+    for (verb, threshold, result) in [
+        ("run", "bandwidth<1B/s", "summary.json"),
+        ("compare", "bandwidth{variant=delta}<1B/s", "summary.json"),
+        ("load --max-rate 20", "sustained>=1000", "load.json"),
+    ] {
+        let home = home();
+        let text =
+            run(&home, &format!("{verb} {TINY} --threshold {threshold} --junit junit.xml --out out"), 1);
+        assert_eq!(status(&text), Some("FAIL"), "{text}");
+        assert!(read(&home, "out/report.html").contains(r#"id="status" class="bad">FAIL<"#), "{verb}");
+        assert!(
+            read(&home, "out/summary.md").lines().next().is_some_and(|line| line.ends_with(": FAIL")),
+            "{verb}"
+        );
+        assert_eq!(read(&home, "junit.xml").matches(r#"<failure message="FAIL "#).count(), 1, "{verb}");
+
+        let first = json(&read(&home, &format!("out/{result}")));
+        let again = json(&run(&home, &format!("{verb} out/scenario.toml --json"), 1));
+        assert_eq!([&first["status"], &again["status"]], ["FAIL"; 2]);
+        assert_eq!(first["thresholds"], again["thresholds"]);
+    }
+}
+
+#[test]
+fn runs_comparisons_and_sweeps_share_one_directory_layout() {
+    for (arguments, rows, repetitions) in [
+        ("run --sync delta --nodes 5", &["delta"][..], 1),
+        ("compare --sync full,delta --nodes 5", &["full", "delta"], 1),
+        ("run --sync delta --nodes 5,6", &["delta-nodes=5", "delta-nodes=6"], 2),
+    ] {
+        let home = home();
+        let out = home.path().join("out");
+        let text = run(
+            &home,
+            &format!("{arguments} --on sim -d 5s --repetitions {repetitions} --json --out out"),
+            0,
+        );
+        assert_eq!(text, read(&home, "out/summary.json"));
+
+        let shared = [
+            "histograms",
+            "report.html",
+            "runs.csv",
+            "scenario.toml",
+            "summary.csv",
+            "summary.json",
+            "summary.md",
+        ];
+        let mut expected = BTreeSet::from(shared.map(str::to_owned));
+        for row in rows {
+            expected.extend((1..=repetitions).map(|repetition| format!("{row}-r{repetition}")));
+        }
+        assert_eq!(entries(&out), expected);
+        assert!(rows.iter().all(|row| out.join(format!("histograms/{row}.hlog")).is_file()));
+
+        for run in json(&text)["runs"].as_array().expect("a list") {
+            let files = entries(&out.join(run["directory"].as_str().expect("a name")));
+            for name in ["result.json", "scenario.toml", "series.csv", "metrics.prom", "histograms"] {
+                assert!(files.contains(name), "{name} is not in {files:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn both_csv_files_have_the_same_metrics_and_agree_with_the_json() {
+    let home = home();
+    let arguments = "compare --sync full,delta --on sim --nodes 5,6 -d 5s --repetitions 2 --json --out out";
+    let summary = json(&run(&home, arguments, 0));
+    let [rows, runs] = ["out/summary.csv", "out/runs.csv"].map(|name| read(&home, name));
+
+    let header = rows.lines().next().expect("a header");
+    let metrics =
+        header.strip_prefix("cluster.nodes,variant,").and_then(|rest| rest.strip_suffix(",status,warnings"));
+    let metrics = metrics.unwrap_or_else(|| panic!("{header}"));
+    assert!(runs.starts_with(&format!("cluster.nodes,variant,seed,event_hash,{metrics},status,warnings\n")));
+    for name in ["bandwidth", "convergence-p99", "superseded", "undelivered", "false-positives"] {
+        assert!(metrics.split(',').any(|column| column == name), "{name}");
+    }
+
+    for (table, key, count) in [(&rows, "rows", 4), (&runs, "runs", 8)] {
+        let records = records(table);
+        assert_eq!(records.len(), count);
+        for (index, record) in records.iter().enumerate() {
+            let entry = &summary[key][index];
+            assert_eq!(entry["variant"], record["variant"]);
+            assert_eq!(entry["point"]["cluster.nodes"], json(&record["cluster.nodes"]));
+            assert_eq!(record["status"], "OK");
+            for name in metrics.split(',') {
+                assert_eq!(record[name].parse().ok(), entry["metrics"][name].as_f64(), "{name} in {key}");
+            }
+            if let Some(directory) = entry["directory"].as_str() {
+                let result = json(&read(&home, &format!("out/{directory}/result.json")));
+                assert_eq!(result["seed"], json(&record["seed"]));
+                assert_eq!(result["variants"][0]["event_hash"], record["event_hash"]);
+            }
+        }
+    }
+}
+
+#[test]
+fn report_without_a_directory_lists_each_result_with_its_date_command_and_status() {
+    let home = home();
+    let results = [("--seed 7", 0), ("--threshold bandwidth<1B/s", 1)]
+        .map(|(option, code)| json(&run(&home, &format!("run {TINY} --json {option}"), code)));
+    let text = run(&home, "report", 0);
+    assert!(entries(&home.path().join("runs")).iter().all(|name| text.contains(name)), "{text}");
+    for summary in results {
+        let [started_at, command, status] =
+            ["started_at", "command", "status"].map(|key| summary[key].as_str().expect("text"));
+        let (date, _) = started_at.split_once('T').expect("a timestamp");
+        assert!(
+            text.lines().any(|line| [date, status, command].iter().all(|part| line.contains(part))),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn the_summary_records_its_origin_but_no_outside_paths() {
+    let [home, outside] = [home(), home()];
+    let [scenario, values, out] = ["mine.toml", "values.txt", "out"].map(|name| outside.path().join(name));
+    fs::write(&scenario, "workload.writes_per_second = 5").expect("writable");
+    fs::write(&values, "one value\nanother value\n").expect("writable");
+    let mut command = command(home.path(), &format!("run {TINY}"));
+    command.arg(scenario).arg("--values").arg(values).arg("--out").arg(out);
+    stdout(&command.output().expect("the binary runs"), 0);
+
+    let text = read(&outside, "out/summary.json");
+    for directory in [&home, &outside] {
+        let name = directory.path().file_name().expect("a name").to_string_lossy();
+        assert!(!text.contains(&*name), "{name} in {text}");
+    }
+    let summary = json(&text);
+    assert_eq!(
+        summary["command"],
+        format!("rumormill run {TINY} .../mine.toml --values .../values.txt --out .../out")
+    );
+    assert_eq!(summary["schema_version"], 1);
+    assert!(humantime::parse_rfc3339(summary["started_at"].as_str().expect("text")).is_ok());
+    assert!(run(&home, "--version", 0).split_whitespace().any(|word| summary["version"] == word));
+    assert!(summary["machine"]["cores"].as_u64() >= Some(1));
+}
+
+#[test]
+fn progress_without_a_terminal_is_one_line_per_run() {
+    let home = home();
+    let progress = |options: &str| {
+        let output =
+            output(home.path(), &format!("compare {TINY} --sync full,delta --repetitions 2 {options}"));
+        stdout(&output, 0);
+        String::from_utf8(output.stderr).expect("text")
+    };
+    for jobs in ["--jobs 1", "--jobs 2"] {
+        let start = Instant::now();
+        let text = progress(jobs);
+        for name in ["full-r1", "full-r2", "delta-r1", "delta-r2"] {
+            assert_eq!(text.matches(&format!("/4] {name}: valid")).count(), 1, "{text}");
+        }
+        // The estimate, the runs, and a status line every 10 s on a slow machine.
+        assert!(text.lines().count() as u64 <= 1 + 4 + start.elapsed().as_secs() / 10, "{text}");
+    }
+    assert_eq!(progress("--quiet"), "");
+}
+
+#[test]
+fn finished_variants_survive_the_failure_of_another() {
+    for jobs in [1, 2] {
+        let home = home();
+        fs::write(home.path().join("dying.py"), DYING_LIBRARY).expect("writable");
+        fs::write(home.path().join("healthy.py"), include_str!("queue.py")).expect("writable");
+        // The last variant runs first, so it has finished when the other one fails.
+        let output = command(home.path(), &format!("compare -n 5 -d 5s --jobs {jobs} --out out"))
+            .args(["--libraries", "python3 -B dying.py,python3 -B healthy.py"])
+            .env("PYTHONPATH", concat!(env!("CARGO_MANIFEST_DIR"), "/../../../examples/library"))
+            .output()
+            .expect("the binary runs");
+        let text = stdout(&output, 3);
+        assert_eq!(status(&text), Some("INVALID"), "{text}");
+
+        let [failed, finished] = &records(&read(&home, "out/summary.csv"))[..] else { panic!("two rows") };
+        assert_eq!([&finished["status"], &failed["status"]], ["OK", "INVALID"], "{text}");
+        assert!(finished["bandwidth"].parse().is_ok_and(|bandwidth: f64| bandwidth > 0.0));
+        assert_eq!([&failed["bandwidth"], &failed["warnings"]], ["", "failed-variant"]);
+        assert_eq!(json(&read(&home, "out/healthy-r1/result.json"))["verdict"]["status"], "valid");
+        assert_eq!(run(&home, "report out", 0), text);
+    }
+}
+
+#[test]
+fn diff_compares_two_epidemics() {
+    let home = home();
+    let [fast, slow] = ["push-pull", "push"].map(|spread| {
+        let arguments = format!(
+            "run --preset epidemic -n 100 --set repetitions=50 --set spread={spread} --json --out {spread}"
+        );
+        json(&run(&home, &arguments, 0))["rows"][0]["metrics"]["rounds"].as_f64().expect("a number")
+    });
+    assert!(fast < slow);
+    run(&home, "diff push push", 0);
+
+    // Different rules make a different experiment, so the values are shown without a judgment.
+    let text = run(&home, "diff push-pull push --out out", 4);
+    let row = text.lines().find_map(|line| line.strip_prefix("  rounds ")).expect("a row");
+    let shown: Vec<f64> = row.split_whitespace().filter_map(|cell| cell.parse().ok()).collect();
+    assert_eq!(shown, [fast, slow], "{text}");
+
+    let summary = json(&read(&home, "out/summary.json"));
+    assert_eq!(
+        [0, 1].map(|side| summary["rows"][side]["metrics"]["rounds"].as_f64()),
+        [fast, slow].map(Some)
+    );
+    assert!(home.path().join("out/report.html").is_file());
+}

@@ -1,0 +1,196 @@
+//! The charts of synthetic comparisons and sweeps.
+
+use rumormill_report::chart::Plot;
+
+use crate::support::{Run, SATURATED, file, metric, report, run};
+
+fn html(runs: &[Run]) -> String {
+    file(&report(runs), "report.html")
+}
+
+fn plot(runs: &[Run], name: &str) -> String {
+    Plot { metrics: vec![metric(name)], ..Plot::default() }.draw(&report(runs)).expect("a chart")
+}
+
+/// All values of an attribute in a page.
+fn attributes<'a>(page: &'a str, attribute: &str) -> Vec<&'a str> {
+    let begin = format!("{attribute}=\"");
+    page.split(&begin).skip(1).filter_map(|rest| rest.split('"').next()).collect()
+}
+
+#[test]
+fn charts_use_the_key_with_the_most_numbers_and_logarithmic_axes_for_large_ranges() {
+    let points = |nodes: &[u64]| -> Vec<Run> {
+        let of = |fanout: &str, nodes: u64| {
+            let point = format!("cluster.nodes={nodes}, node.fanout={fanout}");
+            run("delta", nodes as f64).writes(&[(1, 0)]).at(&point)
+        };
+        nodes.iter().flat_map(|&nodes| ["2", "3"].map(|fanout| of(fanout, nodes))).collect()
+    };
+    let page = html(&points(&[20, 50, 200]));
+    assert!(page.contains(">nodes</text>") && !page.contains("log scale"), "{page}");
+    assert!([">fanout 2</text>", ">fanout 3</text>"].iter().all(|line| page.contains(line)), "{page}");
+    assert_eq!(attributes(&page, "data-chart"), ["lines"], "a metric that is always 0 has no chart");
+    let page = html(&points(&[20, 50, 2_000]));
+    assert!(page.contains("log scale"), "{page}");
+    // Both axes are logarithmic, so a value that is proportional to the number of nodes gives a straight
+    // line.
+    let dots = page.split("<circle").skip(1).map(|dot| {
+        let position = |name: &str| attributes(dot, name)[0].parse::<f64>().expect("a number");
+        (position("cx"), position("cy"))
+    });
+    let dots: Vec<_> = dots.take(3).collect();
+    let slope = |one: (f64, f64), two: (f64, f64)| (two.1 - one.1) / (two.0 - one.0);
+    assert!((slope(dots[0], dots[1]) - slope(dots[1], dots[2])).abs() < 0.01, "{dots:?}");
+
+    let words = ["push", "pull"].map(|way| run("delta", 5.0).at(&format!("spread={way}")));
+    let page = html(&words);
+    assert_eq!(attributes(&page, "data-chart"), ["bars"], "keys with names get bars");
+    assert!(page.contains(">spread push</text>") && page.contains(">spread pull</text>"), "{page}");
+}
+
+#[test]
+fn a_chart_of_three_keys_has_panels_with_equal_axes_and_names_instead_of_keys() {
+    let mut runs = Vec::new();
+    for nodes in [50, 100, 200] {
+        for loss in ["0.0", "0.05"] {
+            for fanout in [2, 4, 6, 8] {
+                let point = format!("cluster.nodes={nodes}, network.loss={loss}, node.fanout={fanout}");
+                runs.push(run("delta", f64::from(nodes * fanout)).writes(&[(1, 5)]).at(&point));
+            }
+        }
+    }
+    let chart = plot(&runs, "bandwidth");
+    for text in [">50 nodes: ", ">200 nodes: ", ">packet loss 5%<", ">fanout<", "Bandwidth (sent per node)"] {
+        assert!(chart.contains(text), "{text}: {chart}");
+    }
+    assert!(!chart.contains("cluster.nodes<") && !chart.contains("Convergence"), "{chart}");
+    assert_eq!(chart.matches(">1 kB/s<").count(), 3, "all panels have the same axis: {chart}");
+    // Programs such as Inkscape know neither CSS variables nor classes.
+    assert!(!chart.contains("var(") && !chart.contains("class="), "{chart}");
+}
+
+/// A reader must not take the time until the end of a run for the time until an event.
+#[test]
+fn a_lower_bound_has_an_open_mark_an_arrow_and_its_sign() {
+    let chart = |is_bound| {
+        let runs = [10, 20, 40].map(|nodes| {
+            let run = run("delta", 1.0).at(&format!("cluster.nodes={nodes}"));
+            if is_bound && nodes == 40 {
+                run.unfinished_write(14_000_000)
+            } else {
+                run.writes(&[(1, 14_000_000)])
+            }
+        });
+        plot(&runs, "convergence")
+    };
+    let [exact, bound] = [false, true].map(chart);
+    assert!(bound.contains(">&gt; 14.0 s</text>") && bound.contains("lower bound"), "{bound}");
+    assert!(!exact.contains("&gt; ") && !exact.contains("lower bound"), "{exact}");
+    let open = |chart: &str| chart.matches("<circle fill=\"#ffffff\"").count();
+    assert_eq!([open(&exact), open(&bound)], [0, 1], "{bound}");
+}
+
+#[test]
+fn the_legend_names_protocols_once_and_uneven_values_get_a_logarithmic_axis() {
+    let mut runs = Vec::new();
+    for protocol in ["memberlist", "foca"] {
+        for rate in [2, 10, 100] {
+            runs.push(
+                run(protocol, 500.0).at(&format!("protocol={protocol}, workload.writes_per_second={rate}")),
+            );
+        }
+    }
+    let chart = plot(&runs, "bandwidth");
+    assert!(chart.contains(">memberlist</text>") && !chart.contains("Protocol"), "{chart}");
+    let x = |text: &str| {
+        let (before, _) = chart.split_once(&format!(">{text}</text>")).expect("a label");
+        attributes(before, "x").last().and_then(|x| x.parse::<f64>().ok()).expect("a position")
+    };
+    let first = x("10") - x("2");
+    let second = x("100") - x("10");
+    // ln 5 and ln 10.
+    assert!((first / second - 0.699).abs() < 0.01, "{first} {second}");
+}
+
+/// A run with this bandwidth in B/s and this convergence latency in ms.
+fn trade(point: &str, bandwidth: f64, convergence_ms: f64) -> Run {
+    run("delta", bandwidth).writes(&[(1, (convergence_ms * 1e3) as u64)]).at(point)
+}
+
+/// Plots a metric against the bandwidth.
+fn trade_off_chart(runs: &[Run], name: &str) -> Option<String> {
+    Plot { axes: Some(["bandwidth", name].map(metric)), ..Plot::default() }.draw(&report(runs))
+}
+
+#[test]
+fn the_best_settings_are_the_pareto_front_of_the_valid_and_finished_runs() {
+    let mut runs = [
+        run("delta", 50.0).unfinished_write(1_000).at("node.fanout=1"),
+        trade("node.fanout=2", 100.0, 9.0),
+        trade("node.fanout=3", 300.0, 5.0),
+        trade("node.fanout=4", 200.0, 5.0),
+        trade("node.fanout=5", 400.0, 2.0),
+        trade("node.fanout=6", 1.0, 1.0).problem(SATURATED),
+    ];
+    runs[2].result.changed_settings = None;
+    let chart = trade_off_chart(&runs, "convergence").expect("a chart");
+    assert_eq!(attributes(&chart, "data-best"), ["false", "true", "true", "false", "true"]);
+    assert_eq!(attributes(&chart, "data-default"), ["false", "false", "false", "true", "false"]);
+    assert!(!chart.contains("dasharray"));
+}
+
+#[test]
+fn more_is_better_on_the_axis_of_reliability() {
+    let runs = [(1.0, 0.5), (2.0, 0.9), (3.0, 0.8)].map(|(wire, share)| {
+        run("delta", wire)
+            .at(&format!("node.fanout={wire}"))
+            .with(|variant| variant.convergence.reliability = Some(share))
+    });
+    let chart = trade_off_chart(&runs, "reliability").expect("a chart");
+    assert_eq!(attributes(&chart, "data-best"), ["true", "true", "false"]);
+}
+
+#[test]
+fn settings_compete_only_within_their_protocol_and_network() {
+    let mut runs = [
+        trade("protocol=foca, network.loss=0", 1.0, 1.0),
+        trade("protocol=foca, network.loss=0.05", 2.0, 2.0),
+        trade("protocol=serf, network.loss=0", 3.0, 3.0),
+    ];
+    runs[2].result.variants[0].follows = Some("serf 0.10".into());
+    assert_eq!(trade_off_chart(&runs[..1], "convergence"), None);
+    let chart = trade_off_chart(&runs, "convergence").expect("a chart");
+    assert_eq!(attributes(&chart, "data-best"), ["true"; 3]);
+    assert!(chart.contains("packet loss 5") && chart.contains("dasharray"));
+}
+
+#[test]
+fn a_small_cluster_does_not_beat_a_large_one() {
+    let runs = [trade("cluster.nodes=10", 1.0, 1.0), trade("cluster.nodes=20", 2.0, 2.0)];
+    let chart = trade_off_chart(&runs, "convergence").expect("a chart");
+    assert_eq!(attributes(&chart, "data-best"), ["true"; 2]);
+    assert!(!chart.contains("best settings"));
+}
+
+#[test]
+fn each_variant_has_its_own_color() {
+    let page = html(&[run("serf", 5_590.0), run("foca", 300.0)]);
+    let (_, body) = page.split_once("<main>").expect("a page");
+    for (name, color) in [("serf", "fill s15"), ("foca", "fill s2")] {
+        let bars: Vec<_> = body.lines().filter(|line| line.contains(&format!("<title>{name}: "))).collect();
+        assert!(bars.len() > 1 && bars.iter().all(|bar| bar.contains(color)), "{bars:?}");
+    }
+}
+
+#[test]
+fn a_chart_uses_only_what_every_program_can_draw() {
+    let chart = Plot::default().draw(&report(&[run("serf", 5_590.0), run("foca", 300.0)])).expect("a chart");
+    for needed in ["5.59 kB/s", "sans-serif"] {
+        assert!(chart.contains(needed), "no {needed} in {chart}");
+    }
+    for special in ["<style", "class=", "var(", "@media", "foreignObject", "currentColor"] {
+        assert!(!chart.contains(special), "{special} in {chart}");
+    }
+    assert_eq!(chart.matches("<svg").count(), 1);
+}

@@ -1,0 +1,168 @@
+//! Which metrics the terminal shows for synthetic runs, and how it marks them.
+
+use rumormill_metrics::{
+    Conflicts, Difference, FailureTimes, FaultReport, FleetResult, Staleness, Throughput, VariantResult,
+};
+use rumormill_report::{Detail, summary::Point};
+use rumormill_scenario::FaultKind;
+
+use crate::support::{BUSY, Run, SATURATED, collect, histogram, judge, metric, render, report, row, run};
+
+fn summary(runs: &[Run]) -> String {
+    render(&report(runs), Detail::Summary)
+}
+
+fn all_metrics(runs: &[Run]) -> String {
+    render(&report(runs), Detail::AllMetrics)
+}
+
+#[test]
+fn a_busy_machine_invalidates_latencies_and_a_saturated_one_all_metrics() {
+    let [full, digest, delta] = ["full", "digest", "delta"].map(|name| run(name, 500.0).writes(&[(30, 800)]));
+    let text = summary(&[full.problem(SATURATED), digest.problem(BUSY), delta]);
+    assert_eq!(row(&text, "full [1]"), ["500 B/s !", "–", "800 µs !", "INVALID"]);
+    assert_eq!(row(&text, "digest [2]"), ["500 B/s", "–", "800 µs !", "INVALID"]);
+    assert_eq!(row(&text, "delta"), ["500 B/s", "1.00×", "800 µs", "OK"]);
+}
+
+#[test]
+fn extra_columns_appear_by_fixed_rules() {
+    let extras = |change: &dyn Fn(&mut VariantResult)| {
+        let text = summary(&[run("delta", 1.0), run("other", 1.0).with(change)]);
+        row(&text, "other")[2..].join(", ")
+    };
+    for (count, shown) in [(0, ""), (7, "7")] {
+        assert_eq!(extras(&|variant| variant.convergence.unconverged_writes = count), shown);
+        assert_eq!(extras(&|variant| variant.content.lost_keys = Some(count)), shown);
+        assert_eq!(extras(&|variant| variant.content.diverged = Some(count)), shown);
+        assert_eq!(extras(&|variant| variant.detection.false_positives = count), shown);
+    }
+    for (superseded_share, shown) in [(0.05, ""), (0.06, "6.00%")] {
+        let throughput = Throughput { superseded_share, ..Throughput::default() };
+        assert_eq!(extras(&|variant| variant.throughput = Some(throughput)), shown);
+    }
+    assert_eq!(extras(&|variant| variant.bandwidth.across_zones_cost_per_month = Some(12.5)), "12.50");
+}
+
+#[test]
+fn a_detection_p90_needs_20_crashes() {
+    for (crashes, is_shown) in [(19, false), (20, true)] {
+        let text = summary(&[run("delta", 1.0).with(|variant| {
+            variant.detection.failures = crashes;
+            variant.detection.all_dead_us = histogram((1..=crashes).map(|crash| 50 * crash)).summary();
+        })]);
+        assert_eq!(text.contains("900 µs"), is_shown, "{text}");
+    }
+}
+
+#[test]
+fn columns_that_do_not_fit_continue_in_a_table_with_the_same_keys() {
+    let runs = [
+        run("delta", 2_000.0).writes(&[(1_000, 800)]).at("cluster.nodes=1000, node.preset=memberlist-lan"),
+        run("full", 84_200.0).problem(SATURATED).at("cluster.nodes=10, node.preset=lan"),
+    ];
+    let text = render(&judge(&runs, "bandwidth-node-p99 < 1kB/s"), Detail::Summary);
+    assert!(text.contains("  bandwidth-node-p99"), "a metric with a threshold has a column: {text}");
+    let rows: Vec<_> = text.lines().filter(|line| line.starts_with("delta ")).collect();
+    assert!(rows.len() > 1, "{text}");
+    assert!(rows.iter().all(|row| row.contains("1,000") && row.contains("memberlist-lan")), "{text}");
+    assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
+}
+
+#[test]
+fn stale_reads_and_conflicts_have_rows_if_they_were_measured() {
+    assert!(!all_metrics(&[run("full", 1.0)]).contains("Stale reads"));
+    let shared = run("delta", 1.0).with(|variant| {
+        variant.staleness = Some(Staleness { share: 0.0123 });
+        variant.conflicts = Some(Conflicts { writes: 30, concurrent_pairs: 12, ..Conflicts::default() });
+    });
+    let text = all_metrics(&[run("full", 1.0), shared]);
+    assert_eq!(row(&text, "Stale reads"), ["–", "1.23%"]);
+    assert_eq!(row(&text, &metric("conflicts.concurrent_pairs").label), ["–", "12"]);
+}
+
+fn fault(kind: FaultKind, at: i64, until: Option<i64>, healed: Option<u64>) -> FaultReport {
+    FaultReport {
+        kind,
+        nodes: 20,
+        at_us: at * 1_000_000,
+        until_us: until.map(|until| until * 1_000_000),
+        healed_us: healed.map(|healed| healed * 1_000_000),
+        ..FaultReport::default()
+    }
+}
+
+#[test]
+fn individual_faults_and_crashes_have_rows() {
+    let text = all_metrics(&[run("full", 1.0).with(|variant| {
+        variant.faults =
+            vec![fault(FaultKind::Partition, 5, Some(25), Some(3)), fault(FaultKind::Crash, 6, None, None)];
+        variant.detection.failures = 2;
+        variant.detection.each = [3, 4]
+            .map(|node| FailureTimes { node, all_dead_us: Some(7_000_000), ..FailureTimes::default() })
+            .into();
+    })]);
+    assert_eq!(row(&text, "1: partition of 20 nodes, 5.00 s to 25.0 s"), ["3.00 s"]);
+    assert_eq!(row(&text, "2: crash of 20 nodes, 6.00 s"), ["–"]);
+    assert_eq!(row(&text, "All nodes know that node 3 is dead"), ["7.00 s"]);
+
+    let restarts = (1..=50).map(|at| fault(FaultKind::Restart, at, Some(at + 1), Some(1))).collect();
+    let text = all_metrics(&[run("full", 1.0).with(|variant| variant.faults = restarts)]);
+    assert_eq!(text.matches("restart of").count(), 40);
+}
+
+#[test]
+fn all_metrics_include_causes_cross_checks_and_the_commit() {
+    let mut run = run("delta", 10_000.0).with(|variant| {
+        variant.bandwidth.by_cause_bytes_per_node_per_second.insert("delta".into(), 7_000.0);
+        variant.bandwidth.handed_over_wire_bytes = 1_000_000;
+        variant.bandwidth.kernel_wire_bytes = Some(1_000_500);
+        variant.membership.observers = 99;
+        variant.membership.phantom_pairs = 1_234;
+        variant.fleet = Some(FleetResult { time_uncertainty_us: 431, ..FleetResult::default() });
+    });
+    run.result.environment.commit = "0123456789ab-dirty".into();
+    let text = all_metrics(&[run]);
+    assert_eq!(row(&text, "Sent for delta"), ["7.00 kB/s"]);
+    for value in ["1,000,000", "1,000,500", "1,234", "431 µs", "0123456789ab-dirty"] {
+        assert!(text.contains(value), "{value}: {text}");
+    }
+}
+
+#[test]
+fn differences_between_backends_are_shown_with_their_tolerances() {
+    let difference = |metric: &str, value, allowed, within| Difference {
+        variant: "sim".into(),
+        reference: "local".into(),
+        metric: metric.into(),
+        value,
+        expected: 2_000.0,
+        allowed,
+        within,
+    };
+    let differences = [
+        difference("bandwidth.wire_bytes_per_node_per_second.mean", 2_020.0, Some(60.0), Some(true)),
+        difference("bandwidth.by_cause_bytes_per_node_per_second.probe", 1_000.0, None, None),
+        difference("detection.first_dead_us.p50", 6_000.0, Some(200.0), None),
+        difference("convergence.t100_us.p50", 1_000.0, Some(200.0), Some(false)),
+        Difference { expected: 0.0, ..difference("detection.false_suspicions", 3.0, None, None) },
+    ];
+    let table = |local: Run| {
+        let mut collector = collect(&[run("sim", 2_020.0), local]);
+        collector.add_differences(&Point::default(), &differences);
+        let text = render(&collector.report(), Detail::AllMetrics);
+        text.split("\n\n").filter(|part| part.contains("sim vs. local")).collect::<Vec<_>>().join("\n")
+    };
+
+    let text = table(run("local", 2_000.0));
+    for (name, cells) in [
+        ("bandwidth", ["+1.00%", "3.00%", "within"]),
+        ("bandwidth-for-probe", ["-50.0%", "–", "–"]),
+        ("first-dead", ["+200%", "10.0%", "few samples"]),
+        ("convergence", ["-50.0%", "10.0%", "OUTSIDE"]),
+        ("false-suspect", ["from 0", "–", "–"]),
+    ] {
+        assert_eq!(row(&text, &metric(name).label), cells);
+    }
+    assert!(table(run("local", 2_000.0).problem(SATURATED)).contains("+1.00% !"));
+}
