@@ -25,9 +25,10 @@ pub(crate) fn scenario(
         return Err(Error::BadInput(problem));
     }
     let mut builder = registry.builder();
-    builder.overlay(
-        &read_text_inside(directory, SCENARIO).map_err(|error| Error::BadInput(error.to_string()))?,
-    )?;
+    builder
+        .overlay(&read_text_inside(directory, SCENARIO).map_err(|error| {
+            Error::BadInput(format!("{}: {error}", directory.join(SCENARIO).display()))
+        })?)?;
     builder.set("on=sim")?;
     Ok(builder.finish()?)
 }

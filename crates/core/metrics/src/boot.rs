@@ -13,7 +13,7 @@ use crate::{
     Better::{Higher, Lower},
     Family,
     Level::Full,
-    MetricSpec, Percentiles, Section, Summary, VariantResult,
+    MetricSpec, Percentiles, Section, Summary,
     field::field,
     metric::Cases,
     metric_spec::MetricGroup,
@@ -72,15 +72,13 @@ pub const WIRE_BYTES: MetricSpec = ROW
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
-pub(crate) fn section(variants: &[VariantResult]) -> Section {
-    // With a warm boot, all nodes know each other from the start.
-    let joins = if variants.iter().any(|variant| variant.boot.mode == "join") { Full } else { Full };
+pub(crate) fn section() -> Section {
     Section::new("Boot")
-        .with(ALL_UP.level(joins))
-        .with(KNOW_ALL.level(joins))
+        .with(ALL_UP)
+        .with(KNOW_ALL)
         .with(ROW.named("boot-nodes", "Nodes up")
             .one(field!(boot.nodes_up), Count, Higher, Full))
-        .with(WIRE_BYTES.level(joins))
+        .with(WIRE_BYTES)
         .with(ROW.named("settle", "Traffic is steady")
             .one(field!(boot.settle_seconds), Seconds, Lower, Full))
 }

@@ -32,7 +32,7 @@ fn catalogue(variants: &[VariantResult]) -> Vec<Section> {
         conflicts::section(),
         epidemic::section(),
         workload::section(),
-        boot::section(variants),
+        boot::section(),
         utilization::section(),
         usage::section(variants),
     ]

@@ -91,7 +91,12 @@ pub fn summary_file_names(summary: &Summary) -> Vec<String> {
 pub fn run_files(run: &Measurement) -> Vec<Export> {
     let (result, record) = match run {
         Measurement::Cluster(result, record) => (result, record),
-        Measurement::Epidemic(run) => return vec![Export::new(ROUNDS, rounds(run))],
+        Measurement::Epidemic(run) => {
+            return vec![
+                Export::new(ROUNDS, rounds(run)),
+                Export::new(GAUGES, prometheus::write_epidemic(run)),
+            ];
+        }
     };
     let variant = &result.variants[0];
 

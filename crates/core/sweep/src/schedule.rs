@@ -81,7 +81,7 @@ fn in_sequence(
         progress.begin(task.run.variant_name(), position + 1, tasks.len());
         let began_at = Instant::now();
         let result = measure(plan, task.run, progress, |variant, progress| {
-            progress.begin_run(variant, &task.directory)
+            progress.begin_run(variant, &task.directory);
         });
         progress.end_run();
 

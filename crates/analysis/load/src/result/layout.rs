@@ -50,7 +50,7 @@ impl LoadResult {
             self.variants.iter().map(|variant| (&variant.point, variant.name.as_str())).collect();
         let mut table = Table::with_variants(&rows, &self.warnings);
         let mut add = |heading, cell: fn(&VariantLoad) -> Option<String>| {
-            table.column(heading, self.variants.iter().map(cell))
+            table.column(heading, self.variants.iter().map(cell));
         };
 
         add(["sustained", "writes/s"], |row| {
@@ -81,7 +81,7 @@ impl VariantLoad {
         let steps = self.steps_by_rate();
         let mut table = Table::with_labels("offered", steps.iter().map(|step| rate(step.offered_per_second)));
         let mut add = |heading, cell: fn(&LoadStep) -> Option<String>| {
-            table.column(heading, steps.iter().copied().map(cell))
+            table.column(heading, steps.iter().copied().map(cell));
         };
 
         add(["delivered", "writes/s"], |step| Some(rate(step.delivered_per_second)));

@@ -93,12 +93,15 @@ fn caption(
         sweep.summary.rows.len() - settings.len(),
         sweep.summary.rows.len()
     );
+    let thresholds: Vec<_> =
+        sweep.summary.thresholds.iter().map(|result| result.threshold.as_str()).collect();
+    let failed = format!("A hollow mark failed {}.", thresholds.join(" or "));
     let sentences = [
         (has_order(sweep, metrics), "A line joins the best settings of a variant, and the others are pale."),
         (!nouns.is_empty(), labels.as_str()),
         (has(|setting| setting.is_default), "A ring marks the default."),
         (contenders.iter().any(|contender| contender.is_model), "A dashed line marks a model."),
-        (has(|setting| setting.has_failed), "A hollow mark failed a threshold."),
+        (has(|setting| setting.has_failed), failed.as_str()),
         (has(Setting::is_bound), "An arrow marks a lower bound."),
         (has(|setting| setting.values.iter().any(|value| value.stddev.is_some())), STDDEV_CAPTION),
         (settings.len() < sweep.summary.rows.len(), omitted.as_str()),

@@ -1,7 +1,7 @@
 //! Prometheus text exposition format, version 0.0.4. It is used for `metrics.prom` and for the live metrics
 //! of a run.
 
-use rumormill_metrics::{Metric, RunResult, Statistic, VerdictStatus, sections};
+use rumormill_metrics::{EpidemicRun, Metric, RunResult, Statistic, VerdictStatus, metrics, sections};
 use rumormill_protocol::printable_lines;
 
 const QUANTILE: &str = "quantile";
@@ -63,12 +63,7 @@ pub(crate) fn write(result: &RunResult) -> String {
     for variant in &result.variants {
         let labels =
             [("scenario", &*result.scenario), ("variant", &variant.name), ("protocol", &variant.protocol)];
-        for status in [VerdictStatus::Valid, VerdictStatus::Saturated, VerdictStatus::Invalid] {
-            let name = status.to_string();
-            let has_status = f64::from(u8::from(variant.verdict.status == status));
-            let labels = [&labels[..], &[("status", &name)]].concat();
-            exposition.add("rumormill_verdict", "1 for the verdict of the variant.", &labels, has_status);
-        }
+        add_verdict(&mut exposition, &labels, variant.verdict.status);
         for section in sections(std::slice::from_ref(variant)) {
             // Metrics of single nodes and faults have no short name.
             for metric in section.metrics.iter().filter(|metric| !metric.name.is_empty()) {
@@ -82,6 +77,29 @@ pub(crate) fn write(result: &RunResult) -> String {
         }
     }
     exposition.text()
+}
+
+/// The means of an epidemic.
+pub(crate) fn write_epidemic(run: &EpidemicRun) -> String {
+    let mut exposition = Exposition::default();
+    let labels = [("scenario", run.scenario.as_str()), ("variant", EpidemicRun::VARIANT)];
+    add_verdict(&mut exposition, &labels, run.verdict.status);
+
+    for metric in metrics() {
+        let Some(estimate) = run.epidemic.estimate(metric) else { continue };
+        let (name, value) = name_and_value(&metric.path, estimate.mean);
+        exposition.add(&name, &format!("{}: {} of result.json.", metric.label, metric.path), &labels, value);
+    }
+    exposition.text()
+}
+
+fn add_verdict(exposition: &mut Exposition, labels: &[(&str, &str)], verdict: VerdictStatus) {
+    for status in [VerdictStatus::Valid, VerdictStatus::Saturated, VerdictStatus::Invalid] {
+        let name = status.to_string();
+        let has_status = f64::from(u8::from(verdict == status));
+        let labels = [labels, &[("status", &name)]].concat();
+        exposition.add("rumormill_verdict", "1 for the verdict of the variant.", &labels, has_status);
+    }
 }
 
 /// The name of a metric with this path, and its value in base units. `pairs_us.mean` becomes `pairs_mean_seconds`.

@@ -162,7 +162,7 @@ fn faults(clusters: &[&Cluster]) -> String {
     parts.join(", ")
 }
 
-/// The settings that no row contradicts. Swept ones have a column instead.
+/// The settings that all rows share. Swept ones have a column instead.
 fn common_settings<'a>(rows: impl Iterator<Item = &'a Vec<String>> + Clone) -> String {
     let mut common = rows.clone().next().cloned().unwrap_or_default();
     common.retain(|setting| rows.clone().all(|settings| settings.contains(setting)));
@@ -178,7 +178,7 @@ fn common_settings<'a>(rows: impl Iterator<Item = &'a Vec<String>> + Clone) -> S
 fn runs(summary: &Summary) -> Option<String> {
     let rows = &summary.rows;
     let durations = rows.iter().filter_map(Row::cluster).map(|cluster| cluster.measured_seconds);
-    let samples = rows.iter().map(|row| row.samples);
+    let samples = rows.iter().map(|row| row.samples).filter(|samples| samples.runs > 0);
     let mut text = format!(
         "{} × {}",
         range(samples.clone().map(|samples| samples.runs as f64), short_number)?,

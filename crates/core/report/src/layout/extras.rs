@@ -17,11 +17,12 @@ enum Rule {
 const NONZERO: Rule = Rule::Above(0.0);
 
 /// The name of each metric, the two lines of its heading, and its rule.
-const EXTRAS: [(&str, [&str; 2], Rule); 21] = [
+const EXTRAS: [(&str, [&str; 2], Rule); 22] = [
     ("superseded", ["superseded", "writes"], Rule::Above(0.05)),
     ("undelivered", ["undelivered", "writes"], NONZERO),
     ("undelivered-new", ["undelivered", "to new nodes"], NONZERO),
     ("disappeared", ["disappeared", "writes"], NONZERO),
+    ("refused", ["refused", "writes"], NONZERO),
     ("lost-keys", ["lost", "keys"], NONZERO),
     ("diverged", ["diverged", "nodes"], NONZERO),
     ("false-positives", ["false", "positives"], NONZERO),

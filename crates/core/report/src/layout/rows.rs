@@ -56,14 +56,20 @@ pub(super) fn table(summary: &Summary) -> Table {
     for (metric, heading) in &columns {
         table.column(*heading, rows.iter().map(|row| cell(row, metric)));
         if metric.is(WIRE) {
-            table.column(
-                ["", "relative"],
-                rows.iter().map(|row| Some(units::significant(row.relative?) + "×")),
-            );
+            table.column(["", "relative"], rows.iter().map(|row| row.relative.map(ratio)));
         }
     }
     if rows.iter().any(|row| row.status >= Status::Fail) {
         table.column(["", "status"], rows.iter().map(|row| Some(row.status.to_string())));
     }
     table
+}
+
+/// Three significant digits, however small the ratio is.
+fn ratio(ratio: f64) -> String {
+    if ratio > 0.0 && ratio < 0.1 {
+        format!("{ratio:.*}×", (2.0 - ratio.log10().floor()).min(9.0) as usize)
+    } else {
+        units::significant(ratio) + "×"
+    }
 }

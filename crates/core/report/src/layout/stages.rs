@@ -30,7 +30,7 @@ pub(super) fn table(summary: &Summary) -> Option<Table> {
     let is_repeated = summary.rows.iter().any(|row| row.samples.runs > 1);
     let mut table = Table::with_labels(if is_repeated { "stage, first seed" } else { "stage" }, labels);
     let mut add = |heading, cell: fn(&StageResult) -> Option<String>| {
-        table.column(heading, stages.iter().copied().map(cell))
+        table.column(heading, stages.iter().copied().map(cell));
     };
 
     add(["", "length"], |stage| Some(time(stage.lasts_us as f64 / 1e6)));

@@ -102,12 +102,12 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
         let [old, new] = runs.map(|run| ComparedCell::group([(Point::default(), run)]));
         let found = Comparison::of_settings(&Sides { old, new }, &Criteria::default(), &Default::default())
             .expect("both results are valid");
-        let table = found.markdown(&found.report(Invocation::default(), &[]).summary);
+        let table = found.markdown(&found.report(Invocation::default()).summary);
 
         for metric in all {
             let Metric { name, path, label, level, .. } = metric;
             assert!(report.summary.has(metric), "{path} is not in summary.json");
-            assert!(is_epidemic || prometheus.contains(&exposed(path)), "{path} is not in metrics.prom");
+            assert!(prometheus.contains(&exposed(path)), "{path} is not in metrics.prom");
             // `promtool check metrics` refuses these names.
             let reserved =
                 ["_count{", "_sum{", "_total{", "_bucket{", "_us_", "_ms_", "_ms{", "_s{", "_gb{", "_gb_"];
