@@ -39,7 +39,8 @@ def measure(variant, lag_ms, loss):
             run.wait()
         finally:
             run.kill()
-        return json.loads(pathlib.Path(home, "result.json").read_text())["variants"][0]
+        [result] = pathlib.Path(home).glob("*/result.json")
+        return json.loads(result.read_text())["variants"][0]
 
 
 def bandwidth(variant):
@@ -59,8 +60,8 @@ def main():
     print(f"| lag (p99) | loss | {' | '.join(VARIANTS)} |\n|--:|--:|--:|--:|--:|--:|")
     for (_, loss), variants in zip(rows[1:], others):
         lag_ms = max(variant["scheduler_lag_us"]["p99"] for variant in variants) / 1e3
-        changes = [f"{100 * (bandwidth(variant) / bandwidth(usual) - 1):+.1f} %" for variant, usual in zip(variants, quiet)]
-        print(f"| {lag_ms:.0f} ms | {100 * loss:g} % | {' | '.join(changes)} |")
+        changes = [f"{100 * (bandwidth(variant) / bandwidth(usual) - 1):+.1f}%" for variant, usual in zip(variants, quiet)]
+        print(f"| {lag_ms:.0f} ms | {100 * loss:g}% | {' | '.join(changes)} |")
 
 
 if __name__ == "__main__":

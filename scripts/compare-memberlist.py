@@ -120,12 +120,13 @@ def storm(seeds):
 def measure(scenario, seed, *options):
     """The metrics of one run."""
     with tempfile.TemporaryDirectory() as out:
-        command = [BINARY, "run", str(scenario), *options, "--seed", str(seed), "--quiet", "--json", "--overwrite", "--out", out]
-        done = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
-    # Blocked nodes can make a result that is not valid as a measurement of ordinary work.
-    if done.returncode not in (0, 3):
-        sys.exit(f"compare-memberlist: {' '.join(command)} ended with exit code {done.returncode}")
-    return json.loads(done.stdout)["variants"][0]
+        command = [BINARY, "run", str(scenario), *options, "--seed", str(seed), "--quiet", "--overwrite", "--out", out]
+        done = subprocess.run(command, stdout=subprocess.DEVNULL, check=False)
+        # Blocked nodes can make a result that is not valid as a measurement of ordinary work.
+        if done.returncode not in (0, 3):
+            sys.exit(f"compare-memberlist: {' '.join(command)} ended with exit code {done.returncode}")
+        [result] = pathlib.Path(out).glob("*/result.json")
+        return json.loads(result.read_text())["variants"][0]
 
 
 def read(path):

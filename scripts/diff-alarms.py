@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Counts how often `rumormill diff` raises a false alarm, and how often it finds a rise of 10 % in all bytes.
+"""Counts how often `rumormill diff` raises a false alarm, and how often it finds a rise of 10% in all bytes.
 
     cargo build --release -p rumormill
     scripts/diff-alarms.py target/release/rumormill [TRIES]
 
 Each of the TRIES [10] simulates a scenario with two seeds and 3 repetitions. `diff` compares both results, and also the
-first repetition of each. A regression is a false alarm, because the programs are equal. Then the script adds 10 % to each
+first repetition of each. A regression is a false alarm, because the programs are equal. Then the script adds 10% to each
 byte count of the second result. `diff` must find this rise.
 """
 
@@ -21,7 +21,7 @@ from pathlib import Path
 SCENARIOS = {
     "idle": "--preset idle",
     "writes": "--preset writes",
-    "writes, 50 nodes, 5 % loss": "--preset writes --nodes 50 --set network.loss=0.05 --seconds 20",
+    "writes, 50 nodes, 5% loss": "--preset writes --nodes 50 --set network.loss=0.05 --seconds 20",
     "crash": "--preset crash",
     "crash, 500 nodes": "--preset crash --nodes 500",
     "crash, memberlist": "--preset crash --protocol memberlist --set node.preset=serf",
@@ -49,7 +49,7 @@ def simulate(program, options, seed, out):
     """Simulates all repetitions on one core, and returns the files of their results."""
     line = [program, "run", *options.split(), "--on", "sim", "--threads", "1", "--seed", str(seed), "--quiet"]
     subprocess.run([*line, "--repetitions", str(REPETITIONS), "--out", out], check=True, stdout=subprocess.DEVNULL)
-    runs = json.loads((out / "index.json").read_text())["runs"]
+    runs = json.loads((out / "summary.json").read_text())["runs"]
     return [out / run["directory"] / "result.json" for run in runs]
 
 
@@ -77,7 +77,7 @@ def main():
     program = str(Path(sys.argv[1]).resolve())
     tries = int(sys.argv[2]) if len(sys.argv) > 2 else 10
     alarms_total, found_total, total = 0, 0, 0
-    print("| scenario | repetitions | false alarms | rises of 10 % found | metrics of the false alarms |\n|---|---|---|---|---|")
+    print("| scenario | repetitions | false alarms | rises of 10% found | metrics of the false alarms |\n|---|---|---|---|---|")
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         for name, options in SCENARIOS.items():
             attempts = list(pool.map(lambda number: attempt(program, options, number), range(1, tries + 1)))

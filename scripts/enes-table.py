@@ -49,9 +49,10 @@ def measure(writes, seed):
         out = pathlib.Path(home, "result")
         options = ["--sync", "full,delta-push,delta", "--rate", f"{writes}/node", "--seed", str(seed), "--out", out]
         output = subprocess.check_output([PROGRAM, "compare", SCENARIO, *options, "--quiet", "--json"])
-        series = csv.DictReader((out / "series.csv").read_text().splitlines())
+        runs = [out / run["directory"] for run in json.loads(output)["runs"]]
+        series = [row for run in runs for row in csv.DictReader((run / "series.csv").read_text().splitlines())]
         links = statistics.mean(int(row["links"]) for row in series if row["phase"] == "measure")
-    variants = json.loads(output)["variants"]
+        variants = [json.loads((run / "result.json").read_text())["variants"][0] for run in runs]
     if any(variant["verdict"]["status"] != "valid" for variant in variants):
         raise SystemExit(f"error: the run with {writes} writes per node per second and seed {seed} is not valid")
     return [variant["bandwidth"] for variant in variants], links

@@ -17,6 +17,7 @@ import json
 import os
 import pathlib
 import subprocess
+import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 CONFIGURATIONS = ["off", "probe", "suspicion", "buddy", "all"]
@@ -54,12 +55,15 @@ def run(options, config, blocked, duration, interval):
     )
     command = [
         options.binary, "run", str(ROOT / "scenarios/lifeguard.toml"), "--on", "sim",
-        "--threads", "1", "--json", "--quiet", "--seed", str(options.seed),
+        "--threads", "1", "--quiet", "--seed", str(options.seed),
         # All connections exist before the first block, because the members in the paper need none.
         "--set", "phases.warm_up=300s", "--set", f"node.lifeguard={config}", "--set", fault,
     ]  # fmt: skip
-    # The exit code depends on the verdict. A result that is not valid is used as well.
-    variant = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=False).stdout)["variants"][0]
+    with tempfile.TemporaryDirectory() as out:
+        # The exit code depends on the verdict. A result that is not valid is used as well.
+        subprocess.run([*command, "--out", out], stdout=subprocess.DEVNULL, check=False)
+        [result] = pathlib.Path(out).glob("*/result.json")
+        [variant] = json.loads(result.read_text())["variants"]
     detection, bandwidth = variant["detection"], variant["bandwidth"]
     node_seconds = variant["nodes"] * variant["measured_seconds"]
     layers = bandwidth["layers_bytes_per_node_per_second"]

@@ -105,21 +105,21 @@ def check_exit_code(command, code):
         sys.exit(f"machine-limit: {' '.join(map(str, command))} ended with exit code {code}")
 
 
-def rumormill(program, *arguments):
-    """The result of a command."""
+def rumormill(program, file_name, *arguments):
+    """Runs a command, and reads the one JSON file with this name from its results."""
     with tempfile.TemporaryDirectory() as home:
-        command = [program, *map(str, arguments), "--json", "--quiet", "--out", f"{home}/result"]
-        ended = subprocess.run(command, stdout=subprocess.PIPE, text=True)
-    check_exit_code(command, ended.returncode)
-    return json.loads(ended.stdout)
+        command = [program, *map(str, arguments), "--quiet", "--out", f"{home}/result"]
+        check_exit_code(command, subprocess.run(command, stdout=subprocess.DEVNULL).returncode)
+        [file] = pathlib.Path(home).rglob(file_name)
+        return json.loads(file.read_text())
 
 
 def load(program, nodes, seed):
     floor = (nodes - 1) / floor_seconds(f"write to {nodes} nodes")
-    [variant] = rumormill(program, "load", "--nodes", nodes, "--seed", seed)["variants"]
+    [variant] = rumormill(program, "load.json", "load", "--nodes", nodes, "--seed", seed)["variants"]
     rate = variant["sustained_writes_per_second"]
     if rate == 0:
-        sys.exit(f"machine-limit: {nodes} nodes sustain no rate: {variant['answer']}")
+        sys.exit(f"machine-limit: {nodes} nodes sustain no rate (bottleneck: {variant['limited_by']})")
     step = [step for step in variant["steps"] if step["offered_per_second"] == rate][-1]
     return {"writes_per_second": rate, "deliveries_per_cpu_second": step["deliveries_per_cpu_second"], "floor": floor}
 
@@ -128,7 +128,7 @@ def idle(program, nodes, seed=1):
     descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     processes = [] if nodes + SPARE_DESCRIPTORS <= descriptors else ["--processes", -(-nodes // (descriptors - SPARE_DESCRIPTORS))]
     options = ["--nodes", nodes, "--set", "phases.measure=15s", "--seed", seed, "--force", *processes]
-    result = rumormill(program, "run", "--preset", "idle", *options)
+    result = rumormill(program, "result.json", "run", "--preset", "idle", *options)
     [variant] = result["variants"]
     return {
         "machine": f"{result['environment']['cpu_model']}, {result['environment']['cores']} cores",

@@ -8,7 +8,7 @@
 # RUMORMILL names the program. Without it the script builds one. The tables of docs/results/measurements.md come from these results. A
 # test compares them and prints the correct table (cargo test -p rumormill-report published).
 #
-# The script keeps result.json of each run. For compare-10000 it also keeps the data of the report.
+# The script saves each run's result.json, plus summary.json if there are several. For compare-10000 it also saves the chart data.
 # Simulated nodes give the same values on any machine, except for metrics about the machine itself. Real nodes need a
 # machine that runs nothing else.
 set -euo pipefail
@@ -64,36 +64,36 @@ compare_10000() {
     local nodes=10000
     [[ -z $quick ]] || nodes=20
     run compare --nodes "$nodes" --on sim
-    keep result.json scenario.toml series.csv convergence.csv histograms/{full,digest,delta,delta-tree}.hlog
+    keep_all scenario.toml 'histograms/*.hlog' '*/histograms/*.hlog' '*/series.csv' '*/convergence.csv'
 }
 
 sizes_and_rates() {
     local nodes=10,100,1k chart=docs/images/sizes-and-rates.svg
     [[ -z $quick ]] || { nodes=10,20 && chart=$scratch/chart.svg; }
     run compare --on sim --nodes "$nodes" --rate 0.1,1,10,100
-    keep index.json scenario.toml summary.txt summary.csv
+    keep summary.json scenario.toml summary.csv
     "$RUMORMILL" report "$scratch/run" --plot "$chart" --metric bandwidth \
         --title 'Full state grows with the nodes, and deltas with the writes' >/dev/null
 }
 
 state() {
     run run "$directory/scenario.toml" --on sim ${quick:+--set matrix.nodes=[20] --duration 20s}
-    keep_cells
+    keep_all
 }
 
 detection() {
     run run "$directory/scenario.toml" --on sim ${quick:+--nodes 40 --duration 65s --repetitions 1}
-    keep_cells
+    keep_all
 }
 
 epidemics() {
     run run "$directory/scenario.toml" ${quick:+--set repetitions=5}
-    keep_cells
+    keep_all
 }
 
 backends() {
     run compare "$directory/scenario.toml" --backends sim,local --clock real --fidelity quic ${quick:+--nodes 40 --duration 115s}
-    keep result.json
+    keep_all
 }
 
 real_10000() {
@@ -103,8 +103,7 @@ real_10000() {
         # shellcheck disable=SC2086
         run run --preset "$preset" --nodes "$nodes" --duration 30s $options
         directory=$results/$preset
-        [[ -n $quick ]] || mkdir -p "$directory"
-        keep result.json scenario.toml
+        keep_run result.json scenario.toml
     done <<END
 idle
 writes
@@ -130,8 +129,7 @@ cassandra_with() {
     for nodes in 6 12; do
         run run "$scenarios/scenario.toml" "$@" --nodes "$nodes"
         directory=$scenarios/$name-$nodes
-        [[ -n $quick ]] || mkdir -p "$directory"
-        keep result.json
+        keep_run result.json
     done
 }
 
@@ -143,7 +141,6 @@ real_load() {
         # shellcheck disable=SC2086
         run load --nodes 20 --set workload.write_bytes=256 --threshold 'convergence-p99 <= 5s' --duration 10s "$rates" $options
         directory=$results/$name
-        [[ -n $quick ]] || mkdir -p "$directory"
         keep load.json
     done <<END
 rumormill --rate=2500
@@ -159,8 +156,7 @@ library() {
         [[ -z $quick ]] || nodes=20
         run compare "$scenarios/crash.toml" --protocols memberlist --libraries ./ml --nodes "$nodes"
         directory=$scenarios/$nodes
-        [[ -n $quick ]] || mkdir -p "$directory"
-        keep result.json
+        keep_all
     done
 }
 
@@ -173,22 +169,35 @@ run() {
     ((code == 0 || code == 3)) || { echo "remake-results: rumormill $* ended with exit code $code" >&2; return 1; }
 }
 
-# keep FILE...: copies files of the last run to its directory in bench-results/.
-keep() {
-    local file
-    for file in "$@"; do
-        [[ -f $scratch/run/$file ]] || { echo "remake-results: the run did not write $file" >&2; return 1; }
-        [[ -n $quick ]] || cp "$scratch/run/$file" "$directory/$file"
+# keep_from SOURCE PATTERN...: copies the matching files to the result's directory in bench-results/, with their relative paths.
+keep_from() {
+    local source=$1 pattern file target
+    shift
+    for pattern in "$@"; do
+        for file in "$source"/$pattern; do
+            [[ -f $file ]] || { echo "remake-results: the run did not write $pattern" >&2; return 1; }
+            [[ -z $quick ]] || continue
+            target=$directory/${file#"$source"/}
+            mkdir -p "$(dirname "$target")"
+            cp "$file" "$target"
+        done
     done
 }
 
-# Copies the results of all runs of a matrix, and the table of the matrix.
-keep_cells() {
-    [[ -f $scratch/run/summary.txt ]] || { echo "remake-results: the runs did not write summary.txt" >&2; return 1; }
-    [[ -z $quick ]] || return 0
-    rm -rf "$directory"/[0-9]*/
-    cp "$scratch/run"/{index.json,summary.txt} "$directory/"
-    (cd "$scratch/run" && find . -name result.json -print0 | xargs -0 tar c) | tar x -C "$directory"
+# keep PATTERN...: saves files of the last command.
+keep() {
+    keep_from "$scratch/run" "$@"
+}
+
+# keep_run PATTERN...: saves files of its only run, as a bare run directory.
+keep_run() {
+    keep_from "$scratch/run"/*-r1 "$@"
+}
+
+# keep_all [PATTERN...]: replaces the summary and all runs, and saves these files as well.
+keep_all() {
+    [[ -n $quick ]] || rm -rf "$directory"/*-r[0-9]*/
+    keep summary.json '*/result.json' "$@"
 }
 
 main "$@"

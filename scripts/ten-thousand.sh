@@ -53,7 +53,9 @@ try() {
     code=$?
     say "  exit code $code"
     case " $expected " in *" $code "*) ;; *) good=1 ;; esac
-    if [ -f "$out/$name/result.json" ]; then metrics "$out/$name/result.json"; fi
+    for result in "$out/$name"/*/result.json; do
+        if [ -f "$result" ]; then metrics "$result"; fi
+    done
 }
 
 "$RUMORMILL" check --nodes "$nodes" >"$out/check.txt" 2>&1

@@ -35,8 +35,64 @@ PAGE = ROOT / "docs/results/papers.md"
 NODES, REPETITIONS = 50, 20
 # The tables of a file that are not about a single run.
 SWEEP_TABLES = {"paper", "matrix", "repetitions"}
-# These metrics depend on the machine.
-MACHINE_METRICS = {"cpu_seconds", "peak_rss_bytes"}
+# The metrics that a fingerprint covers, with their paths in result.json. CPU time and memory depend on the machine.
+PATHS = {
+    "control": "bandwidth.control_messages_per_write",
+    "write-copies": "bandwidth.copies_per_write",
+    "duplicates": "bandwidth.duplicates_per_write",
+    "messages": "bandwidth.messages_per_node_per_second",
+    "packets": "bandwidth.packets_per_node_per_second",
+    "bandwidth-p50": "bandwidth.sent_bytes_per_second.p50",
+    "bandwidth-p99": "bandwidth.sent_bytes_per_second.p99",
+    "tcp": "bandwidth.tcp_bytes_per_node_per_second",
+    "bandwidth": "bandwidth.wire_bytes_per_node_per_second.mean",
+    "bandwidth-node-p99": "bandwidth.wire_bytes_per_node_per_second.p99",
+    "write-multiple": "bandwidth.wire_bytes_per_write_byte",
+    "diverged": "content.diverged",
+    "lost-keys": "content.lost_keys",
+    "hops": "convergence.last_hops",
+    "delivery-mean": "convergence.pairs_us.mean",
+    "delivery": "convergence.pairs_us.p50",
+    "delivery-p99": "convergence.pairs_us.p99",
+    "reliability": "convergence.reliability",
+    "convergence-max": "convergence.t100_us.max",
+    "convergence": "convergence.t100_us.p50",
+    "convergence-p99": "convergence.t100_us.p99",
+    "convergence-50": "convergence.t50_us.p50",
+    "convergence-95": "convergence.t95_us.p50",
+    "convergence-95-p99": "convergence.t95_us.p99",
+    "convergence-99": "convergence.t99_us.p50",
+    "undelivered": "convergence.unconverged_writes",
+    "unmade": "convergence.unmade_writes",
+    "writes": "convergence.writes",
+    "detection": "detection.all_dead_us.p50",
+    "failures": "detection.failures",
+    "false-positives": "detection.false_positives",
+    "false-positives-several": "detection.false_positives_by_several",
+    "false-positives-healthy": "detection.false_positives_of_healthy",
+    "false-suspect": "detection.false_suspicions",
+    "first-dead": "detection.first_dead_us.p50",
+    "first-suspect": "detection.first_suspect_us.p50",
+    "detection-one": "detection.pairs_us.p50",
+    "detection-one-p99": "detection.pairs_us.p99",
+    "unnoticed": "detection.undetected",
+    "complete": "epidemic.complete",
+    "copies": "epidemic.copies_per_node",
+    "residue": "epidemic.residue",
+    "rounds": "epidemic.rounds_to_100.mean",
+    "rounds-50": "epidemic.rounds_to_50.mean",
+    "rounds-99": "epidemic.rounds_to_99.mean",
+    "delay-last": "epidemic.rounds_to_last.mean",
+    "delay": "epidemic.rounds_to_learn.mean",
+    "traffic": "epidemic.traffic",
+    "stale": "staleness.share",
+    "arrived": "throughput.arrived_share",
+    "backlog-growth": "throughput.backlog_growth",
+    "delivered": "throughput.delivered_per_second",
+    "offered": "throughput.offered_per_second",
+    "superseded": "throughput.superseded_share",
+    "state-changes": "workload.changed_share_per_second",
+}
 
 
 def main():
@@ -89,9 +145,8 @@ def small_runs():
 
 def kept_metrics(name):
     """The paths of the metrics that the kept result has."""
-    place = KEPT / "papers" / name
-    [variant] = json.loads((place / "index.json").read_text())["runs"][0]["variants"]
-    return sorted(variant["metrics"].keys() - MACHINE_METRICS)
+    run = json.loads((KEPT / "papers" / name / "summary.json").read_text())["runs"][0]
+    return sorted(PATHS[key] for key in run["metrics"].keys() & PATHS.keys())
 
 
 def metric(variant, path):
@@ -108,9 +163,11 @@ def fingerprint(name, scenario):
         backend = [] if "spread" in scenario else ["--on", "sim"]
         command = [PROGRAM, "run", file, *backend, "--quiet", "--json", "--out", f"{home}/result"]
         done = subprocess.run(command, capture_output=True, text=True, check=False)
-    if done.returncode:
-        return None if scenario.get("protocol") == "iroh" else done.stderr.strip()
-    [variant] = json.loads(done.stdout)["variants"]
+        if done.returncode:
+            return None if scenario.get("protocol") == "iroh" else done.stderr.strip()
+        [run] = json.loads(done.stdout)["runs"]
+        result = json.loads(pathlib.Path(home, "result", run["directory"], "result.json").read_text())
+    [variant] = [result] if "epidemic" in result else result["variants"]
     measured = [metric(variant, path) for path in ("packet_hash", "event_hash", *kept_metrics(name))]
     return hashlib.sha256(json.dumps(measured).encode()).hexdigest()[:16]
 

@@ -1,65 +1,102 @@
-"""Joins the kept runs of all entries to a study, which `rumormill report` draws."""
+"""Combines the saved runs of all entries into a summary, which `rumormill report` plots."""
 
+import collections
 import json
 import pathlib
+import re
+import statistics
 import tempfile
+import tomllib
 
 from . import programs, results, scenarios
 from .entries import DEFAULT
 
-# By the name of the picture: the scenario, the metrics of both axes, and the title.
-PICTURES = {
+# By the name of the plot: the scenario, the metrics of both axes, and the title.
+PLOTS = {
     "crash": ("crash", "bandwidth", "detection", "Detection of a crash against idle bandwidth"),
     "pauses-several": ("pauses", "false-positives-several", "detection", "Detection against false positives that several nodes believed at one time"),
     "pauses": ("pauses", "false-positives", "detection", "All false positives, also the brief opinions of a node that wakes from a pause"),
     **{name: (name, "bandwidth", "convergence", f"Convergence against bandwidth: {name}") for name in scenarios.WORKLOADS},
 }
-# A setting has an open mark unless these metrics are 0.
-LIMITS = {"missing": "each write reaches all nodes", "unnoticed": "all nodes notice each crash"}
+# A setting has a hollow mark unless these metrics are 0.
+MUST_BE_ZERO = ["undelivered", "unnoticed"]
+# The units of a resolved scenario, in seconds and in bits per second.
+FACTORS = {"us": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600, "bit": 1, "kbit": 10**3, "mbit": 10**6, "gbit": 10**9}
 
 
-def draw(picture, entries):
+def draw(plot, entries):
     """The text of an SVG file."""
-    scenario, x, y, title = PICTURES[picture]
+    scenario, x, y, title = PLOTS[plot]
     with tempfile.TemporaryDirectory() as home:
-        pathlib.Path(home, "index.json").write_text(json.dumps(study(scenario, entries)))
-        file = pathlib.Path(home, "picture.svg")
-        programs.output(picture, [programs.rumormill(), "report", home, "--plot", file, "--x", x, "--y", y, "--title", title])
+        pathlib.Path(home, "summary.json").write_text(json.dumps(summary(scenario, entries)))
+        file = pathlib.Path(home, "plot.svg")
+        programs.output(plot, [programs.rumormill(), "report", home, "--plot", file, "--x", x, "--y", y, "--title", title])
         return file.read_text()
 
 
-def study(scenario, entries):
-    """The content of index.json. Each entry is a variant."""
-    runs = [(entry, run) for entry in entries for cell in entry.cells([scenario]) for run in results.read(cell)]
-    facts = ["Virtual time", "100 nodes", f"links of {scenarios.content(scenario)['network']['latency'].replace('ms', ' ms')}"]
-    facts += [f"with the limit that {words}" for name, words in LIMITS.items() if name in scenarios.ALL[scenario]]
+def summary(scenario, entries):
+    """The parts of summary.json that a plot needs. Each entry is a variant."""
+    command = [programs.rumormill(), "run", scenarios.file(scenario), "--on=sim", "--print"]
+    resolved = tomllib.loads(programs.output(scenario, command))
+    rows = [
+        row(cell, runs, resolved)
+        for entry in entries
+        for cell in entry.cells([scenario])
+        for loss in scenarios.losses(scenario)
+        if (runs := [run for run in results.read(cell) if run.loss == loss])
+    ]
+    codes = sorted({code for row in rows for code in row["warnings"]})
+    warnings = [{"code": code, "invalidates": False, "text": "", "varies": False, "rows": []} for code in codes]
+    return {"schema_version": 1, "scenario": scenario, "warnings": warnings, "rows": rows}
+
+
+def row(cell, runs, resolved):
+    """Averages the seeds. rumormill would sum the error counts, but the plots have to match the league's tables."""
+    values = collections.defaultdict(list)
+    for run in runs:
+        for name, value in run.metrics.items():
+            values[name].append(value / 1e6 if scenarios.METRICS[name] == "us" else value)
+    loss = runs[0].loss
+    # rumormill draws a ring around a row without node settings, so the default needs no label.
+    label = "" if cell.setting == DEFAULT else cell.setting
     return {
-        "scenario": scenario,
-        "repetitions": scenarios.SEEDS,
-        "conditions": {"facts": facts},
-        "runs": [
-            {
-                "directory": str(number),
-                # The default has a ring, so it needs no label.
-                "cell": f"network.loss={run.loss}, node.setting={'' if run.setting == DEFAULT else run.setting}",
-                "values": {},
-                "repetition": run.seed,
-                "seed": run.seed,
-                "has_default_settings": run.setting == DEFAULT,
-                "verdict": run.verdict,
-                "variants": [variant(entry, run, scenario)],
-            }
-            for number, (entry, run) in enumerate(runs)
-        ],
+        "variant": cell.entry.name,
+        "point": {"network.loss": loss, "node.setting": label},
+        "status": "FAIL" if any(run.metrics.get(name) for run in runs for name in MUST_BE_ZERO) else "PASS",
+        "warnings": sorted({code for run in runs for code in run.warnings}),
+        "conditions": conditions(resolved, loss) | {"settings": [f"node.setting={label}"] if label else []},
+        "samples": {"runs": len(runs)},
+        "metrics": {name: statistics.mean(numbers) for name, numbers in values.items()},
+        "stddev": {name: statistics.stdev(numbers) for name, numbers in values.items() if len(numbers) > 1},
+        "lower_bounds": sorted({name for run in runs for name in run.bounds}),
     }
 
 
-def variant(entry, run, scenario):
-    paths = {name: scenarios.METRICS[name][0] for name in scenarios.ALL[scenario] if name in run.metrics}
+def conditions(resolved, loss):
+    """What all entries have in common, which excludes the fidelity and the initial state."""
+    network, workload = resolved["network"], resolved["workload"]
+    writes = {key: workload[key] for key in ("writes_per_second", "values", "write_bytes")}
+    if isinstance(workload["writers"], int):
+        writes["writers"] = workload["writers"]
     return {
-        "name": entry.name,
-        "verdict": run.verdict,
-        "metrics": {path: run.metrics[name] for name, path in paths.items()},
-        "bounds": [path for name, path in paths.items() if name in run.bounds],
-        "limits": [{"limit": f"{name} <= 0", "kept": not run.metrics.get(name)} for name in LIMITS],
+        "kind": "cluster",
+        "backend": "sim",
+        "nodes": resolved["cluster"]["nodes"],
+        "network": {
+            "latency_seconds": [quantity(network["latency"])],
+            "jitter_seconds": [quantity(network["jitter"])],
+            "loss": [loss],
+            "up_bits_per_second": [quantity(network["rate"])],
+            "down_bits_per_second": [quantity(network["down"])],
+        },
+        "workload": writes if workload["writes_per_second"] else {},
+        "measured_seconds": quantity(resolved["phases"]["measure"]),
+        "faults": collections.Counter(fault["kind"] for fault in resolved.get("fault", [])),
     }
+
+
+def quantity(text):
+    """Parses a duration such as `1m 31s` or a link rate such as `100mbit`. An unlimited rate is `None`."""
+    if text == "none":
+        return None
+    return sum(int(number) * FACTORS[unit] for number, unit in re.findall(r"([\d.]+)([a-z]+)", text))

@@ -68,7 +68,7 @@ class Cell:
         entry = self.entry
         if self.scenario == scenarios.LOAD_TEST:
             nodes = [f"--libraries={entry.command}"] if entry.command else ["--on=sim", f"--protocol={entry.protocol}"]
-            options = [f"--threshold={scenarios.LOAD_LIMIT}", *nodes]
+            options = [f"--threshold={scenarios.LOAD_THRESHOLD}", *nodes]
         else:
             nodes = f"--library={entry.command}" if entry.command else f"--protocol={entry.protocol}"
             options = ["--on=sim", f"--repetitions={scenarios.SEEDS}", nodes]

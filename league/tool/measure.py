@@ -11,7 +11,7 @@ import time
 from . import programs, results, scenarios
 from .common import LeagueError, short_hash
 
-# Exit codes with a result: done, a limit is broken, and a run is not valid.
+# Exit codes with a result: done, a threshold failed, and a run is invalid.
 WITH_RESULT = (0, 1, 3)
 
 
@@ -70,7 +70,7 @@ def build(entry):
 
 
 def measure(cell, toolchain):
-    command, read = (["load"], read_load_test) if cell.scenario == scenarios.LOAD_TEST else (["run", "--jobs=1"], read_study)
+    command, read = (["load"], read_load_test) if cell.scenario == scenarios.LOAD_TEST else (["run", "--jobs=1"], read_runs)
     origin = dict(setting=cell.setting, version=cell.entry.version, toolchain=toolchain, scenario_hash=cell.scenario_hash())
     with tempfile.TemporaryDirectory() as home:
         out = pathlib.Path(home, "result")
@@ -79,29 +79,40 @@ def measure(cell, toolchain):
         return [results.Run(**origin, **fields) for fields in read(cell, out)]
 
 
-def read_study(cell, directory):
-    paths = {name: scenarios.METRICS[name][0] for name in scenarios.ALL[cell.scenario]}
-    for run in json.loads((directory / "index.json").read_text())["runs"]:
-        result = json.loads((directory / run["directory"] / "result.json").read_text())
-        [outline] = run["variants"]
-        [variant] = result["variants"]
+def read_runs(cell, directory):
+    summary = json.loads((directory / "summary.json").read_text())
+    names = scenarios.ALL[cell.scenario]
+    if any(row["conditions"] and row["conditions"]["model_of"] for row in summary["rows"]):
+        raise LeagueError(f"{cell}: the protocol {cell.entry.protocol} is a model, but the league only measures real code: use `command`")
+    for run in summary["runs"]:
         if run["verdict"] != "valid":
-            raise LeagueError(f"{cell}: the run is {run['verdict']}. {result['verdict']['reasons'][0]['text']}")
-        if outline.get("is_model"):
-            raise LeagueError(f"{cell}: the protocol {cell.entry.protocol} is a model, but the league only measures real code: use `command`")
-        metrics = {name: round(outline["metrics"][path], 4) for name, path in paths.items() if path in outline["metrics"]}
-        for name in (paths.keys() & {"detection", "convergence"}) - metrics.keys():
+            raise LeagueError(f"{cell}: the run is {run['verdict'] or 'unfinished'}. {run['warnings'][0]['text']}")
+        metrics = {name: to_saved_unit(name, run["metrics"][name]) for name in names if name in run["metrics"]}
+        for name in {"detection", "convergence"}.intersection(names) - metrics.keys():
             raise LeagueError(f"{cell}: the run has no {name}")
         yield dict(
-            loss=float(run["values"].get("network.loss", 0)),
+            loss=float(run["point"].get("network.loss", 0)),
             seed=run["seed"],
-            commit=result["environment"]["commit"],
-            event_hash=variant["event_hash"],
+            commit=summary["machine"]["commit"],
+            event_hash=run["event_hash"],
             verdict=run["verdict"],
-            warnings=sorted({warning["code"] for warning in variant["verdict"]["warnings"]}),
+            warnings=sorted({warning["code"] for warning in run["warnings"]}),
             metrics=metrics,
-            bounds=[name for name, path in paths.items() if path in outline.get("bounds", [])],
+            bounds=[name for name in names if name in run.get("lower_bounds", [])],
         )
+
+
+def to_saved_unit(name, value):
+    """summary.json has seconds and floats, whereas the league saves microseconds and counts as integers."""
+    unit = scenarios.METRICS[name]
+    if unit == "us":
+        return round(value * 1e6)
+    return round(value, 4) if unit else round(value)
+
+
+def steps_hash(steps):
+    """Hashes `superseded` under its former name. The steps aren't saved, so another key would mean repeating every load test."""
+    return short_hash([{"skipped" if name == "superseded" else name: value for name, value in step.items()} for step in steps])
 
 
 def read_load_test(_cell, directory):
@@ -113,15 +124,15 @@ def read_load_test(_cell, directory):
             "sustained": step["offered_per_second"],
             "convergence-p99": (step["convergence_p99"] or {"us": 0})["us"],
             "bandwidth": round(step["bandwidth_bytes_per_second"], 4),
-            "skipped": round(step["superseded_share"] or 0, 4),
+            "superseded": round(step["superseded_share"] or 0, 4),
         }
         for step in variant["steps"]
     ]
     yield dict(
         loss=0.0,
         seed=result["seed"],
-        commit=result["environment"]["commit"],
-        event_hash=short_hash(steps),
+        commit=result["machine"]["commit"],
+        event_hash=steps_hash(steps),
         verdict=variant["limited_by"],
         warnings=[] if variant["confirmed"] else ["unconfirmed"],
         metrics=next((step for step in reversed(steps) if step["sustained"] == rate), {"sustained": rate}),

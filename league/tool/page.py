@@ -15,7 +15,7 @@ def entry_file(entry):
     return entry.folder / "results/README.md"
 
 
-def picture_file(name):
+def plot_file(name):
     return ROOT / f"docs/images/league-{name}.svg"
 
 
@@ -53,8 +53,8 @@ def outdated_results(entries):
 
 
 def files(entries):
-    pictures = {picture_file(name): charts.draw(name, entries) for name in charts.PICTURES}
-    return {PAGE: league_page(entries)} | pictures | {entry_file(entry): entry_page(entry) for entry in entries}
+    plots = {plot_file(name): charts.draw(name, entries) for name in charts.PLOTS}
+    return {PAGE: league_page(entries)} | plots | {entry_file(entry): entry_page(entry) for entry in entries}
 
 
 def blocks(*texts):
@@ -68,13 +68,13 @@ def settings(keys):
 def league_page(entries):
     parts = {}
     for scenario in scenarios.ALL:
-        pictures = [
-            f"![{title}]({os.path.relpath(picture_file(name), PAGE.parent)})"
-            for name, (source, _, _, title) in charts.PICTURES.items()
+        plots = [
+            f"![{title}]({os.path.relpath(plot_file(name), PAGE.parent)})"
+            for name, (source, _, _, title) in charts.PLOTS.items()
             if source == scenario
         ]
         defaults = "" if scenario in scenarios.WORKLOADS else tables.of_defaults(scenario, entries)
-        parts[scenario.replace("-", "_")] = blocks(*pictures, defaults, tables.left_out(scenario, entries))
+        parts[scenario.replace("-", "_")] = blocks(*plots, defaults, tables.left_out(scenario, entries))
     rows = [
         [
             f"[{entry.name}]({os.path.relpath(entry_file(entry), PAGE.parent)})",

@@ -1,4 +1,4 @@
-"""The kept runs of an entry. results/SCENARIO.jsonl has one line for each run."""
+"""The saved runs of an entry. results/SCENARIO.jsonl has one line for each run."""
 
 import dataclasses
 import json
@@ -50,7 +50,7 @@ def write(entry, scenario, runs):
 
 
 def read(cell):
-    """The kept runs of a cell."""
+    """The saved runs of a cell."""
     path = file(cell.entry, cell.scenario)
     try:
         runs = [Run(**json.loads(line)) for line in path.read_text().splitlines()] if path.exists() else []

@@ -6,21 +6,21 @@ from .common import LEAGUE, LeagueError
 
 SEEDS = 3
 LOAD_TEST = "sustained"
-LOAD_LIMIT = "convergence-p99 <= 5s"
+LOAD_THRESHOLD = "convergence-p99 <= 5s"
 
-# By the names of `rumormill keys metrics`: the path in result.json, and the unit.
+# The unit in which each metric is saved, by its name in `rumormill keys metrics`.
 METRICS = {
-    "bandwidth": ("bandwidth.wire_bytes_per_node_per_second.mean", "B/s"),
-    "bandwidth-across": ("bandwidth.across_zones_wire_bytes", "B"),
-    "convergence": ("convergence.t100_us.p50", "us"),
-    "delivery-p99": ("convergence.pairs_us.p99", "us"),
-    "missing": ("convergence.unconverged_writes", ""),
-    "skipped": ("throughput.superseded_share", "%"),
-    "detection": ("detection.all_dead_us.p50", "us"),
-    "detection-one-p99": ("detection.pairs_us.p99", "us"),
-    "unnoticed": ("detection.undetected", ""),
-    "false-positives": ("detection.false_positives", ""),
-    "false-positives-several": ("detection.false_positives_by_several", ""),
+    "bandwidth": "B/s",
+    "bandwidth-across": "B",
+    "convergence": "us",
+    "delivery-p99": "us",
+    "undelivered": "",
+    "superseded": "%",
+    "detection": "us",
+    "detection-one-p99": "us",
+    "unnoticed": "",
+    "false-positives": "",
+    "false-positives-several": "",
 }
 
 WORKLOADS = ["services", "config", "blocks"]
@@ -28,13 +28,13 @@ WORKLOADS = ["services", "config", "blocks"]
 CHARTS = {
     "crash": ["bandwidth", "detection", "unnoticed", "false-positives"],
     "pauses": ["detection", "false-positives", "false-positives-several"],
-    **dict.fromkeys(WORKLOADS, ["bandwidth", "convergence", "delivery-p99", "missing", "skipped", "false-positives"]),
+    **dict.fromkeys(WORKLOADS, ["bandwidth", "convergence", "delivery-p99", "undelivered", "superseded", "false-positives"]),
 }
 # These run with the default settings. A load test has metrics of its own.
 TABLES = {
     LOAD_TEST: [],
     "mass-crash": ["detection", "detection-one-p99", "unnoticed", "false-positives"],
-    "zones": ["bandwidth-across", "convergence", "missing"],
+    "zones": ["bandwidth-across", "convergence", "undelivered"],
     "thousand": ["bandwidth", "detection"],
 }
 ALL = CHARTS | TABLES

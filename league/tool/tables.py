@@ -1,4 +1,4 @@
-"""Markdown tables of kept runs."""
+"""Markdown tables of saved runs."""
 
 import statistics
 
@@ -14,8 +14,8 @@ MULTIPLES = {
     "writes/s": [(1, "writes/s")],
     "": [(1, "")],
 }
-LOAD_UNITS = {"sustained": "writes/s", "convergence-p99": "us", "bandwidth": "B/s", "skipped": "%"}
-# Student's t for a confidence interval of 95 %, by the number of runs.
+LOAD_UNITS = {"sustained": "writes/s", "convergence-p99": "us", "bandwidth": "B/s", "superseded": "%"}
+# Student's t for a confidence interval of 95%, by the number of runs.
 STUDENT_T = {2: 12.706, 3: 4.303}
 
 
@@ -44,7 +44,7 @@ def figure(runs, name, unit):
     if not unit:
         return f"{text} ({min(values)} to {max(values)})"
     percent = round(100 * STUDENT_T[len(values)] * statistics.stdev(values) / len(values) ** 0.5 / mean)
-    return f"{text} ±{percent} %" if percent else text
+    return f"{text} ±{percent}%" if percent else text
 
 
 def of_cells(scenario, heading, named_cells):
@@ -63,8 +63,8 @@ def of_cells(scenario, heading, named_cells):
     for loss in scenarios.losses(scenario):
         for name, cell in named_cells:
             runs = [run for run in results.read(cell) if run.loss == loss]
-            figures = [figure(runs, metric, scenarios.METRICS[metric][1]) for metric in scenarios.ALL[scenario]]
-            rows.append([f"{name}, {100 * loss:g} % loss" if loss else name, *figures])
+            figures = [figure(runs, metric, scenarios.METRICS[metric]) for metric in scenarios.ALL[scenario]]
+            rows.append([f"{name}, {100 * loss:g}% loss" if loss else name, *figures])
     return table([heading, *scenarios.ALL[scenario]], rows)
 
 
