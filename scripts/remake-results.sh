@@ -64,7 +64,7 @@ compare_10000() {
     local nodes=10000
     [[ -z $quick ]] || nodes=20
     run compare --nodes "$nodes" --on sim
-    keep_all scenario.toml 'histograms/*.hlog' '*/histograms/*.hlog' '*/series.csv' '*/convergence.csv'
+    keep_all scenario.toml '*/scenario.toml' 'histograms/*.hlog' '*/histograms/*.hlog' '*/series.csv' '*/convergence.csv'
 }
 
 sizes_and_rates() {

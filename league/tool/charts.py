@@ -91,7 +91,7 @@ def conditions(resolved, loss):
         },
         "workload": writes if workload["writes_per_second"] else {},
         "measured_seconds": quantity(resolved["phases"]["measure"]),
-        "faults": collections.Counter(fault["kind"] for fault in resolved.get("fault", [])),
+        "faults": collections.Counter(fault["kind"] for fault in resolved.get("fault", []) for _node in fault["nodes"]),
     }
 
 
