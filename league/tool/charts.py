@@ -47,7 +47,12 @@ def summary(scenario, entries):
     ]
     codes = sorted({code for row in rows for code in row["warnings"]})
     warnings = [{"code": code, "invalidates": False, "text": "", "varies": False, "rows": []} for code in codes]
-    return {"schema_version": 1, "scenario": scenario, "warnings": warnings, "rows": rows}
+    thresholds = [
+        {"threshold": f"{name} <= 0", "passed": not any(row["metrics"].get(name) for row in rows), "checks": []}
+        for name in MUST_BE_ZERO
+        if name in scenarios.ALL[scenario]
+    ]
+    return {"schema_version": 1, "scenario": scenario, "thresholds": thresholds, "warnings": warnings, "rows": rows}
 
 
 def row(cell, runs, resolved):

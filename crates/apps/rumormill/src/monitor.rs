@@ -69,6 +69,7 @@ impl SweepProgress for Monitor {
 
 impl Progress for Monitor {
     fn phase(&mut self, phase: Phase, lasts: Option<Duration>) {
+        tracing::info!(%phase, "a phase begins");
         self.display.phase(phase, lasts);
         if let Some(live) = &self.live {
             live.phase(phase);

@@ -113,11 +113,6 @@ impl MetricSpec {
         Gap::Field(self.field.path.to_owned())
     }
 
-    /// Replaces the level.
-    pub(crate) const fn level(self, level: Level) -> Self {
-        Self { level, ..self }
-    }
-
     /// Replaces the basis of the group.
     pub(crate) const fn basis(mut self, basis: Basis) -> Self {
         self.group.basis = basis;
@@ -190,11 +185,6 @@ impl Percentiles {
     /// The gap of nodes that do not report these times.
     pub fn gap(self) -> Gap {
         self.median.gap()
-    }
-
-    /// Replaces the level of the median.
-    pub(crate) const fn level(self, level: Level) -> Self {
-        Self { median: self.median.level(level), ..self }
     }
 
     /// Makes the samples rates in bytes per second. The short name of the median then ends in `-p50`.

@@ -38,13 +38,13 @@ pub trait SweepProgress: Progress {
     }
 }
 
-/// The first line of progress: the number of runs and their estimated wall time.
-pub fn announcement(scenario: &str, runs: usize, seconds: f64) -> String {
+/// The first line of progress: the number of runs or tests and their estimated wall time.
+pub fn announcement(scenario: &str, count: usize, noun: &str, seconds: f64) -> String {
     let time = match seconds {
         ..100.0 => format!("{} s", seconds.ceil()),
         ..7_200.0 => format!("{:.0} min", seconds / 60.0),
         _ => format!("{:.0} h", seconds / 3_600.0),
     };
-    let plural = if runs == 1 { "" } else { "s" };
-    format!("{scenario}: {} run{plural}, about {time}", units::count(runs as u64))
+    let plural = if count == 1 { "" } else { "s" };
+    format!("{scenario}: {} {noun}{plural}, about {time}", units::count(count as u64))
 }

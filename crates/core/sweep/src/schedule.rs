@@ -48,7 +48,7 @@ pub(crate) fn execute(
     }
 
     let mut tracker = Tracker::new(&tasks, jobs);
-    progress.say(&announcement(&plan.scenario().name, tasks.len(), tracker.estimated_seconds_left()));
+    progress.say(&announcement(&plan.scenario().name, tasks.len(), "run", tracker.estimated_seconds_left()));
     tracker.update_estimate(progress);
     if let Some(experiment) = plan.cells[0].experiment() {
         experiment.warn(plan.registry, progress);

@@ -4,6 +4,7 @@ use rumormill_protocol::units;
 use rumormill_report::{
     Layout, Status, Table,
     layout::{Block, Fact, describe_clusters},
+    summary::P99_SAMPLES_MIN,
 };
 
 use super::{LoadResult, LoadStep, VariantLoad, rate, writes_per_second};
@@ -58,7 +59,7 @@ impl LoadResult {
                 .then(|| row.sustained() + if row.has_answer() { "" } else { " !" })
         });
         add(["fails", "between"], |row| Some(row.breaks_between?.map(rate).join("–")));
-        add(["convergence", "p99"], |row| Some(row.sustained_step()?.convergence_p99?.to_string()));
+        add(["convergence", "p99"], |row| p99(row.sustained_step()?));
         add(["bandwidth", "per node"], |row| {
             Some(units::bytes_per_second(row.sustained_step()?.bandwidth_bytes_per_second))
         });
@@ -87,7 +88,7 @@ impl VariantLoad {
         add(["delivered", "writes/s"], |step| Some(rate(step.delivered_per_second)));
         add(["", "writes"], |step| Some(units::count(step.writes)));
         add(["convergence", "p50"], |step| Some(step.convergence_p50?.to_string()));
-        add(["convergence", "p99"], |step| Some(step.convergence_p99?.to_string()));
+        add(["convergence", "p99"], p99);
         add(["bandwidth", "per node"], |step| Some(units::bytes_per_second(step.bandwidth_bytes_per_second)));
         add(["link", "use"], |step| step.link_share.map(percent));
         add(["CPU", "use"], |step| step.cpu_share.map(percent));
@@ -132,6 +133,11 @@ fn first_failure(variant: &VariantLoad) -> Option<Fact> {
         &variant.name,
         format!("fails at {}: {}", writes_per_second(step.offered_per_second), step.problems.join("; ")),
     ))
+}
+
+/// `None` if the step has too few writes. A threshold's line then still shows the value that it judged.
+fn p99(step: &LoadStep) -> Option<String> {
+    if step.writes < P99_SAMPLES_MIN { None } else { Some(step.convergence_p99?.to_string()) }
 }
 
 fn nonzero(count: u64) -> Option<String> {

@@ -147,6 +147,7 @@ fn measure(tests: &[LoadTest], registry: &Registry, monitor: &mut Monitor) -> Lo
     monitor.say(&announcement(
         &outcome.result.scenario,
         tests.len() * first.experiment.variants.len(),
+        "load test",
         total_seconds,
     ));
 

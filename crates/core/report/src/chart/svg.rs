@@ -217,7 +217,8 @@ impl Svg {
 
 /// Approximate width of a label.
 pub(super) fn text_width(text: &str) -> f64 {
-    text.chars().count() as f64 * CHARACTER_PX
+    // A percent sign is about as wide as two digits.
+    (text.chars().count() + text.matches('%').count()) as f64 * CHARACTER_PX
 }
 
 /// Breaks a text into lines of this width.
