@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs every command of README.md and docs/guide/ with few nodes.
+"""Runs every command of README.md, docs/guide/ and docs/reference/results.md with few nodes.
 
     .ci/checks/check-documents.py [PAGE...]
 
@@ -30,7 +30,7 @@ PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
 SKIPPED = {"extending.md", "hosts.md", "library.md", "programs.md"}
 # Only ends a command that hangs.
 LIMIT_SECONDS = 900
-# Limits and regressions (1) depend on the size, and verdicts (3) on the machine. Any other failure ends the block.
+# Thresholds and regressions (1) depend on the size, and verdicts (3) on the machine. Any other failure ends the block.
 PRELUDE = """
 set -eo pipefail
 rumormill() {
@@ -47,7 +47,7 @@ GITHUB_SHA=HEAD GITHUB_STEP_SUMMARY=summary.md RUNNER_TEMP=runner
 
 def main() -> int:
     guide = [ROOT / "README.md", *sorted(page for page in (ROOT / "docs/guide").glob("*.md") if page.name not in SKIPPED)]
-    documents = [pathlib.Path(path) for path in sys.argv[1:]] or guide
+    documents = [pathlib.Path(path) for path in sys.argv[1:]] or [*guide, ROOT / "docs/reference/results.md"]
     # A section begins with its heading. Sections of real nodes mostly wait, so several run at the same time.
     sections = [
         (f"{document.name}: {section.splitlines()[0]}", section)
@@ -132,8 +132,9 @@ def steps(workflow: str) -> str:
 
 
 def labels(output: str) -> list[str]:
-    """The first cells of the rows of a table, without percentiles."""
-    return [row[1] for row in re.finditer(r"^(\S+(?: [^\s,]+)*)(?:, p\d+)?.*? {2,}[\d<>]", output, re.M)]
+    """The first cells of a table's rows, without what depends on the size: percentiles, warning markers and load steps."""
+    output = re.sub(r" \[[\d,]+\]", "", output)
+    return [row[1] for row in re.finditer(r"^ *([A-Za-z]\S*(?: [^\s,]+)*)(?:, p\d+)?.*? {2,}[\d<>]", output, re.M)]
 
 
 if __name__ == "__main__":
