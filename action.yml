@@ -27,11 +27,11 @@ inputs:
   options:
     description: More options of "rumormill run", such as "--nodes 50 --on sim". White space separates them, and quotation marks have no effect
     default: ""
-  require:
-    description: Limits of single metrics, one on each line, such as "bandwidth <= +10%"
+  threshold:
+    description: Thresholds for individual metrics, one per line, such as "bandwidth <= +10%"
     default: ""
   only:
-    description: Metrics that count besides those with a limit, such as "bandwidth,detection"
+    description: Metrics that count besides those with a threshold, such as "bandwidth,detection"
     default: ""
   comment:
     description: Whether to write the result as a comment on the pull request. The job needs "pull-requests" set to "write"
@@ -84,7 +84,7 @@ runs:
         SCENARIO: ${{ inputs.scenario }}
         REPETITIONS: ${{ inputs.repetitions }}
         OPTIONS: ${{ inputs.options }}
-        REQUIRE: ${{ inputs.require }}
+        THRESHOLD: ${{ inputs.threshold }}
         ONLY: ${{ inputs.only }}
       run: |
         PATH=~/.rumormill/bin:$PATH

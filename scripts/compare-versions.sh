@@ -63,10 +63,10 @@ copy_recipe() {
 }
 
 judge() {
-    local diff=("$rumormill" diff "$out/old" "$out/new") limit
-    while read -r limit; do
-        [[ -z $limit ]] || diff+=("--threshold=$limit")
-    done <<<"${REQUIRE:-}"
+    local diff=("$rumormill" diff "$out/old" "$out/new") threshold
+    while read -r threshold; do
+        [[ -z $threshold ]] || diff+=("--threshold=$threshold")
+    done <<<"${THRESHOLD:-}"
     [[ -z ${ONLY:-} ]] || diff+=("--only=$ONLY")
     "${diff[@]}" --markdown | tee "$out/comment.md"
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the step of action.yml that compares two versions. It must pass for equal versions, and fail for 20 % more bytes.
+"""Runs the step of action.yml that compares two versions. It must pass for equal versions, and fail for 20% more bytes.
 
     .ci/checks/check-action.py [library] [executable] [recipe] [inputs]
 
@@ -21,11 +21,13 @@ import sys
 import tempfile
 import textwrap
 
+import results
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
 ACTION = (ROOT / "action.yml").read_text(encoding="utf-8")
-BANDWIDTH = "Bandwidth (sent per node), mean"
-# Spaces make the JSON of a message 20 % longer on the wire. The headers of IP and UDP have 28 B.
+BANDWIDTH = "| bandwidth |"
+# Spaces make the JSON of a message 20% longer on the wire. The headers of IP and UDP have 28 B.
 PADDED = '(lambda data: data + b" " * ((len(data) + 28) // 5))({})'
 
 
@@ -38,10 +40,18 @@ class Outcome:
     summary: str
     outputs: dict
 
+    def status(self):
+        """The last word of the comment's heading."""
+        return self.summary.partition("\n")[0].rpartition(" ")[2]
+
+    def is_saturated(self):
+        """Whether the machine was too busy for some run."""
+        summaries = [results.summary(pathlib.Path(self.outputs["out"], version)) for version in ("old", "new")]
+        return any(run["verdict"] == "saturated" for summary in summaries for run in summary["runs"])
+
     def bandwidth(self, version):
         """The mean over the repetitions of a version, in B/s."""
-        files = pathlib.Path(self.outputs["out"], version).glob("**/result.json")
-        variants = [json.loads(file.read_text())["variants"][0] for file in files]
+        variants = results.variants(pathlib.Path(self.outputs["out"], version))
         return statistics.mean(variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"] for variant in variants)
 
 
@@ -61,8 +71,8 @@ def library(home):
     given = {"kind": "library", "old": "python3 old.py"}
     passes("equal libraries", compare(home, **given, new="python3 same.py"))
     fails("a library", compare(home, **given, new="python3 more.py"))
-    limits = "bandwidth <= +30%\ndetection <= +10%\n"
-    passes("a library within its limits", compare(home, **given, new="python3 more.py", require=limits))
+    thresholds = "bandwidth <= +30%\ndetection <= +10%\n"
+    passes("a library within its thresholds", compare(home, **given, new="python3 more.py", threshold=thresholds))
 
 
 def executable(home):
@@ -96,7 +106,7 @@ def recipe(home):
     for outcome, expect, what in ((same, passes, "equal recipes"), (more, fails, "a recipe")):
         if outcome.code == 2 and "namespaces" in outcome.log:
             print(f"NOT RUN: {what}: {outcome.log}", file=sys.stderr)
-        elif outcome.code == 3 and "is saturated" in outcome.summary:
+        elif outcome.code == 3 and outcome.is_saturated():
             print(f"NOT RUN: {what}: {outcome.summary}", file=sys.stderr)
         else:
             expect(what, outcome)
@@ -118,15 +128,16 @@ def inputs(home):
 
 
 def passes(what, outcome):
-    assert outcome.code == 0 and BANDWIDTH in outcome.summary, f"{what}: exit code {outcome.code}\n{outcome.log}"
+    assert outcome.code == 0 and outcome.status() in ("OK", "PASS"), f"{what}: exit code {outcome.code}\n{outcome.log}"
+    assert BANDWIDTH in outcome.summary, f"{what}: the comment lacks the bandwidth\n{outcome.summary}"
     print(f"ok: passes for {what}")
 
 
 def fails(what, outcome):
     is_named = any(BANDWIDTH in line and "WORSE" in line for line in outcome.summary.splitlines())
-    assert outcome.code == 1 and is_named, f"{what}: exit code {outcome.code}\n{outcome.log}"
+    assert outcome.code == 1 and outcome.status() == "FAIL" and is_named, f"{what}: exit code {outcome.code}\n{outcome.log}"
     growth = outcome.bandwidth("new") / outcome.bandwidth("old") - 1
-    assert 0.15 < growth < 0.25, f"{what}: the change must cost about 20 %, but costs {growth:.1%}"
+    assert 0.15 < growth < 0.25, f"{what}: the change must cost about 20%, but costs {growth:.1%}"
     print(f"ok: fails for {what} with {growth:.1%} more bytes")
 
 

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """Checks facts that every result of `rumormill compare` must fulfil, even on a slow machine.
 
-usage: check-comparison.py RESULT.json
+usage: check-comparison.py DIR
 """
 
-import json
 import sys
+
+import results
 
 
 def claims_of_variant(name: str, variant: dict) -> list[tuple[bool, str]]:
@@ -32,15 +33,14 @@ def claims_of_variant(name: str, variant: dict) -> list[tuple[bool, str]]:
 
 
 def main() -> None:
-    with open(sys.argv[1], encoding="utf-8") as file:
-        result = json.load(file)
-    variants = {variant["name"]: variant for variant in result["variants"]}
+    summary = results.summary(sys.argv[1])
+    variants = {variant["name"]: variant for variant in results.variants(sys.argv[1])}
     full, delta, digest = variants["full"], variants["delta"], variants["digest"]
-    status = result["verdict"]["status"]
+    status = summary["status"]
     wire = {name: variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"] for name, variant in variants.items()}
-    environment = result["environment"]
+    environment = results.read_json(results.run_directories(sys.argv[1])[0] / "result.json")["environment"]
     claims = [
-        (status == "valid", f"the verdict {status} is valid"),
+        (status == "OK", f"the status {status} is OK"),
         (wire["full"] > wire["delta"] > 0, f"full state costs more than delta: {wire}"),
         (wire["full"] > wire["digest"] > 0, f"full state costs more than digests: {wire}"),
         (
@@ -60,8 +60,8 @@ def main() -> None:
         claims += claims_of_variant(name, variant)
     for holds, claim in claims:
         print("ok  " if holds else "FAIL", claim)
-    if status != "valid":
-        print("reasons:", *(reason["text"] for reason in result["verdict"]["reasons"]), sep="\n  ")
+    if status != "OK":
+        print("warnings:", *(warning["text"] for warning in summary["warnings"]), sep="\n  ")
     if not all(holds for holds, _ in claims):
         sys.exit(1)
 

@@ -12,7 +12,6 @@ that a scenario failed.
 
 import argparse
 import concurrent.futures
-import json
 import os
 import pathlib
 import random
@@ -20,6 +19,7 @@ import subprocess
 import sys
 import tempfile
 
+import results
 from scenario_file import toml
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -116,12 +116,12 @@ def check(seed):
     with tempfile.TemporaryDirectory() as home:
         file = pathlib.Path(home, "scenario.toml")
         file.write_text(toml(scenario(seed)))
-        command = [PROGRAM, "run", file, "--on", "sim", "--threads", "1", "--quiet", "--json", "--out", f"{home}/result"]
+        command = [PROGRAM, "run", file, "--on", "sim", "--threads", "1", "--quiet", "--out", f"{home}/result"]
         done = subprocess.run(command, capture_output=True, text=True, check=False)
-    # Full state can overload a slow link during the boot. The result is then not valid, but the content must still be right.
-    if done.returncode not in (0, 3):
-        return f"exit code {done.returncode}: {done.stderr.strip()[-300:]}"
-    content = json.loads(done.stdout)["variants"][0]["content"]
+        # Full state can overload a slow link during the boot. The result is then not valid, but the content must still be right.
+        if done.returncode not in (0, 3):
+            return f"exit code {done.returncode}: {done.stderr.strip()[-300:]}"
+        content = results.variants(f"{home}/result")[0]["content"]
     return None if content["diverged"] == content["lost_keys"] == 0 else str(content)
 
 

@@ -22,6 +22,8 @@ import subprocess
 import sys
 import time
 
+import results
+
 HERE = pathlib.Path(__file__).resolve().parent
 HOSTS_SH, SLURM_SH = HERE / "hosts.sh", HERE / "slurm.sh"
 DEMO = HERE.parents[1] / "scenarios" / "fleet-demo.toml"
@@ -142,9 +144,9 @@ def demo(args, engine):
     for host in range(1, HOSTS + 1):
         nft(host, "-f", "-", rules=UDP_COUNTER)
     run = Run(args, ["run", DEMO, "--on", "fleet", "--seconds", str(args.seconds), "--nodes", str(args.nodes), *engine])
-    run.wait_for(": measure")
+    run.wait_for_phase("measure")
     before = udp_bytes()
-    run.wait_for(": cool-down")
+    run.wait_for_phase("cool-down")
     after = udp_bytes()
     variant = run.measured()
     for agent in variant["fleet"]["agents"]:
@@ -180,7 +182,7 @@ def partition(args):
     No agent may be lost, because agents can still reach the coordinator. The scenario did not ask for this, so the result is not valid."""
     options = [*SMALL, "--seconds", "25", "--set", "phases.cool_down=5s"]
     run = Run(args, ["run", *options, "--on", "fleet", *ssh_options(args.program)])
-    run.wait_for(": measure")
+    run.wait_for_phase("measure")
     one, other = (", ".join(side) for side in (addresses()[: HOSTS // 2], addresses()[HOSTS // 2 :]))
     # These rules drop packets between the hosts. Packets to the head do not pass this chain.
     rules = f"""table bridge cut {{
@@ -213,7 +215,7 @@ def link_down(args):
     """Turns off a host's network interface. Its agent must end, and the result must name it."""
     options = [*SMALL, "--seconds", "20", "--set", "phases.cool_down=5s"]
     run = Run(args, ["run", *options, "--on", "fleet", *ssh_options(args.program)])
-    run.wait_for(": measure")
+    run.wait_for_phase("measure")
     time.sleep(1)
     expect(len(programs(args, 2)) == 1, "host 2 does not run exactly one agent")
     subprocess.run(["ip", "link", "set", "host2", "down"], check=True, timeout=10)
@@ -235,7 +237,7 @@ def link_down(args):
 def agent_killed(args):
     """Kills an agent. The run must end with a result that names its host, and no process may be left."""
     run = Run(args, ["run", *SMALL, "--seconds", "60", "--on", "fleet", *ssh_options(args.program)])
-    run.wait_for(": measure")
+    run.wait_for_phase("measure")
     victims = programs(args, 3)
     expect(len(victims) == 1, f"host 3 does not run exactly one agent: {victims}")
     os.kill(victims[0], signal.SIGKILL)
@@ -251,7 +253,7 @@ def agent_killed(args):
 def coordinator_killed(args):
     """Kills the coordinator. All agents must end within 10 s, and the ssh processes that started them as well."""
     run = Run(args, ["run", *SMALL, "--seconds", "60", *ssh_options()])
-    run.wait_for(": measure")
+    run.wait_for_phase("measure")
     agents = [len(programs(args, number)) for number in range(1, HOSTS + 1)]
     expect(agents == [1] * HOSTS, f"the numbers of agents per host are {agents}")
     run.child.kill()
@@ -347,7 +349,7 @@ def firewall(args):
 def loss(args):
     """Drops every fifth UDP packet to one host. The result must be invalid, and name the host."""
     run = Run(args, ["run", *SMALL, "--seconds", "10", "--set", "phases.cool_down=1s", *ssh_options(args.program)])
-    run.wait_for(": measure")
+    run.wait_for_phase("measure")
     nft(2, "-f", "-", rules="table ip lossy { chain input { type filter hook input priority 0; iif eth0 ip protocol udp numgen random mod 5 0 drop; }; }")
     code, variant = run.ended()
     shares = [round(agent["loss"]["incoming"]["share"], 3) for agent in variant["fleet"]["agents"]]
@@ -373,7 +375,7 @@ def distance(args):
     # A machine that stands still explains any time.
     has_stalled = any(agent["stall_us_max"] > ROUND_TRIP_MS * 1_000 / 4 for agent in fleet["agents"])
     expect(has_stalled or max(times_us.values()) < ROUND_TRIP_MS * 1_000 / 2, "a time includes the distance")
-    with open("result/series.csv", encoding="utf-8") as series:
+    with open(results.run_directories("result")[0] / "series.csv", encoding="utf-8") as series:
         seconds = [float(row["run_s"]) for row in csv.DictReader(series) if row["phase"] == "measure"]
     expect(has_stalled or [later - earlier for earlier, later in zip(seconds, seconds[1:])] == [1] * 5, f"series.csv has the times {seconds}")
 
@@ -382,7 +384,7 @@ def outage(args):
     """Cuts ssh to one host in each phase. No write may be late or missing."""
     run = Run(args, ["run", *SMALL, "--rate", "20", "--seconds", "20", "--set", "phases.warm_up=15s", *ssh_options(args.program)])
     for phase in ("boot", "warm-up", "measure", "cool-down"):
-        run.wait_for(f": {phase}")
+        run.wait_for_phase(phase)
         nft(2, "-f", "-", rules="table ip cut { chain input { type filter hook input priority 0; tcp dport 22 drop; }; }")
         time.sleep(OUTAGE_SECONDS)
         nft(2, "delete table ip cut")
@@ -420,7 +422,7 @@ def jump_host(args):
 def slow_host(args):
     """Stops the agent of one host for some seconds. The verdict must name it, and the others must write on time."""
     run = Run(args, ["run", *SMALL, "--rate", "40", "--seconds", "12", "--set", "phases.cool_down=1s", *ssh_options(args.program)])
-    run.wait_for(": measure")
+    run.wait_for_phase("measure")
     (agent,) = programs(args, 2)
     os.kill(agent, signal.SIGSTOP)
     time.sleep(STOP_SECONDS)
@@ -459,15 +461,17 @@ class Run:
     def __init__(self, args, arguments, out="result", prefix=()):
         self.stderr_lines = []
         command = [*prefix, args.program, *arguments, "--out", out, "--overwrite"]
-        self.child = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+        # This module logs the start of each phase. The rest of the log would bury error messages.
+        env = {**os.environ, "RUST_LOG": "rumormill::monitor=info"}
+        self.child = subprocess.Popen(command, env=env, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
 
-    def wait_for(self, text):
+    def wait_for_phase(self, phase):
         # This loop ends at the latest when the run ends.
         for line in self.child.stderr:
             self.stderr_lines.append(line.rstrip())
-            if text in line:
+            if f"phase={phase}" in line.split():
                 return
-        raise Wrong(f"the run ended before it printed '{text}': {self.stderr_lines[-3:]}")
+        raise Wrong(f"the run ended before the phase {phase}: {self.stderr_lines[-3:]}")
 
     def ended(self):
         """Waits for the end of the run. Returns its exit code, and the first variant of its result if there is one."""
@@ -489,8 +493,7 @@ class Run:
 
 def variants():
     """The variants of the last result. There are none if the run has left no result."""
-    result = pathlib.Path("result/result.json")
-    return json.loads(result.read_text(encoding="utf-8"))["variants"] if result.exists() else []
+    return results.variants("result") if pathlib.Path("result/summary.json").exists() else []
 
 
 def is_valid(variant):

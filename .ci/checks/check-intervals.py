@@ -1,21 +1,22 @@
 #!/usr/bin/env python3
-"""Checks the 95 % intervals of `compare` against many seeds, in virtual time.
+"""Checks the 95% intervals in result.json, which `diff` uses for single runs, against many seeds, in virtual time.
 
     .ci/checks/check-intervals.py [--from SEED] [--count N] [OPTION OF COMPARE...]
 
-At least 88 % of all intervals must contain the mean of all seeds. No median interval may be more than twice as wide as the range of its
+At least 88% of all intervals must contain the mean of all seeds. No median interval may be more than twice as wide as the range of its
 values. RUMORMILL names the program [target/release/rumormill]. Exit code 1 means that a rule is broken.
 """
 
 import argparse
 import collections
-import json
 import math
 import os
 import statistics
 import subprocess
 import sys
 import tempfile
+
+import results
 
 PROGRAM = os.environ.get("RUMORMILL", "target/release/rumormill")
 BANDWIDTH = "bandwidth.wire_bytes_per_node_per_second.mean"
@@ -24,11 +25,12 @@ BANDWIDTH = "bandwidth.wire_bytes_per_node_per_second.mean"
 def estimates(seed: int, options: list[str]) -> dict[str, tuple[float, float]]:
     """Returns each headline of one run, with half of the width of its interval."""
     with tempfile.TemporaryDirectory() as home:
-        command = [PROGRAM, "compare", "--on", "sim", "--seed", str(seed), "--json", "--quiet", "--out", home, *options]
-        result = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout)
+        command = [PROGRAM, "compare", "--on", "sim", "--seed", str(seed), "--quiet", "--out", home, *options]
+        subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
+        variants = results.variants(home)
     found = {
         f"{variant['name']} {path}": (interval["mean"], interval["high"] - interval["mean"])
-        for variant in result["variants"]
+        for variant in variants
         for path, interval in variant["intervals"].items()
     }
     if (full := found.get(f"full {BANDWIDTH}")) and (delta := found.get(f"delta {BANDWIDTH}")):

@@ -8,12 +8,13 @@ failure. No pod may remain.
 """
 
 import concurrent.futures
-import json
 import pathlib
 import subprocess
 import sys
 import tempfile
 import time
+
+import results
 
 NAMESPACE = "locked"
 IMAGE = "localhost/rumormill:test"
@@ -130,7 +131,7 @@ class Fleet:
         """Returns the variant of the result."""
         ended = self.run(*options)
         expect(ended.returncode in (0, 3), f"{self.name}: exit code {ended.returncode}: {ended.stderr}")
-        return json.loads((self.home / "result/result.json").read_text(encoding="utf-8"))["variants"][0]
+        return results.variants(self.home / "result")[0]
 
     def fail(self, code, reason, *options):
         """Expects this exit code, and the reason in the last message. Returns that message."""

@@ -18,8 +18,11 @@ fi
 
 # check OPTION...: simulates a run, and checks its metrics.
 check() {
+    local file
     "$program" "$@" --on sim --nodes 20 --quiet --overwrite --out result >/dev/null
-    promtool check metrics <result/metrics.prom
+    for file in result/*/metrics.prom; do
+        promtool check metrics <"$file"
+    done
 }
 
 check compare --duration 10s

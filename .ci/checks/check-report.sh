@@ -1,9 +1,8 @@
 #!/usr/bin/env bash
 # Checks the output files of runs:
-# - result.json matches its schema.
+# - A cluster's result.json matches its schema.
 # - An independent implementation of HdrHistogram reads the histograms.
 # - A headless Chromium shows the report without errors, at two widths, in light and dark colours.
-# - The page and the tables of a matrix agree with the results of its runs.
 # - rsvg-convert, CairoSVG and Chromium draw the charts in the same way.
 #
 # usage: check-report.sh [RUMORMILL]     RUMORMILL is the program [target/release/rumormill]
@@ -29,16 +28,15 @@ main() {
         '[network]' 'latency = "5ms"' '[matrix]' 'nodes = [10, 40, 120]' '"network.loss" = [0.0, 0.1]' >"$home/many.toml"
     run run "$home/many.toml" --on sim --out "$home/many"
     run compare --on sim --nodes 20 --seconds 12 --repetitions 3 --threshold 'convergence <= 10s' --out "$home/seeds"
-    run compare --on sim --nodes 10,30,100 --seconds 12 --out "$home/curve"
-    run compare --on sim --nodes 5,10,20 --rate 1,10,100 --seconds 12 --out "$home/map"
-    run load --on sim --nodes 3,5,10 --seconds 10 --set network.rate=500kbit --out "$home/load"
+    run compare --on sim --nodes 5,10,20 --rate 1,10 --seconds 12 --out "$home/sweep"
+    run load --on sim --nodes 3,5 --seconds 10 --set network.rate=300kbit --out "$home/load"
     "$rumormill" diff "$home/seeds" --across variant=full,delta --out "$home/diff" >/dev/null
     # A result without histograms and time series.
     mkdir "$home/bare"
-    cp bench-results/compare-10000/result.json "$home/bare"
+    cp "$home/compare/delta-r1/result.json" "$home/bare"
     "$rumormill" report "$home/bare" >/dev/null
 
-    local runs=("$home/compare" "$home/faults" "$home/epidemic" "$home/bare") python=$home/python/bin/python
+    local runs=("$home"/{compare,faults}/*-r1) python=$home/python/bin/python
     "$python" - docs/reference/result.schema.json "${runs[@]/%//result.json}" <<'PYTHON'
 import json, sys
 import jsonschema
@@ -47,37 +45,18 @@ for result in results:
     jsonschema.Draft202012Validator(schema).validate(result)
 print(f"{len(results)} results match the schema")
 PYTHON
-    "$python" - "$home/many" <<'PYTHON'
-import csv, json, pathlib, sys
-home = pathlib.Path(sys.argv[1])
-rows = {row["directory"]: row for row in csv.DictReader(open(home / "metrics.csv", encoding="utf-8", newline=""))}
-runs = json.load(open(home / "index.json", encoding="utf-8"))["runs"]
-compared = 0
-for run in runs:
-    row = rows.pop(run["directory"])
-    variant = json.load(open(home / run["directory"] / "result.json", encoding="utf-8"))["variants"][0]
-    assert {key: str(value) for key, value in run["values"].items()}.items() <= row.items(), run
-    for path, value in run["variants"][0]["metrics"].items():
-        measured = variant
-        for key in path.split("."):
-            measured = measured[key]
-        assert measured == value == float(row[path]), (run["directory"], path, measured, value, row[path])
-        compared += 1
-assert not rows and compared > 10 * len(runs)
-print(f"{compared} metrics of {len(runs)} runs agree with their results")
-PYTHON
-    "$python" .ci/checks/read-histograms.py "$home/compare" "$home/faults"
+    "$python" .ci/checks/read-histograms.py "${runs[@]}"
     # The program of the guide.
     sed -n '/^```python$/,/^```$/{/^```/!p}' docs/guide/histograms.md | "$python" - "$home/compare/histograms/delta.hlog"
     "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} \
         --charts bandwidth,convergence,detection,causes,layers,delivery,percentiles,timeline,causes-over-time \
         "$home/compare" "$home/faults"
-    "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts answer,rounds "$home/epidemic"
-    "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts lines "$home/many" "$home/curve" "$home/map" "$home/load"
-    "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts intervals "$home/bare" "$home/seeds" "$home/diff"
+    "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts rounds "$home/epidemic"
+    "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} --charts lines "$home/many" "$home/sweep" "$home/load"
+    "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} "$home/bare" "$home/seeds" "$home/diff"
 
     local charts=()
-    for run in compare faults epidemic many map; do
+    for run in compare faults epidemic many sweep; do
         "$rumormill" report "$home/$run" --plot "$home/$run.svg" >/dev/null
         charts+=("$home/$run.svg")
     done

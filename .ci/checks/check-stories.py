@@ -34,6 +34,8 @@ import subprocess
 import sys
 import tempfile
 
+import results
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAM = os.environ.get("RUMORMILL", str(ROOT / "target/release/rumormill"))
 FALSE_MAX = 0.02
@@ -119,14 +121,14 @@ write = [{', '.join(map(table, settings['write']))}]
 
 
 def run(settings, home, name):
-    """Runs a scenario, and returns the directory of its result. `None` if it is refused, such as a fault of less than 1 ms."""
+    """Runs a scenario, and returns the directory of its only run. `None` if it is refused, such as a fault of less than 1 ms."""
     file, out = home / f"{name}.toml", home / name
     file.write_text(to_toml(settings))
     command = [PROGRAM, "run", file, "--quiet", "--overwrite", "--threads", "1", "--out", out]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode == 2:
         return None
-    return out
+    return results.run_directories(out)[0]
 
 
 def counts(scope, settings, row):
@@ -139,7 +141,7 @@ def counts(scope, settings, row):
 
 def has_trouble(anomaly, proof, settings, out):
     """Whether the result of these settings has the anomaly of another one."""
-    variant = json.loads((out / "result.json").read_text())["variants"][0]
+    variant = results.variant(out)
     anomalies = variant.get("anomalies", [])
     if anomaly["kind"] in DEATHS:
         with open(out / "events.csv", encoding="utf-8") as events:
@@ -225,10 +227,10 @@ def check(seed, keep):
         home = pathlib.Path(keep or scratch, str(seed))
         home.mkdir(parents=True, exist_ok=True)
         out = run(settings, home, "usual")
-        anomalies = json.loads((out / "result.json").read_text())["variants"][0].get("anomalies", []) if out else []
+        anomalies = results.variant(out).get("anomalies", []) if out else []
         if not anomalies:
             return Checked()
-        explained = subprocess.run([PROGRAM, "explain", out, "--json"], capture_output=True, text=True, check=False)
+        explained = subprocess.run([PROGRAM, "explain", out.parent, "--json"], capture_output=True, text=True, check=False)
         if explained.returncode != 0:
             return Checked(broken=[f"{name}: explain ends with exit code {explained.returncode}: {explained.stderr}"])
         steps = json.loads(explained.stdout)["steps"]
@@ -239,12 +241,12 @@ def check(seed, keep):
         tested, false = 0, []
         for number, step in enumerate(proofs):
             others = changed(settings, step["proof"])
-            results = [(other, run(other, home, f"{number}-{index}")) for index, other in enumerate(others)]
-            results = [(other, result) for other, result in results if result]
-            tested += bool(results)
+            reruns = [(other, run(other, home, f"{number}-{index}")) for index, other in enumerate(others)]
+            reruns = [(other, result) for other, result in reruns if result]
+            tested += bool(reruns)
             # A message that passes the pause can still be lost by chance.
-            allowed = len(results) // 2 if settings["loss"] and any(lost["is_lost"] for lost in step["proof"].get("messages", [])) else 0
-            if sum(has_trouble(anomalies[0], step["proof"], other, result) for other, result in results) > allowed:
+            allowed = len(reruns) // 2 if settings["loss"] and any(lost["is_lost"] for lost in step["proof"].get("messages", [])) else 0
+            if sum(has_trouble(anomalies[0], step["proof"], other, result) for other, result in reruns) > allowed:
                 false.append(f"{name}: {step['text']} → {step['proof']['text']}")
         return Checked(1, len(proofs), tested, false, broken)
 

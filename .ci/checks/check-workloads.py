@@ -11,7 +11,6 @@ No named workload may have this warning. RUMORMILL names the program [target/rel
 
 import argparse
 import concurrent.futures
-import json
 import math
 import os
 import pathlib
@@ -20,6 +19,8 @@ import statistics
 import subprocess
 import sys
 import tempfile
+
+import results
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
@@ -123,10 +124,10 @@ def measure(command, options, seconds, seed):
     """The variants of a result."""
     with tempfile.TemporaryDirectory() as home:
         line = [PROGRAM, command, *options.split(), "--on", "sim", "--duration", f"{seconds}s", "--seed", str(seed)]
-        done = subprocess.run([*line, "--quiet", "--json", "--out", f"{home}/result"], capture_output=True, text=True, check=False)
-    if done.returncode:
-        sys.exit(f"{' '.join(map(str, line))} ended with exit code {done.returncode}: {done.stderr}")
-    return json.loads(done.stdout)["variants"]
+        done = subprocess.run([*line, "--quiet", "--out", f"{home}/result"], capture_output=True, text=True, check=False)
+        if done.returncode:
+            sys.exit(f"{' '.join(map(str, line))} ended with exit code {done.returncode}: {done.stderr}")
+        return results.variants(f"{home}/result")
 
 
 def option(options, key):

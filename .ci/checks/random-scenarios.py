@@ -7,7 +7,7 @@ A scenario is a small cluster with random settings, network, workload and up to 
 of several minutes, a rolling restart, or a stall of all nodes. The cool-down is long enough for the cluster to recover.
 
 Two in five scenarios have a short cool-down and conditions that can keep a cluster from recovering: rate limits, every kind of fault, and
-other protocols. Their rules are the ones about bytes and answers, and that two shards give the same result.
+other protocols. Their rules are the ones about bytes and error counts, and that two threads give the same result.
 
 The rules are:
 
@@ -19,8 +19,8 @@ The rules are:
   indirect probes and suspicions that wait for confirmations (plain SWIM has false positives then);
 - every scheduled write was made, refused, or reported as never made;
 - no metric is negative, the bytes by cause add up to the wire bytes, and each layer contains the one before;
-- the first sentences, the table, `--threshold` and `explain` do not contradict each other (.ci/checks/answers.py);
-- in one of four scenarios: the run is the same on two shards;
+- result.json, the summary, `--threshold` and `explain` agree on false positives, undetected crashes and undelivered writes;
+- in one of four scenarios: the run is the same on two threads;
 - without faults and loss, no message was dropped. If a protocol period is at least three round trips, the probes suspected nobody.
 
 A seed always gives the same scenario, until this file changes. RUMORMILL names the program [target/release/rumormill]. Exit code 1
@@ -40,7 +40,7 @@ import subprocess
 import sys
 import tempfile
 
-import answers
+import results
 from scenario_file import toml
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -229,8 +229,14 @@ def scenario(seed):
     }
 
 
-# These parts of the result must not depend on the number of shards.
+# These parts of the result must not depend on the number of threads.
 SAME = ["event_hash", "bandwidth", "convergence", "staleness", "detection", "membership", "faults", "churn"]
+# The counts that should be 0, with their places in result.json.
+ERROR_COUNTS = {
+    "false-positives": ("detection", "false_positives"),
+    "unnoticed": ("detection", "undetected"),
+    "undelivered": ("convergence", "unconverged_writes"),
+}
 
 
 def carry_out(command, *codes):
@@ -244,13 +250,34 @@ def carry_out(command, *codes):
 
 
 def run(folder, *options):
-    """Returns the measured variant, and what the command printed. `None` if rumormill rejected the scenario."""
-    command = ["run", folder / "scenario.toml", "--on", "sim", "--quiet", "--overwrite", "--out", folder / "result", *answers.LIMITS]
-    # Exit code 1 means that a limit is not kept.
+    """Returns the measured variant, and the summary. `None` if rumormill rejected the scenario."""
+    command = ["run", folder / "scenario.toml", "--on", "sim", "--quiet", "--overwrite", "--out", folder / "result"]
+    command += [f"--threshold={name} <= 0" for name in ERROR_COUNTS]
+    # Exit code 1 means that a threshold failed.
     done = carry_out([*command, *options], 0, 1, 2)
     if done.returncode == 2:
         return None
-    return json.loads((folder / "result/result.json").read_text())["variants"][0], done
+    return results.variants(folder / "result")[0], results.summary(folder / "result")
+
+
+def contradictions(variant, summary, explained):
+    """Returns a text for each disagreement about an error count. `explained` is the finished `explain`, if it ran."""
+    found = []
+    passed = {result["threshold"]: result["passed"] for result in summary["thresholds"]}
+    for name, (section, key) in ERROR_COUNTS.items():
+        count, reported = variant[section][key], summary["rows"][0]["metrics"].get(name)
+        # The summary omits metrics that don't apply, such as undelivered writes in a run without writes.
+        if reported is None and not count:
+            continue
+        if reported != count:
+            found.append(f"{name} is {count}, but {reported} in the summary")
+        if passed[f"{name} <= 0"] != (count == 0):
+            found.append(f"{name} is {count}, but its threshold says otherwise")
+        if count and explained and "nothing went wrong" in explained.stderr:
+            found.append(f"{name} is {count}, but explain finds no anomaly")
+    if explained and "nothing happened" in explained.stdout:
+        found.append(f"explain knows no event: {explained.stdout.strip()}")
+    return found
 
 
 def wrong_writes(scenario, variant):
@@ -347,16 +374,16 @@ def check(seed, home):
         measured = run(folder, "--threads", "1", *fidelity)
         if measured is None:
             return None
-        variant, printed = measured
+        variant, summary = measured
         # Without an anomaly, there is nothing to simulate again. Others take as long as the run.
         explained = None
         if seed % 4 == 1 or not variant.get("anomalies"):
             explained = carry_out(["explain", folder / "result"], 0, 2)
-        found = wrong(one, variant) + answers.contradictions(variant, printed, explained)
+        found = wrong(one, variant) + contradictions(variant, summary, explained)
         if seed % 4:
             return found
         again, _ = run(folder, "--threads", "2", *fidelity)
-        found += [f"{key} differs on two shards" for key in SAME if again.get(key) != variant.get(key)]
+        found += [f"{key} differs on two threads" for key in SAME if again.get(key) != variant.get(key)]
         return found
     except RuntimeError as error:
         return [str(error)]

@@ -1,37 +1,37 @@
 #!/usr/bin/env python3
 """Opens reports in a headless Chromium and checks how they look, at two widths, in light and dark colours.
 
-usage: report-in-chromium.py [--screenshots DIR] [--charts KIND,...] RUN_DIRECTORY...
+usage: report-in-chromium.py [--screenshots DIR] [--charts KIND,...] DIR...
 
-The page is report.html, or index.html for a matrix. The script checks that
+The script checks that
 
 - the console shows no error or warning, and the page requests nothing from the network;
-- the answer stands on the first screen;
+- the status and the start of the table are on the first screen;
 - every chart is drawn, and the kinds of --charts exist;
 - nothing is wider than the page, and no text overlaps another one or is cut off;
-- every metric agrees with result.json, or with the mean over the valid runs of a matrix in index.json.
+- the status and the embedded summary agree with the JSON file. check-summaries.py compares the numbers in the table.
 
 It needs Chromium and the Python package websocket-client.
 """
 
 import argparse
 import json
-import math
 import pathlib
-import statistics
 import sys
 
 from chromium import Browser
+from results import read_json
 
 VIEWS = [(width, scheme) for width in (1280, 390) for scheme in ("light", "dark")]
 
-# This script runs in the page. It returns layout errors, the kinds of charts, and all metrics.
+# This script runs in the page. It returns layout errors, the kinds of charts, the status and the embedded summary.
 INSPECTION = r"""
 (() => {
   const problems = [];
-  const answers = document.getElementById('answer'), isReport = document.getElementById('laboratory');
-  if (isReport && innerWidth > 1000 && !(answers?.getBoundingClientRect().top < 400)) problems.push('the first screen has no answers');
-  if (!/simulated|real nodes/.test(document.getElementById('conditions').textContent)) problems.push('the page names no backend');
+  for (const part of ['#status', '#figures table']) {
+    if (!(document.querySelector(part)?.getBoundingClientRect().top < innerHeight)) problems.push(`the first screen lacks ${part}`);
+  }
+  if (!/simulated|modeled|real/.test(document.getElementById('conditions').textContent)) problems.push('the page names no backend');
   document.querySelectorAll('details').forEach(part => { part.open = true; });
   const shown = element => element.checkVisibility();
   const over = document.documentElement.scrollWidth - innerWidth;
@@ -80,88 +80,34 @@ INSPECTION = r"""
       }
     }
   });
-  const metrics = [...document.querySelectorAll('[data-path]')].map(element => ({...element.dataset, text: element.textContent}));
-  return {text: document.body.innerText, problems, charts, metrics, result: document.getElementById('result')?.textContent,
-    status: document.getElementById('verdict')?.dataset.status};
+  const text = id => document.getElementById(id)?.textContent;
+  return {problems, charts, summary: text('summary'), status: text('status')};
 })()
 """
 
-UNITS = {"": 1, "B": 1, "B/s": 1, "bit/s": 1, "s": 1, "ms": 1e-3, "µs": 1e-6, "%": 0.01}
-for power, prefix in enumerate("kMGTP", start=1):
-    for unit in ("B", "B/s", "bit/s"):
-        UNITS[prefix + unit] = 1000**power
-# The factors from units of result.json to the units above.
-OWN = {"micros": 1e-6}
 
-
-def wrong_metrics(metrics: list[dict], result: dict) -> list[str]:
-    """Returns an error for each metric of the page that differs from result.json."""
-    wrong = []
-    for metric in metrics:
-        names = [variant["name"] for variant in result["variants"]]
-        value = result["variants"][names.index(metric["variant"]) if "cell" in metric else int(metric["variant"])]
-        where = f"{value['name']} {metric['path']}"
-        for key in metric["path"].split("."):
-            value = value[int(key)] if isinstance(value, list) else value[key]
-        if float(metric["value"]) != float(value):
-            wrong.append(f"{where} is {metric['value']}, but {value} in result.json")
-        if "unit" in metric:
-            number, _, unit = metric["text"].partition("±")[0].replace("!", "").replace(">", "").strip().replace(",", "").partition(" ")
-            shown, expected = float(number) * UNITS[unit], value * OWN.get(metric["unit"], 1)
-            # The page shows three significant digits, or three decimals.
-            if abs(shown - expected) > max(0.0051 * abs(expected), 0.00051 * UNITS[unit]):
-                wrong.append(f"{where} reads {metric['text']}, but is {value} in result.json")
-    return wrong
-
-
-def wrong_means(metrics: list[dict], index: dict) -> list[str]:
-    """Returns an error for each metric that is not the mean over the valid runs of its cell, or over all runs if none is valid."""
-    wrong = []
-    for metric in metrics:
-        own = [variant for run in index["runs"] if run["cell"] == metric["cell"]
-               for variant in run["variants"] if variant["name"] == metric["variant"]]
-        valid = [variant for variant in own if variant["verdict"] == "valid"] or own
-        expected = statistics.fmean(v["metrics"][metric["path"]] for v in valid if metric["path"] in v["metrics"])
-        if not math.isclose(float(metric["value"]), expected, rel_tol=1e-12):
-            wrong.append(f"{metric['cell']} {metric['path']} is {metric['value']}, but {expected} by index.json")
-    return wrong
-
-
-def wrong_in_result(page: dict, result: dict) -> list[str]:
-    """Returns the differences between a report and its result."""
-    wrong = wrong_metrics(page["metrics"], result)
-    if json.loads(page["result"]) != result:
-        wrong.append("the embedded result differs from result.json")
-    if page["status"] != result["verdict"]["status"]:
-        wrong.append(f"the page shows the verdict {page['status']}")
-    return wrong
-
-
-def wrong_rates(page: dict, load: dict) -> list[str]:
-    """Returns an error for each sustained rate that the page of a load test lacks."""
-    rates = [f"{variant['sustained_writes_per_second']:,g} writes/s" for variant in load["variants"]]
-    return [f"the page lacks {rate}" for rate in rates if rate not in page["text"]]
+def wrong_data(page: dict, directory: pathlib.Path) -> list[str]:
+    """Returns the differences between a report and the JSON file next to it."""
+    if (directory / "load.json").exists():
+        expected = read_json(directory / "load.json")
+    else:
+        expected = json.loads(page["summary"])
+        # A single run's directory has no summary file.
+        if not (directory / "result.json").exists() and expected != read_json(directory / "summary.json"):
+            return ["the embedded summary differs from summary.json"]
+    return [] if page["status"] == expected["status"] else [f"the page shows {page['status']} instead of {expected['status']}"]
 
 
 def check(browser: Browser, directory: pathlib.Path, kinds: list[str], screenshots: pathlib.Path | None) -> list[str]:
-    many = (directory / "index.json").exists()
-    shown, source, wrong = ("index.html", "index.json", lambda page, index: wrong_means(page["metrics"], index)) if many \
-        else ("report.html", "result.json", wrong_in_result)
-    if (directory / "load.json").exists():
-        source, wrong = "load.json", wrong_rates
-    url = (directory / shown).resolve().as_uri()
-    data = json.loads((directory / source).read_text(encoding="utf-8"))
+    url = (directory / "report.html").resolve().as_uri()
     problems = []
     for width, scheme in VIEWS:
         browser.open(url, width, scheme)
         page = browser.evaluate(INSPECTION)
-        found = page["problems"] + browser.complaints(url) + wrong(page, data)
+        found = page["problems"] + browser.complaints(url) + wrong_data(page, directory)
         found += [f"there is no chart {kind}" for kind in kinds if kind not in page["charts"]]
-        if len(page["metrics"]) < 5 and source != "load.json" and "diff_answer" not in data:
-            found.append(f"the page has only {len(page['metrics'])} metrics")
         problems += [f"{directory.name} at {width} px, {scheme}: {problem}" for problem in found]
-        print(f"{directory.name} at {width} px, {scheme}: {len(page['charts'])} charts, {len(page['metrics'])} metrics, "
-              f"{len(found)} problems")
+        print(f"{directory.name} at {width} px, {scheme}: {len(page['charts'])} charts, {len(found)} problems")
         if screenshots:
             browser.screenshot(screenshots / f"{directory.name}-{width}-{scheme}.png", width)
     if screenshots:

@@ -26,10 +26,17 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 # Keys of result.json that describe the machine, and the labels of their rows in tables.
 KEYS = (
     "wall_seconds cpu_seconds machine_busy_share foreign_share swapped_in_pages memory_stalled_share memory_available_bytes "
-    "peak_rss_bytes commit compiler"
+    "peak_rss_bytes commit compiler started_at"
 ).split()
-LABELS = ["on the wall clock", "CPU time", "Cores busy", "Peak memory", "Commit"]
-MACHINE_METRICS = re.compile("|".join(KEYS + LABELS + ["rumormill_(cpu|peak|wall|machine|foreign|memory|busy)"]))
+LABELS = ["on the wall clock", "CPU time", "Cores busy", "Peak memory", "<dt>machine<"]
+# The same metrics in summary.json and the CSV files.
+NAMES = "wall cpu memory busy foreign".split()
+PATTERNS = [
+    "rumormill_(cpu|peak|wall|machine|foreign|memory|busy)",
+    r"\d{4}-\d\d-\d\dT[\d:]+Z",
+    *(f'^{name}$|"{name}":' for name in NAMES),
+]
+MACHINE_METRICS = re.compile("|".join(KEYS + LABELS + PATTERNS))
 FIGURE = re.compile(r"<figure.*?</figure>", re.S)
 
 
@@ -82,20 +89,20 @@ def outputs(program, arguments, scenario):
 
 
 def without_machine(name, text):
-    lines = text.splitlines()
+    # The description of the machine includes the commit, and wraps in the terminal.
+    lines = re.sub(r"^machine  .*\n(?: .*\n)*", "", text, flags=re.M).splitlines()
     if name.endswith(".csv") and lines:
         head = lines[0].split(",")
         kept = [index for index, column in enumerate(head) if column != "wall_s" and not MACHINE_METRICS.search(column)]
         if len(kept) < len(head):
             return [",".join(cell for index, cell in enumerate(line.split(",")) if index in kept) for line in lines]
-    if name.endswith("index.html"):
-        text = FIGURE.sub(lambda figure: "" if MACHINE_METRICS.search(figure[0]) else figure[0], text)
     if name.endswith(".html"):
+        text = FIGURE.sub(lambda figure: "" if MACHINE_METRICS.search(figure[0]) else figure[0], text)
         # One line for each block, whatever line breaks the page has between its tags.
         text = re.sub(r">\n+", ">", text.replace("&#39;", "'").replace("<!doctype", "<!DOCTYPE"))
-        lines = re.sub(r"</(tr|div|p|li|h\d|svg|style|pre)>", "\\g<0>\n", text).splitlines()
+        lines = re.sub(r"</(tr|div|p|li|dd|h\d|svg|style|pre)>", "\\g<0>\n", text).splitlines()
     # Wide numbers change the width of their column.
-    return [re.sub(r" +", " ", line) for line in lines if not MACHINE_METRICS.search(line) and ", commit " not in line]
+    return [re.sub(r" +", " ", line) for line in lines if not MACHINE_METRICS.search(line)]
 
 
 def cached(path, measure):
