@@ -57,6 +57,8 @@ TROUBLES = [
     'fault=[{at="0s",kind="pause",nodes="100%",for="1m"}]',
 ]
 LOAD_TROUBLES = ["network.latency=400ms", "network.rate=50kbit", "network.down=20kbit", "cluster.value_bytes=16"]
+# A replayed load step has other write times and a longer measured phase, which changes these warnings. They come from load.json instead.
+NOT_REPLAYABLE = {"drift", "missing-events", "first-contacts", "repeated-handshakes"}
 
 # The place of each metric in result.json, its factor to the base unit, and its heading in a table.
 METRICS = {
@@ -240,11 +242,14 @@ def check_load(out):
         rate = sustained or min(step["offered_per_second"] for step in row["steps"] if not step["kept"])
         steps = [step for step in row["steps"] if step["offered_per_second"] == rate and step["kept"] == bool(sustained)]
         runs = [replay(out, row, step) for step in steps]
-        same("a row's JSON warnings", set(row["warnings"]), warning_codes(runs))
-        same("CSV warnings", set(line["warnings"].split()), warning_codes(runs))
+        codes = (warning_codes(runs) - NOT_REPLAYABLE) | (set(row["warnings"]) & NOT_REPLAYABLE)
+        if any(step["lost_writes"] for step in steps):
+            codes.add("missing-events")
+        same("a row's JSON warnings", set(row["warnings"]), codes)
+        same("CSV warnings", set(line["warnings"].split()), codes)
         same("CSV sustained", number(line["sustained"]), sustained)
         same("a row's status", {row["status"], line["status"]}, {"PASS" if sustained else "FAIL"})
-        expect(is_comparable(runs) or not row["has_headline"], "a row that lost data or fell behind has a headline")
+        expect(not (row["has_headline"] and (row["errors"]["undelivered"] or "sync-behind" in codes)), "a row that lost data or fell behind has a headline")
 
         cells = {"sustained writes/s": sustained}
         reported = {"bandwidth": steps[-1]["bandwidth_bytes_per_second"], "convergence-p99": steps[-1]["convergence_p99"]["us"] / 1e6}
@@ -254,7 +259,7 @@ def check_load(out):
         for key, count in row["errors"].items():
             cells[METRICS[key.replace("_", "-")][2]] = count or None
         same("undelivered", row["errors"]["undelivered"], sum(step["lost_writes"] for step in steps))
-        rows.append(Row(warning_codes(runs), cells))
+        rows.append(Row(codes, cells))
     same("status", load["status"], max((row["status"] for row in load["variants"]), key=list(EXIT_CODES).index))
     return load, rows
 
