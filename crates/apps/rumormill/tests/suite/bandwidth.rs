@@ -4,7 +4,7 @@ use std::{fs, path::Path, process::Command};
 
 use serde_json::Value;
 
-use crate::support::{BINARY, codes};
+use crate::support::{BINARY, codes, measure, run_directory, variant};
 
 /// A row of `nodes.csv`.
 struct Node {
@@ -22,9 +22,8 @@ fn run(home: &Path, options: &str) -> (String, Value, Vec<Node>) {
         .output()
         .expect("the binary runs");
     assert!(output.status.success(), "{options}: {}", String::from_utf8_lossy(&output.stderr));
-    let read = |name: &str| fs::read_to_string(home.join("out").join(name)).expect("the run wrote this file");
-    let result: Value = serde_json::from_str(&read("result.json")).expect("JSON");
-    let table = read("nodes.csv");
+    let out = home.join("out");
+    let table = fs::read_to_string(run_directory(&out).join("nodes.csv")).expect("the run wrote this file");
     assert!(table.starts_with("variant,node,zone,up_s,sent_bytes,received_bytes\n"));
     let mut nodes = Vec::new();
     for line in table.lines().skip(1) {
@@ -32,7 +31,7 @@ fn run(home: &Path, options: &str) -> (String, Value, Vec<Node>) {
         let bytes = |column: usize| fields[column].parse().expect("a number");
         nodes.push(Node { zone: fields[2].to_owned(), sent_bytes: bytes(4), received_bytes: bytes(5) });
     }
-    (String::from_utf8(output.stdout).expect("text"), result["variants"][0].clone(), nodes)
+    (String::from_utf8(output.stdout).expect("text"), variant(&out), nodes)
 }
 
 #[test]
@@ -71,10 +70,8 @@ fn a_run_has_the_name_of_its_strategy_or_protocol_and_shows_three_histograms() {
             [("Bandwidth", "bandwidth"), ("Convergence", "convergence"), ("Detection", "detection")]
         {
             let (_, block) =
-                text.split_once(&format!("\n{title}: ")).unwrap_or_else(|| panic!("no {title}: {text}"));
-            let lines: Vec<_> = block.lines().collect();
-            assert!(["p50 ", "p90 ", "p99 ", "max "].iter().all(|key| lines[1].contains(key)), "{text}");
-            assert!(lines[2].starts_with("  up to "), "{text}");
+                text.split_once(&format!("\n{title}")).unwrap_or_else(|| panic!("no {title}: {text}"));
+            assert!(block.lines().nth(1).is_some_and(|bin| bin.trim_start().starts_with('≤')), "{text}");
             assert!(home.path().join(format!("out/histograms/{name}.{file}.hgrm")).exists());
         }
     }
@@ -116,11 +113,6 @@ fn a_result_for_cassandra_says_once_what_the_model_leaves_out() {
 #[test]
 fn handshakes_count_as_first_contacts_if_nodes_keep_all_connections() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let output = Command::new(BINARY)
-        .current_dir(home.path())
-        .args("run --preset idle --on sim --quiet --json --sync rumor".split(' '))
-        .output()
-        .expect("the binary runs");
-    let result: Value = serde_json::from_slice(&output.stdout).expect("JSON");
-    assert!(codes(&result).contains(&"first-contacts"), "{}", result["verdict"]);
+    let variant = &measure(home.path(), "run --preset idle --on sim --sync rumor")[0];
+    assert!(codes(variant).contains(&"first-contacts"), "{}", variant["verdict"]);
 }

@@ -8,11 +8,9 @@
 //! git diff crates/apps/rumormill/tests/bytes.txt
 //! ```
 
-use std::{env, fs, process::Command};
+use std::{env, fs};
 
-use serde_json::Value;
-
-use crate::support::BINARY;
+use crate::support::measure;
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/bytes.txt");
 
@@ -61,16 +59,9 @@ fn clusters_send_the_committed_number_of_bytes() {
 
 /// One line per variant, then one per cause, layer and boot phase with its bytes.
 fn measured(arguments: &str) -> String {
-    let out = tempfile::tempdir().expect("a temporary directory");
-    let run = Command::new(BINARY)
-        .args(arguments.split(' '))
-        .args(["--on", "sim", "--seed", "1", "--json", "--quiet", "--out"])
-        .arg(out.path().join("run"))
-        .output()
-        .expect("the program runs");
-    let result: Value = serde_json::from_slice(&run.stdout).expect("a result as JSON");
+    let home = tempfile::tempdir().expect("a temporary directory");
     let mut lines = String::new();
-    for variant in result["variants"].as_array().expect("a list of variants") {
+    for variant in measure(home.path(), &format!("{arguments} --on sim --seed 1")) {
         let name = variant["name"].as_str().expect("a name");
         lines += &format!("{arguments}: {name}\n");
         let bandwidth = &variant["bandwidth"];

@@ -185,12 +185,12 @@ nodes = 3
 }
 
 #[test]
-fn results_do_not_depend_on_shards() {
+fn results_do_not_depend_on_threads() {
     let home = tempfile::tempdir().expect("a temporary directory");
     for (fidelity, numbers) in [("message", &["1", "2", "3"][..]), ("quic", &["1", "2"])] {
         let mut hashes = Vec::new();
-        for shards in numbers {
-            let variant = run(home.path(), SCENARIO, &["--fidelity", fidelity, "--threads", shards]);
+        for threads in numbers {
+            let variant = run(home.path(), SCENARIO, &["--fidelity", fidelity, "--threads", threads]);
             hashes.push(variant["event_hash"].clone());
             let churn = &variant["churn"];
             let membership = &variant["membership"];

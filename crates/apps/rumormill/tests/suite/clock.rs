@@ -1,18 +1,13 @@
 //! The two clocks of real nodes.
 
-use std::{fs, path::Path, process::Command};
+use std::{fs, process::Command};
 
 use serde_json::Value;
 
-use crate::support::{BINARY, codes, command, count, not_run, output, words};
+use crate::support::{BINARY, codes, command, count, measure, not_run, output, variant, words};
 
 const BANDWIDTH: &str = "/bandwidth/wire_bytes_per_node_per_second/mean";
 const CONVERGENCE: &str = "/convergence/t100_us/p50";
-
-fn variants(home: &Path, arguments: &str) -> Vec<Value> {
-    let text = words(&mut command(home, &format!("{arguments} --json --quiet")), 0);
-    serde_json::from_str::<Value>(&text).expect("JSON")["variants"].as_array().expect("a list").clone()
-}
 
 /// The relative difference of a metric between two variants.
 fn difference(variants: &[Value], path: &str) -> f64 {
@@ -25,7 +20,7 @@ fn stepped_nodes_agree_with_simulated_packets() {
     let home = tempfile::tempdir().expect("a temporary directory");
     for network in ["", "--set network.latency=2500us", "--topology three-zones", "--set network.rate=1mbit"]
     {
-        let both = variants(
+        let both = measure(
             home.path(),
             &format!("compare --backends sim-quic,local --nodes 20 --set phases.warm_up=1s {network}"),
         );
@@ -41,10 +36,10 @@ fn simulated_messages_recover_from_loss_like_packets_or_warn() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let lossy = "compare --backends sim-message,sim-quic --preset writes --nodes 40 \
                  --set network.latency=20ms --set network.loss=3%";
-    let both = variants(home.path(), lossy);
+    let both = measure(home.path(), lossy);
     assert!(difference(&both, CONVERGENCE) < 0.05, "{}", difference(&both, CONVERGENCE));
     assert_eq!(codes(&both[0]), [""; 0]);
-    let both = variants(home.path(), &format!("{lossy} --rate 100 --duration 1s --set phases.warm_up=1s"));
+    let both = measure(home.path(), &format!("{lossy} --rate 100 --duration 1s --set phases.warm_up=1s"));
     assert_eq!([0, 1].map(|index| codes(&both[index]).contains(&"no-congestion-control")), [true, false]);
 }
 
@@ -88,16 +83,13 @@ fn each_table_page_and_chart_names_the_clock() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let home = home.path();
     let run = "run --clock stepped --nodes 5 --duration 2s --quiet";
-    let table = words(&mut command(home, &format!("{run} --out one")), 0);
-    assert!(
-        table.contains("stepped clock") && table.contains("CPU per node and second (shared stores)"),
-        "{table}"
-    );
+    let table = words(&mut command(home, &format!("{run} --out one --all-metrics")), 0);
+    assert!(table.contains("stepped clock") && table.contains("shared stores"), "{table}");
     words(&mut command(home, &format!("{run} --out many --set matrix.nodes=[4,5]")), 0);
     words(&mut command(home, "report one --plot one.svg"), 0);
     words(&mut command(home, "report many --plot many.svg"), 0);
     for file in
-        ["one/report.html", "one/result.md", "one.svg", "many/index.html", "many/summary.txt", "many.svg"]
+        ["one/report.html", "one/summary.md", "one.svg", "many/report.html", "many/summary.md", "many.svg"]
     {
         assert!(
             fs::read_to_string(home.join(file)).expect("it was written").contains("stepped clock"),
@@ -109,7 +101,7 @@ fn each_table_page_and_chart_names_the_clock() {
 #[test]
 fn run_warms_up_until_the_traffic_with_writes_is_steady() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let run = |options| variants(home.path(), &format!("run --on sim --nodes 50 {options}")).remove(0);
+    let run = |options| measure(home.path(), &format!("run --on sim --nodes 50 {options}")).remove(0);
     let rare = "--rate 0.05 --duration 1m --value-size 10kB";
     let both = [run(rare.to_owned()), run(format!("{rare} --set phases.warm_up=2m"))];
     assert!(difference(&both, BANDWIDTH) < 0.05, "{}", difference(&both, BANDWIDTH));
@@ -121,12 +113,11 @@ fn on_loopback(setup: &str) -> Option<Value> {
     let home = tempfile::tempdir().expect("a temporary directory");
     let script = format!(
         "ip link set lo up && {setup} && echo ready && \
-         {BINARY} run --clock stepped --nodes 8 --duration 3s --value-size 5kB --force --quiet --json"
+         {BINARY} run --clock stepped --nodes 8 --duration 3s --value-size 5kB --force --quiet --out out"
     );
     let ended =
         Command::new("unshare").current_dir(home.path()).args(["-rn", "sh", "-c", &script]).output().ok()?;
-    let mut result: Value = serde_json::from_slice(ended.stdout.strip_prefix(b"ready")?).expect("JSON");
-    Some(result["variants"][0].take())
+    ended.stdout.starts_with(b"ready").then(|| variant(&home.path().join("out")))
 }
 
 #[test]

@@ -9,7 +9,7 @@ use rand::{
 use rumormill_protocol::generator;
 use serde_json::Value;
 
-use crate::support::BINARY;
+use crate::support::{BINARY, measure, read_json, summary, variants};
 
 #[test]
 fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
@@ -21,19 +21,19 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
         .output()
         .expect("the binary runs");
     let complaint = String::from_utf8_lossy(&output.stderr);
-    let result: Value =
-        serde_json::from_slice(&output.stdout).expect("standard output is the result and nothing else");
     assert_eq!(output.status.code(), Some(0), "{complaint}");
     assert_eq!(complaint, "");
 
+    let out = home.path().join("result");
+    let result = read_json(&out.join("delta-r1/result.json"));
     assert_eq!(
         (&result["schema_version"], &result["backend"], &result["seed"]),
-        (&2.into(), &"local".into(), &1.into())
+        (&3.into(), &"local".into(), &1.into())
     );
-    let variants = result["variants"].as_array().expect("a list");
+    let variants = variants(&out);
     let names: Vec<_> = variants.iter().map(|variant| variant["name"].as_str().expect("a name")).collect();
     assert_eq!(names, ["full", "digest", "delta", "delta-tree"]);
-    for variant in variants {
+    for variant in &variants {
         assert_eq!(variant["nodes"], 6);
         assert_eq!(variant["clock"], "stepped");
         assert_eq!(variant["detection"]["failures"], 3);
@@ -58,11 +58,14 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
         );
     }
 
-    let saved = fs::read(home.path().join("result/result.json")).expect("the result is saved");
+    let saved = fs::read(out.join("summary.json")).expect("the result is saved");
     assert_eq!(saved, output.stdout);
     let scenario =
         fs::read_to_string(home.path().join("result/scenario.toml")).expect("the scenario is saved");
-    assert!(scenario.starts_with("# ") && scenario.contains("nodes = 6"), "{scenario}");
+    assert!(
+        scenario.contains(&format!("\"node.sync\" = {names:?}")) && scenario.contains("nodes = 6"),
+        "{scenario}"
+    );
 }
 
 fn number(value: &Value) -> f64 {
@@ -76,15 +79,7 @@ fn is_near(value: f64, expected: f64, share: f64) -> bool {
 /// The variants of a simulated comparison.
 fn simulated(options: &str) -> Vec<Value> {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let output = Command::new(BINARY)
-        .current_dir(home.path())
-        .args(["compare", "--on", "sim", "--json", "--quiet"])
-        .args(options.split_whitespace())
-        .output()
-        .expect("the binary runs");
-    assert!(output.status.success(), "{options}: {}", String::from_utf8_lossy(&output.stderr));
-    let result: Value = serde_json::from_slice(&output.stdout).expect("a result as JSON");
-    result["variants"].as_array().expect("a list").clone()
+    measure(home.path(), &format!("compare --on sim {options}"))
 }
 
 fn bandwidth(variant: &Value) -> f64 {
@@ -210,8 +205,10 @@ fn repetitions_keep_the_ratio_and_merge_their_histograms() {
         assert!(output.status.success(), "{command}: {}", String::from_utf8_lossy(&output.stderr));
         let read =
             |name: &str| fs::read_to_string(home.path().join("all").join(name)).expect("the file exists");
-        assert!(read("summary.txt").contains("times the bandwidth of delta (±"), "{command}");
-        assert!(read("summary.txt").contains("convergence, delta"), "{command}");
+        let out = home.path().join("all");
+        let ratios: f64 =
+            variants(&out).chunks(2).map(|pair| bandwidth(&pair[0]) / bandwidth(&pair[1])).sum();
+        assert!(is_near(number(&summary(&out)["headline"]["ratio"]), ratios / 3.0, 1e-9), "{command}");
         assert!(read("histograms/delta.convergence.hgrm").ends_with(" 300]\n"), "{command}");
     }
 }

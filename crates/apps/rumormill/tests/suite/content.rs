@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::support::{command, output, run, simulate, words};
+use crate::support::{command, output, run, simulate, summary, variant, words};
 
 /// Node 4 misses a write, and the writer crashes. Nodes of `all-to-all` do not forward writes.
 const MISSED_WRITE: &str = r#"
@@ -21,26 +21,27 @@ fn intact() -> Value {
 }
 
 #[test]
-fn diverged_nodes_stand_in_the_first_sentence() {
+fn diverged_nodes_are_shown_and_summed_over_runs() {
     let home = TempDir::new().expect("a directory");
-    let text = simulate(home.path(), MISSED_WRITE, "--protocol all-to-all");
-    assert!(text.starts_with("At the end, the data of 1 node has diverged."), "{text}");
-    let text = simulate(home.path(), MISSED_WRITE, "--protocol all-to-all --repetitions 2");
-    assert!(text.starts_with("At the end, the data of nodes has diverged in 2 of 2 checked runs."), "{text}");
+    for runs in [1, 2] {
+        let text =
+            simulate(home.path(), MISSED_WRITE, &format!("--protocol all-to-all --repetitions {runs}"));
+        assert!(text.contains(&format!("diverged nodes {runs} ")), "{text}");
+    }
 }
 
 #[test]
-fn only_checked_and_equal_content_keeps_a_limit() {
+fn only_checked_and_equal_content_passes_a_threshold() {
     let home = TempDir::new().expect("a directory");
     fs::write(home.path().join("scenario.toml"), MISSED_WRITE).expect("writable");
     let arguments = "run scenario.toml --on sim --overwrite --out out --threshold diverged<=0 --threshold lost-keys<=0 --protocol";
     for protocol in ["rumormill", "central", "cassandra"] {
         words(&mut command(home.path(), &format!("{arguments} {protocol}")), 0);
     }
-    for (protocol, problem) in [("all-to-all", "content is 1."), ("foca", "was not checked.")] {
-        assert!(!output(home.path(), &format!("{arguments} {protocol}")).status.success(), "{protocol}");
-        let result = fs::read_to_string(home.path().join("out/result.json")).expect("a result");
-        assert!(result.contains(problem), "{protocol}");
+    for (protocol, diverged) in [("all-to-all", Some(1.0)), ("foca", None)] {
+        words(&mut command(home.path(), &format!("{arguments} {protocol}")), 1);
+        let check = &summary(&home.path().join("out"))["thresholds"][0]["checks"][0];
+        assert_eq!((&check["passed"], check["value"].as_f64()), (&json!(false), diverged), "{protocol}");
     }
 }
 
@@ -82,10 +83,8 @@ fn real_nodes_show_their_content_in_one_process_and_in_several() {
     for backend in ["--clock stepped", "--on local --processes 2"] {
         let options = "--nodes 4 --seconds 1 --set workload.writes_per_second=10 --set phases.warm_up=500ms";
         let ended = output(home.path(), &format!("run {backend} {options} --overwrite --out out"));
-        let path = home.path().join("out/result.json");
-        let text = fs::read_to_string(&path).unwrap_or_else(|_| panic!("{ended:?}"));
-        let result: Value = serde_json::from_str(&text).expect("JSON");
-        assert_eq!(result["variants"][0]["content"], intact(), "{backend}");
+        assert!(matches!(ended.status.code(), Some(0 | 3)), "{ended:?}");
+        assert_eq!(variant(&home.path().join("out"))["content"], intact(), "{backend}");
         fs::remove_dir_all(home.path().join("out")).expect("removable");
     }
 }

@@ -1,4 +1,4 @@
-//! Tests the command `diff`: its exit codes, no false alarms between seeds, and detection of deltas that are 20 % larger.
+//! Tests the command `diff`: its exit codes, no false alarms between seeds, and detection of deltas that are 20% larger.
 
 use std::{fs, path::Path, sync::Arc};
 
@@ -10,14 +10,14 @@ use rumormill::{
     },
 };
 use rumormill_harness::Silent;
-use rumormill_metrics::RunResult;
+use rumormill_metrics::{Measurement, RunResult};
 use rumormill_node::{Config, Message, Node, NodeSettings};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::output;
+use crate::support::{output, read_json, run_directories, run_directory, variant};
 
-/// Our own node with deltas that are 20 % larger.
+/// Our own node with deltas that are 20% larger.
 struct HeavierNode(Node);
 
 #[derive(Clone)]
@@ -96,6 +96,8 @@ impl Protocol for HeavierNode {
     }
 }
 
+const BANDWIDTH: &str = "bandwidth.wire_bytes_per_node_per_second.mean";
+
 const WRITES: &str =
     "run --preset writes --nodes 40 --seconds 15 --set workload.write_bytes=256 --on sim --quiet --overwrite";
 
@@ -109,19 +111,18 @@ fn run_heavier(home: &Path, options: &str, out: &str) {
     run(home, options, out);
     let mut registry = rumormill::standard_registry();
     registry.add::<HeavierNode>();
-    let mut directories = vec![home.join(out)];
-    directories
-        .extend(fs::read_dir(home.join(out)).expect("a result").map(|entry| entry.expect("readable").path()));
-    for file in
-        directories.iter().map(|directory| directory.join("result.json")).filter(|file| file.is_file())
-    {
+    for directory in run_directories(&home.join(out)) {
+        let file = directory.join("result.json");
         let plain: RunResult = serde_json::from_slice(&fs::read(&file).expect("readable")).expect("a result");
         let mut builder = registry.builder();
         builder.overlay(plain.scenario_toml.as_deref().expect("it has its scenario")).expect("valid");
         let experiment =
             rumormill_sim::simulated(builder.finish().expect("valid"), &registry).expect("it can run");
-        let (heavier, _) = experiment.measure(0, &registry, &mut Silent).expect("it runs");
+        let (heavier, record) = experiment.measure(0, &registry, &mut Silent).expect("it runs");
         fs::write(file, serde_json::to_vec(&heavier).expect("plain data")).expect("writable");
+        for export in rumormill_report::run_files(&Measurement::Cluster(Box::new(heavier), record)) {
+            fs::write(directory.join(export.name), export.content).expect("writable");
+        }
     }
 }
 
@@ -140,6 +141,21 @@ fn diff(home: &Path, line: &str) -> (i32, String) {
     let text =
         String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
     (output.status.code().expect("it ends by itself"), text)
+}
+
+/// The JSON output of a diff that exits with this code.
+fn diff_json(home: &Path, line: &str, expected_code: i32) -> Value {
+    let (code, text) = diff(home, &format!("{line} --json"));
+    assert_eq!(code, expected_code, "{line}: {text}");
+    serde_json::from_str(&text).expect("JSON and nothing else")
+}
+
+fn rows(diff: &Value) -> impl Iterator<Item = &Value> {
+    diff["diff"]["rows"].as_array().expect("a list").iter()
+}
+
+fn metrics_with<'a>(diff: &'a Value, finding: &str) -> Vec<&'a str> {
+    rows(diff).filter(|row| row["finding"] == finding).filter_map(|row| row["metric"].as_str()).collect()
 }
 
 #[test]
@@ -172,36 +188,36 @@ fn rare_stale_reads_raise_no_alarm() {
 
 /// The seeds have different numbers of writes, for which `diff` corrects changes but not values.
 #[test]
-fn limits_apply_to_measured_values() {
+fn thresholds_apply_to_measured_values() {
     let directory = with_seeds(4);
     let home = directory.path();
     for seed in [2, 3, 4] {
-        let result = fs::read(home.join(format!("seed-{seed}/result.json"))).expect("it is there");
-        let result: Value = serde_json::from_slice(&result).expect("JSON");
-        let wire = &result["variants"][0]["bandwidth"]["wire_bytes_per_node_per_second"]["mean"];
-        let limits = format!("--threshold bandwidth<={wire}B/s --threshold bandwidth>={wire}B/s");
-        let (code, text) = diff(home, &format!("seed-1 seed-{seed} {limits}"));
+        let variant = variant(&home.join(format!("seed-{seed}")));
+        let wire = &variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"];
+        let thresholds = format!("--threshold bandwidth<={wire}B/s --threshold bandwidth>={wire}B/s");
+        let (code, text) = diff(home, &format!("seed-1 seed-{seed} {thresholds}"));
         assert_eq!(code, 0, "{text}");
     }
 }
 
 /// Only one of the two variants has the metric.
 #[test]
-fn a_limit_applies_to_each_variant() {
-    let directory = with_seeds(1);
+fn a_threshold_applies_to_each_variant() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
     let home = directory.path();
-    let result = fs::read(home.join("seed-1/result.json")).expect("it is there");
-    let mut result: Value = serde_json::from_slice(&result).expect("JSON");
-    let mut other = result["variants"][0].clone();
-    other["name"] = "other".into();
-    other["unsupported"] = vec!["convergence"].into();
-    result["variants"].as_array_mut().expect("a list").push(other);
-    fs::write(home.join("two.json"), result.to_string()).expect("writable");
-    let (code, text) = diff(home, "two.json two.json --threshold convergence<=60s --json");
-    let found: Value = serde_json::from_str(&text).expect("JSON and nothing else");
-    let broken =
-        "other: convergence<=60s is not kept: Convergence (all nodes have a write), p50 was not measured.";
-    assert_eq!((code, &found["broken_limits"]), (1, &vec![broken].into()), "{text}");
+    run(home, "--sync delta-tree,delta", "two");
+    let file = home.join("two/delta-r1/result.json");
+    let mut result = read_json(&file);
+    result["variants"][0]["unsupported"] = vec!["convergence"].into();
+    fs::write(file, result.to_string()).expect("writable");
+
+    let found = diff_json(home, "two two --threshold convergence<=60s", 1);
+    let checks = found["thresholds"][0]["checks"].as_array().expect("a list");
+    assert_eq!(checks.len(), 2);
+    for check in checks {
+        let is_measured = check["row"] == "delta-tree";
+        assert!(check["passed"] == is_measured && check["value"].is_number() == is_measured, "{check}");
+    }
 }
 
 #[test]
@@ -209,20 +225,17 @@ fn larger_deltas_are_a_bandwidth_regression() {
     let directory = with_seeds(3);
     let home = directory.path();
     run_heavier(home, "--seed 100", "heavier");
-    let (code, text) = diff(home, "seed-1 heavier --threshold convergence<=60s");
-    assert!(code == 1 && text.contains("Bandwidth (sent per node), mean became worse"), "{text}");
+    let found = diff_json(home, "seed-1 heavier --threshold convergence<=60s", 1);
+    assert!(metrics_with(&found, "worse").contains(&BANDWIDTH), "{found}");
     assert_eq!(diff(home, "seed-1 heavier --threshold convergence<=60s --only convergence").0, 0);
     for seed in [1, 2, 3] {
-        let (code, text) = diff(home, &format!("seed-{seed} heavier"));
-        assert_eq!(code, 1, "{text}");
-        let verdict = text.split("REGRESSION").nth(1).expect("it says so");
-        let named =
-            |metric: &str| verdict.lines().any(|line| line.contains("bandwidth: ") && line.contains(metric));
+        let found = diff_json(home, &format!("seed-{seed} heavier"), 1);
+        let worse = metrics_with(&found, "worse");
         assert!(
-            named("delta-tree: Bandwidth (sent per node), mean: +") && named("delta-tree: Sent for delta: +"),
-            "{text}"
+            worse.contains(&BANDWIDTH) && worse.iter().any(|metric| metric.ends_with(".delta")),
+            "{worse:?}"
         );
-        assert!(!verdict.contains("convergence"), "nothing else became worse: {verdict}");
+        assert!(worse.iter().all(|metric| metric.starts_with("bandwidth.")), "{worse:?}");
         let (code, text) = diff(home, &format!("heavier seed-{seed}"));
         assert!(code == 0 && text.contains("better"), "{text}");
     }
@@ -234,11 +247,16 @@ fn larger_deltas_are_a_bandwidth_regression() {
 fn repeatable_runs_are_compared_exactly() {
     let directory = with_seeds(1);
     let home = directory.path();
-    let (code, text) = diff(home, "seed-1 seed-1/result.json");
-    assert!(code == 0 && text.contains("The same: no metric differs"), "{text}");
     run(home, "--seed 1 --threads 2", "again");
-    let (code, text) = diff(home, "seed-1 again");
-    assert!(code == 0 && text.contains("The same: no metric differs"), "{text}");
+    for same in ["seed-1/summary.json", "seed-1/delta-tree-r1/result.json", "again"] {
+        let found = diff_json(home, &format!("seed-1 {same}"), 0);
+        assert_eq!(found["diff"]["method"], "exact");
+        assert!(metrics_with(&found, "same").contains(&BANDWIDTH), "{found}");
+        assert!(
+            ["better", "worse"].iter().all(|finding| metrics_with(&found, finding).is_empty()),
+            "{found}"
+        );
+    }
     run_heavier(home, "--seed 1", "heavier-1");
     let (code, text) = diff(home, "seed-1 heavier-1 --json");
     let found: Value = serde_json::from_str(&text).expect("JSON and nothing else");
@@ -247,11 +265,7 @@ fn repeatable_runs_are_compared_exactly() {
         (1, &"regression".into(), &"exact".into())
     );
     let rows = found["diff"]["rows"].as_array().expect("a list");
-    let worse: Vec<_> = rows
-        .iter()
-        .filter(|row| row["finding"] == "worse")
-        .filter_map(|row| row["metric"].as_str())
-        .collect();
+    let worse = metrics_with(&found, "worse");
     assert!(worse.iter().all(|metric| metric.starts_with("bandwidth.")), "{worse:?}");
     let delta =
         rows.iter().find(|row| row["metric"].as_str().is_some_and(|metric| metric.ends_with(".delta")));
@@ -278,7 +292,8 @@ fn each_exit_code_has_its_cause() {
     let (code, text) = diff(home, "even uneven");
     assert!(code == 4 && text.contains("zones 1.nodes is 20 in OLD and 21 in NEW"), "{text}");
 
-    let result = fs::read_to_string(home.join("seed-1/result.json")).expect("it is there");
+    let result =
+        fs::read_to_string(run_directory(&home.join("seed-1")).join("result.json")).expect("it is there");
     // A program with another default for a setting that the user did not change.
     fs::write(
         home.join("default.json"),
@@ -291,9 +306,10 @@ fn each_exit_code_has_its_cause() {
     result["verdict"]["status"] = "saturated".into();
     result["verdict"]["reasons"] =
         serde_json::json!([{"code": "busy-cores", "text": "the machine was busy"}]);
+    result["variants"][0]["verdict"] = result["verdict"].clone();
     fs::write(home.join("saturated.json"), result.to_string()).expect("writable");
     let (code, text) = diff(home, "saturated.json seed-1");
-    assert!(code == 3 && text.contains("OLD is saturated: the machine was busy"), "{text}");
+    assert!(code == 3 && text.contains("OLD") && text.contains("busy-cores"), "{text}");
 
     for line in ["seed-1 nowhere", "seed-1 seed-1/scenario.toml", "seed-1", "seed-1 seed-2 --min-effect much"]
     {
@@ -308,21 +324,21 @@ fn two_settings_of_one_result_are_compared() {
     let home = directory.path();
     let matrix = r#"--set matrix.node.gossip_fanout=[2,3] --set matrix.node.compression=["zstd","none"]"#;
     run(home, &format!("--seed 1 --set node.sync=digest --values json --rate 1 {matrix}"), "cells");
-    let (code, text) = diff(home, "cells --across node.compression=zstd,none");
-    assert!(code == 0 && text.contains("metrics are compared exactly"), "{text}");
-    for fanout in [2, 3] {
-        let cell = format!(
-            "node.compression=zstd,none, node.gossip_fanout={fanout}, digest: Bandwidth (sent per node), mean: "
-        );
-        assert!(text.contains(&cell) && !text.contains("REGRESSION"), "{text}");
+    for (values, sign) in [("node.compression=zstd,none", 1.0), ("compression=none,zstd", -1.0)] {
+        let found = diff_json(home, &format!("cells --across {values}"), 0);
+        assert_eq!(found["diff"]["method"], "exact");
+        let bandwidths: Vec<_> = rows(&found).filter(|row| row["metric"] == BANDWIDTH).collect();
+        assert_eq!(bandwidths.len(), 2, "{found}");
+        for (row, point) in bandwidths.iter().zip(["gossip_fanout=2", "gossip_fanout=3"]) {
+            assert!(row["cell"].as_str().is_some_and(|cell| cell.contains(point)), "{row}");
+            assert!(row["change"].as_f64().is_some_and(|change| change * sign > 0.0), "{row}");
+        }
     }
     let (code, text) = diff(home, "cells --across node.compression=zstd,none --threshold bandwidth<=+0%");
     assert_eq!(code, 1, "the user judges: {text}");
-    // This metric has no row in the comparison. A limit for it compares each cell with the same cell.
+    // This metric has no row in the comparison. A threshold for it compares each cell with the same cell.
     let (code, text) = diff(home, "cells cells --threshold bandwidth-node-p50<=+0%");
     assert_eq!(code, 0, "{text}");
-    let (code, text) = diff(home, "cells --across compression=none,zstd");
-    assert!(code == 0 && text.contains(" less ("), "{text}");
     let (code, text) = diff(home, "cells --across node.gossip_fanout=2,9");
     assert!(code == 2 && text.contains("no finished run has node.gossip_fanout=9"), "{text}");
     for line in [

@@ -4,16 +4,16 @@ use std::{fs, path::Path, process::Output};
 
 use serde_json::Value;
 
-use crate::support;
+use crate::support::{self, run_directory};
 
 fn run(home: &Path, options: &str) -> Output {
     support::output(home, &format!("run {options} --quiet"))
 }
 
 fn measured(home: &Path, options: &str) -> Value {
-    let output = run(home, &format!("--preset epidemic --nodes 1000 --json {options}"));
+    let output = run(home, &format!("--preset epidemic --nodes 1000 --overwrite --out out {options}"));
     assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
-    serde_json::from_slice(&output.stdout).expect("standard output is the result and nothing else")
+    support::result(&home.join("out"))
 }
 
 fn number(value: &Value) -> f64 {
@@ -24,11 +24,10 @@ fn number(value: &Value) -> f64 {
 fn push_and_push_pull_match_the_exact_markov_chain() {
     let home = tempfile::tempdir().expect("a temporary directory");
     for (spread, exactly) in [("push", 18.038), ("push-pull", 9.151)] {
-        let options = format!("--set spread={spread} --set repetitions=400 --out {spread}");
+        let options = format!("--set spread={spread} --set repetitions=400");
         let result = measured(home.path(), &options);
-        assert_eq!((&result["backend"], &result["verdict"]["status"]), (&"sim".into(), &"valid".into()));
-        let variant = &result["variants"][0];
-        let epidemic = &variant["epidemic"];
+        assert_eq!(result["verdict"]["status"], "valid");
+        let epidemic = &result["epidemic"];
         assert_eq!(epidemic["repetitions"], 400);
         let rounds = &epidemic["rounds_to_100"];
         let off = (number(&rounds["mean"]) - exactly).abs();
@@ -36,13 +35,14 @@ fn push_and_push_pull_match_the_exact_markov_chain() {
         assert!((number(&epidemic["theory"]["rounds_to_100"]) - exactly).abs() < 0.2);
         assert_eq!(number(&epidemic["residue"]), 0.0);
         assert_eq!(epidemic["copies_per_node"], epidemic["traffic"]);
-        assert_eq!(variant.get("bandwidth"), None, "there is no cluster to measure");
+        assert_eq!(result.get("variants"), None, "there is no cluster to measure");
         // The mean time is the sum of the uninformed share over all rounds. The source does not count.
         let curve: Vec<_> =
             epidemic["known_by_round"].as_array().expect("a list").iter().map(number).collect();
         let mean = curve.iter().map(|known| 1.0 - known).sum::<f64>() * 1_000.0 / 999.0;
         assert!((mean - number(&epidemic["rounds_to_learn"]["mean"])).abs() < 1e-9, "{mean}");
-        let table = fs::read_to_string(home.path().join(spread).join("rounds.csv")).expect("it is written");
+        let table = fs::read_to_string(run_directory(&home.path().join("out")).join("rounds.csv"))
+            .expect("it is written");
         assert_eq!(table.lines().count(), 1 + curve.len());
     }
 }
@@ -50,9 +50,9 @@ fn push_and_push_pull_match_the_exact_markov_chain() {
 #[test]
 fn rumor_mongering_reports_its_residue() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let options = "--set stop=feedback-counter --set k=2 --set repetitions=300 --out result";
+    let options = "--set stop=feedback-counter --set k=2 --set repetitions=300";
     let result = measured(home.path(), options);
-    let epidemic = &result["variants"][0]["epidemic"];
+    let epidemic = &result["epidemic"];
     let residue = number(&epidemic["residue"]);
     assert!((residue - 0.037).abs() < 0.003, "{residue}");
     assert!((number(&epidemic["traffic"]) - 3.3).abs() < 0.06);
@@ -67,7 +67,7 @@ fn the_same_seed_and_the_saved_scenario_repeat_the_result() {
     let result = |options: &str, out: &str| {
         let output = run(home.path(), &format!("{options} --out {out}"));
         assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
-        fs::read(home.path().join(out).join("result.json")).expect("the result is saved")
+        fs::read(run_directory(&home.path().join(out)).join("result.json")).expect("the result is saved")
     };
     let options =
         "--preset epidemic --nodes 500 --set calls=periodic --set stop=blind-coin --set k=3 --seed 4";

@@ -17,7 +17,7 @@ use k8s_openapi::api::core::v1::PodSpec;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{BINARY, codes, not_run};
+use crate::support::{self, BINARY, codes, not_run};
 
 /// Time limit between two lines of output. Generous, because the machine may be busy.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -35,7 +35,7 @@ const SHORT: [&str; 9] = [
 ];
 
 /// Options of a run that lasts longer than its test.
-const LONG: [&str; 2] = ["--seconds", "60"];
+const LONG: [&str; 3] = ["--seconds", "60", "-v"];
 
 /// Starts an agent on this machine, like `ssh [OPTIONS] -- HOST COMMAND`. It writes the agent's process ID to the file HOST, and
 /// greets like a shell.
@@ -54,8 +54,7 @@ fn command(home: &Path, arguments: &[&str]) -> Command {
 }
 
 fn result(home: &Path) -> Value {
-    let result = fs::read(home.join("result/result.json")).expect("it is saved");
-    serde_json::from_slice(&result).expect("a result")
+    support::result(&home.join("result"))
 }
 
 /// Checks the exit code. The result can be valid or saturated, because the machine may be busy.
@@ -208,7 +207,7 @@ fn the_coordinator_forwards_the_log_of_each_agent() {
 #[test]
 fn agents_end_by_themselves_when_the_coordinator_is_killed() {
     let mut coordinator = Coordinator::begin("127.0.0.1", &LONG);
-    coordinator.wait_for(": boot");
+    coordinator.wait_for("phase=boot");
     signal("-KILL", &coordinator.process.id().to_string());
     let (code, _) = coordinator.end();
     assert_eq!(code, None);
@@ -218,7 +217,7 @@ fn agents_end_by_themselves_when_the_coordinator_is_killed() {
 fn a_killed_agent_leaves_a_result_that_names_its_host() {
     let kill_in = |phase| {
         // The late crash keeps the cool-down busy.
-        let options = ["--seconds", "3", "--set=fault=[{at='2900ms',kind='crash',nodes=1}]"];
+        let options = ["-v", "--seconds", "3", "--set=fault=[{at='2900ms',kind='crash',nodes=1}]"];
         let mut coordinator = Coordinator::begin("127.0.0.1", &options);
         coordinator.wait_for(phase);
         signal("-KILL", &coordinator.agent("b"));
@@ -230,7 +229,7 @@ fn a_killed_agent_leaves_a_result_that_names_its_host() {
         assert!(agents[0]["lost"] == false && agents[1]["lost_at_us"].is_u64(), "{agents}");
     };
     thread::scope(|scope| {
-        for phase in [": boot", ": settle", ": warm-up", ": measure", ": cool-down"] {
+        for phase in ["phase=boot", "phase=settle", "phase=warm-up", "phase=measure", "phase=cool-down"] {
             scope.spawn(move || kill_in(phase));
         }
     });
@@ -337,7 +336,14 @@ fn too_few_threads_or_descriptors_end_a_run_with_a_sentence() {
     let home = tempfile::tempdir().expect("a temporary directory");
     fs::set_permissions(home.path(), Permissions::from_mode(0o777)).expect("it is ours");
     // That user may not be allowed to enter the directory of the program.
-    assert!(Command::new("cp").arg(BINARY).arg(home.path()).status().expect("there is a cp").success());
+    assert!(
+        Command::new("cp")
+            .arg(BINARY)
+            .arg(home.path().join("rumormill"))
+            .status()
+            .expect("there is a cp")
+            .success()
+    );
     let user = if rustix::process::geteuid().is_root() {
         "setpriv --reuid 54321 --regid 54321 --clear-groups"
     } else {

@@ -12,11 +12,12 @@ use std::{
 
 use serde_json::Value;
 
-use crate::support::BINARY;
+use crate::support::{BINARY, result, summary};
 
 /// A run that only ends when it is interrupted.
-const LONG: [&str; 9] = [
+const LONG: [&str; 10] = [
     "compare",
+    "-v",
     "--clock=real",
     "--nodes",
     "10",
@@ -42,7 +43,7 @@ fn send(signal: &str, run: &Child) {
     assert!(sent.expect("there is a kill").success());
 }
 
-/// Sends the signals when standard error shows this phase. Returns the exit code and the result.
+/// Sends the signals when the log shows this phase. Returns the exit code and the result of the only saved run.
 fn interrupt_in(phase: &str, signals: &[&str]) -> (Option<i32>, Value) {
     let home = tempfile::tempdir().expect("a temporary directory");
     let mut run = begin(home.path(), &LONG);
@@ -59,8 +60,9 @@ fn interrupt_in(phase: &str, signals: &[&str]) -> (Option<i32>, Value) {
     assert!(rest.iter().any(|line| line.contains("interrupted")), "{rest:?}");
     let scenario = fs::read_to_string(home.path().join("result/scenario.toml")).expect("it is saved");
     assert!(scenario.contains("nodes = 10"), "{scenario}");
-    let result = fs::read(home.path().join("result/result.json")).expect("it is saved");
-    (code, serde_json::from_slice(&result).expect("a result"))
+    let out = home.path().join("result");
+    assert_eq!(summary(&out)["status"], "INVALID");
+    (code, result(&out))
 }
 
 fn assert_interrupted(verdict: &Value) {
@@ -71,7 +73,7 @@ fn assert_interrupted(verdict: &Value) {
 
 #[test]
 fn finished_measurements_are_kept_and_other_variants_left_out() {
-    let (code, result) = interrupt_in(": measure", &["-INT"]);
+    let (code, result) = interrupt_in("phase=measure", &["-INT"]);
     assert_eq!(code, Some(3));
     assert_interrupted(&result["verdict"]);
     let variants = result["variants"].as_array().expect("a list");
@@ -83,20 +85,18 @@ fn finished_measurements_are_kept_and_other_variants_left_out() {
 
 #[test]
 fn a_run_can_be_interrupted_during_the_boot() {
-    let (code, result) = interrupt_in(": boot", &["-TERM"]);
+    let (code, result) = interrupt_in("phase=boot", &["-TERM"]);
     assert_eq!(code, Some(3));
     assert_interrupted(&result["verdict"]);
-    assert_eq!(result["variants"].as_array().map(Vec::len), Some(1));
 }
 
 /// `timeout` sends SIGTERM to the process and to its group.
 #[test]
 fn two_signals_at_the_same_time_are_one_request() {
     // Different signals, because the kernel merges equal ones.
-    let (code, result) = interrupt_in(": measure", &["-TERM", "-INT", "-TERM"]);
+    let (code, result) = interrupt_in("phase=measure", &["-TERM", "-INT", "-TERM"]);
     assert_eq!(code, Some(3));
     assert_interrupted(&result["verdict"]);
-    assert_eq!(result["variants"].as_array().map(Vec::len), Some(1));
 }
 
 /// Waits until a process handles SIGTERM, which has the number 15.
@@ -131,10 +131,11 @@ fn a_search_ends_without_an_answer() {
 fn a_library_without_answer_ends_with_all_its_processes() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let library = "sh -c 'sleep 1000 & echo $! >pid; wait'";
-    let arguments = ["run", "--preset", "idle", "--nodes", "5000", "--library", library, "--out", "result"];
+    let arguments =
+        ["run", "-v", "--preset", "idle", "--nodes", "5000", "--library", library, "--out", "result"];
     let mut run = command(home.path(), &arguments).process_group(0).spawn().expect("the binary runs");
     let mut lines = BufReader::new(run.stderr.take().expect("it is piped")).lines();
-    assert!(lines.any(|line| line.expect("text").contains(": boot")), "it ended before");
+    assert!(lines.any(|line| line.expect("text").contains("phase=boot")), "it ended before");
     let pid = home.path().join("pid");
     let started = || fs::read_to_string(&pid).ok().filter(|pid| pid.ends_with('\n'));
     let child = (0..100).find_map(|_| {
@@ -146,8 +147,7 @@ fn a_library_without_answer_ends_with_all_its_processes() {
     assert!(sent.expect("there is a kill").success());
     lines.for_each(drop);
     assert_eq!(run.wait().expect("it was begun").code(), Some(3));
-    let result = fs::read(home.path().join("result/result.json")).expect("it is saved");
-    assert_interrupted(&serde_json::from_slice::<Value>(&result).expect("a result")["verdict"]);
+    assert_interrupted(&result(&home.path().join("result"))["verdict"]);
     // A process that has ended has no command line, even if nobody has waited for it.
     assert!(fs::read(child).unwrap_or_default().is_empty(), "a process of the library still runs");
 }
@@ -164,7 +164,7 @@ fn a_run_under_nohup_ignores_sighup() {
         .spawn()
         .expect("there is a nohup");
     let mut lines = BufReader::new(run.stderr.take().expect("it is piped")).lines();
-    assert!(lines.any(|line| line.expect("text").contains(": measure")), "it ended before");
+    assert!(lines.any(|line| line.expect("text").contains("phase=measure")), "it ended before");
     send("-HUP", &run);
     assert!(run.try_wait().expect("it was begun").is_none());
     // If the run had counted SIGHUP, a signal more than 1 s later would end it without a result.
@@ -172,15 +172,15 @@ fn a_run_under_nohup_ignores_sighup() {
     send("-INT", &run);
     lines.for_each(drop);
     assert_eq!(run.wait().expect("it was begun").code(), Some(3));
-    assert!(home.path().join("result/result.json").exists());
+    assert_interrupted(&result(&home.path().join("result"))["verdict"]);
 }
 
 #[test]
 fn a_signal_ends_the_stepped_clock() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let mut run = begin(home.path(), &["run", "--clock=stepped", "--nodes=30", "--duration=24h"]);
+    let mut run = begin(home.path(), &["run", "-v", "--clock=stepped", "--nodes=30", "--duration=24h"]);
     let mut lines = BufReader::new(run.stderr.take().expect("it is piped")).lines();
-    assert!(lines.any(|line| line.expect("text").contains(" left")), "progress shows the remaining time");
+    assert!(lines.any(|line| line.expect("text").contains("phase=measure")), "it ended before");
     send("-INT", &run);
     lines.for_each(drop);
     assert_eq!(run.wait().expect("it was begun").code(), Some(3));

@@ -1,7 +1,6 @@
 //! Clusters on IPv6 differ from those on IPv4 only by longer headers and addresses.
 
 use std::{
-    fs,
     net::{Ipv6Addr, UdpSocket},
     path::Path,
     process::Command,
@@ -9,18 +8,13 @@ use std::{
 
 use serde_json::Value;
 
-use crate::support::{self, BINARY, not_run};
-
-fn result(directory: &Path) -> Value {
-    let text = fs::read(directory.join("result.json")).expect("it is saved");
-    serde_json::from_slice(&text).expect("a result")
-}
+use crate::support::{self, BINARY, not_run, variant};
 
 /// The only variant of a simulated run.
 fn simulated(home: &Path, name: &str, options: &str) -> Value {
     let output = support::output(home, &format!("run --on sim --quiet --out {name} {options}"));
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    result(&home.join(name))["variants"][0].take()
+    variant(&home.join(name))
 }
 
 fn number(value: &Value, pointer: &str) -> f64 {
@@ -116,7 +110,7 @@ fn the_kernel_counts_the_same_bytes_for_real_nodes() {
         not_run("there is no IPv6 here, or no network namespace can be made");
         return;
     };
-    let variant = result(&home.path().join("result"))["variants"][0].take();
+    let variant = variant(&home.path().join("result"));
     assert_eq!(variant["ip"], 6);
     let kernel = number(&variant, "/bandwidth/kernel_wire_bytes");
     let own = number(&variant, "/bandwidth/handed_over_wire_bytes");

@@ -9,9 +9,9 @@ use std::{
 
 use serde_json::Value;
 
-use crate::support::{command, output};
+use crate::support::{command, measure, output, read_json};
 
-/// A small cluster with a generous limit, so that only its capacity decides.
+/// A small cluster with a generous threshold, so that only its capacity decides.
 const SMALL: &str = "--on sim --nodes 20 --threshold convergence-p99<=5s";
 
 /// A cluster whose whole test takes a moment.
@@ -41,10 +41,6 @@ fn steps(variant: &Value) -> &[Value] {
     variant["steps"].as_array().expect("a list")
 }
 
-fn answer(variant: &Value) -> &str {
-    variant["answer"].as_str().expect("a text")
-}
-
 fn home() -> tempfile::TempDir {
     tempfile::tempdir().expect("a temporary directory")
 }
@@ -57,7 +53,10 @@ fn a_central_server_sustains_its_uplink_divided_by_the_bytes_of_a_write() {
     let share = number(&variant["sustained_writes_per_second"]) / limit;
     assert!((0.75..=1.05).contains(&share), "{share}: {variant:#}");
     assert_eq!(variant["limited_by"], "link");
-    assert!(answer(&variant).contains("the uplink of n0 is"), "{variant:#}");
+    assert!(
+        variant["cause"]["resource"] == "uplink" && variant["cause"]["busiest"]["node"] == 0,
+        "{variant:#}"
+    );
     let long = steps(&variant).iter().rfind(|step| step["kept"] == true).expect("a kept step");
     assert_eq!(long["long"], true);
     assert!(
@@ -74,27 +73,24 @@ fn all_to_all_sustains_the_packets_that_a_cpu_can_handle() {
     assert_eq!(variant["limited_by"], "cpu");
     let rate = number(&variant["sustained_writes_per_second"]);
     // The same cluster without a limit tells how many packets this rate needs. A node receives as many as it sends.
-    let options = format!(
-        "run out/scenario.toml --json --quiet --rate {rate} --duration 5s --set cluster.cpu_per_packet=0s"
-    );
-    let sent = number(
-        &json(&output(home.path(), &options))["variants"][0]["bandwidth"]["packets_per_node_per_second"],
-    );
+    let options =
+        format!("run out/scenario.toml --rate {rate} --duration 5s --set cluster.cpu_per_packet=0s");
+    let sent = number(&measure(home.path(), &options)[0]["bandwidth"]["packets_per_node_per_second"]);
     let share = 2.0 * sent * 0.002;
     assert!((0.75..=1.05).contains(&share), "{share}: {variant:#}");
 }
 
 #[test]
-fn a_slow_protocol_gets_a_command_with_the_latency_that_it_needs() {
+fn a_slow_protocol_reports_the_latency_that_it_needs() {
     let home = home();
     let variant = load(home.path(), "--on sim --nodes 10 --sync digest --duration 10s --max-rate 20", 1);
     assert_eq!(variant["sustained_writes_per_second"], 0.0);
-    let answer = answer(&variant);
-    let (_, limit) = answer.split_once("--max-rate 20 --threshold ").expect("a command");
-    let limit = limit.replace(['\'', ' '], "");
+    let result = read_json(&home.path().join("out/load.json"));
+    let seconds = number(&result["thresholds"][0]["checks"][0]["value"]);
+    let threshold = format!("convergence-p99<={:.0}s", 2.0 * seconds);
     let variant = load(
         home.path(),
-        &format!("--on sim --nodes 10 --sync digest --duration 10s --max-rate 20 --threshold {limit}"),
+        &format!("--on sim --nodes 10 --sync digest --duration 10s --max-rate 20 --threshold {threshold}"),
         0,
     );
     assert_eq!(variant["sustained_writes_per_second"], 20.0);
@@ -109,12 +105,9 @@ fn writes_that_replace_each_other_are_no_throughput() {
         "--on sim --nodes 10 --sync digest --threshold convergence-p99<=30s --set cluster.keys_per_node=20";
     let variant = load(home().path(), options, 0);
     assert_eq!(variant["limited_by"], "none");
-    assert!(answer(&variant).contains("Raise cluster.keys_per_node"), "{variant:#}");
+    assert_eq!(variant["cause"]["kind"], "superseded", "{variant:#}");
     let mut kept = steps(&variant).iter().filter(|step| step["kept"] == true);
-    assert!(
-        kept.all(|step| number(&step["superseded_share"]) <= 0.05) && answer(&variant).contains("at least"),
-        "{variant:#}"
-    );
+    assert!(kept.all(|step| number(&step["superseded_share"]) <= 0.05), "{variant:#}");
 }
 
 #[test]
@@ -126,11 +119,8 @@ fn faults_happen_only_in_the_long_step_and_the_scenario_of_the_boot_repeats_them
     let variant = load(home.path(), options, 0);
     assert_eq!(variant["confirmed"], true);
     for step in steps(&variant) {
-        let repeated = json(&output(
-            home.path(),
-            &format!("run out/delta-tree-boot-{}.toml --json --quiet", step["boot"]),
-        ));
-        assert_eq!(step["long"], repeated["variants"][0]["faults"][0].is_object(), "{step:#}");
+        let repeated = measure(home.path(), &format!("run out/delta-tree-boot-{}.toml", step["boot"]));
+        assert_eq!(step["long"], repeated[0]["faults"][0].is_object(), "{step:#}");
     }
 }
 
@@ -155,9 +145,9 @@ fn a_queue_is_the_limit_of_the_protocol_and_lost_writes_are_counted() {
     };
     let queue = planted("--set node.per_second=5 --max-rate 100");
     assert!((17.0..=20.0).contains(&number(&queue["sustained_writes_per_second"])), "{queue:#}");
-    assert!(queue["limited_by"] == "protocol" && !answer(&queue).contains("cliff"), "{queue:#}");
+    assert_eq!(queue["limited_by"], "protocol", "{queue:#}");
     let lossy = planted("--set node.loses_each=120 --max-rate 10");
-    assert!(answer(&lossy).contains("writes never reached all nodes"), "{lossy:#}");
+    assert!(number(&lossy["errors"]["undelivered"]) > 0.0, "{lossy:#}");
 }
 
 #[test]
@@ -180,36 +170,25 @@ fn the_answer_holds_for_minutes_and_only_a_slower_link_is_a_regression() {
 }
 
 #[test]
-fn the_cause_begins_with_the_limit_that_broke() {
-    for (options, exit_code, limited_by, words) in [
-        (format!("{SLOW_LINK} --threshold bandwidth<=1MB/s"), 0, "link", "convergence-p99 <= 1s"),
-        (format!("{SLOW_LINK} --threshold bandwidth<=10kB/s"), 0, "limit", "Your own limit"),
-        (
-            "--on sim -n 10 --set cluster.keys_per_node=20 --set workload.joins_per_second=0.1 --max-rate 1 --rate 1".to_owned(),
-            0,
-            "none",
-            "at least",
-        ),
-        (
-            "--on sim -n 10 --set network.rate=4mbit --value-size 60kB --rate 1".to_owned(),
-            1,
-            "link",
-            "twice as fast",
-        ),
-        (
-            "--on sim -n 5 --sync full --max-rate 1 --rate 1 --threshold convergence-p99<=15s".to_owned(),
-            0,
-            "none",
-            "a state of 80.0 kB",
-        ),
-    ] {
-        let variant = load(home().path(), &options, exit_code);
-        assert!(
-            variant["limited_by"] == limited_by && answer(&variant).contains(words),
-            "{options}: {}",
-            answer(&variant)
-        );
-    }
+fn the_bottleneck_follows_from_the_threshold_that_failed() {
+    let check = |options: &str, exit_code, limited_by: &str| {
+        let variant = load(home().path(), options, exit_code);
+        assert_eq!(variant["limited_by"], limited_by, "{options}: {variant:#}");
+        variant
+    };
+    check(&format!("{SLOW_LINK} --threshold bandwidth<=1MB/s"), 0, "link");
+    check(&format!("{SLOW_LINK} --threshold bandwidth<=10kB/s"), 0, "threshold");
+    let large = check("--on sim -n 10 --set network.rate=4mbit --value-size 60kB --rate 1", 1, "link");
+    assert_eq!(large["cause"]["is_tried"], true);
+
+    let one_rate = "--on sim --max-rate 1 --rate 1";
+    check(
+        &format!("{one_rate} -n 10 --set cluster.keys_per_node=20 --set workload.joins_per_second=0.1"),
+        0,
+        "none",
+    );
+    let full = check(&format!("{one_rate} -n 5 --sync full --threshold convergence-p99<=15s"), 0, "none");
+    assert_eq!(number(&full["conditions"]["workload"]["state_bytes_per_node"]), 80_000.0);
 }
 
 /// The uplink carries at most 25 writes/s. So at least 45 writes wait after the spike, and need 2 s.
@@ -220,11 +199,8 @@ fn each_stage_has_its_rates_and_a_spike_its_recovery() {
         .join(",");
     let cluster =
         "--on sim -n 2 --writers 1 --rate 2 --value-size 1kB --values random --set network.rate=200kbit";
-    let result = json(&output(
-        home().path(),
-        &format!("run --json {cluster} --set cluster.keys_per_node=400 --set stage=[{stages}]"),
-    ));
-    let variant = &result["variants"][0];
+    let command = format!("run {cluster} --set cluster.keys_per_node=400 --set stage=[{stages}]");
+    let variant = &measure(home().path(), &command)[0];
     let spike = &variant["stages"][1];
     assert_eq!(spike["offered_per_second"], 40.0);
     assert!((18.0..25.0).contains(&number(&spike["delivered_per_second"])), "{spike:#}");
@@ -238,14 +214,13 @@ fn a_spike_without_a_backlog_ends_with_its_own_writes() {
     let stages = [(5, 2), (2, 400), (10, 200)]
         .map(|(seconds, rate)| format!("{{duration='{seconds}s',writes_per_second={rate}}}"))
         .join(",");
-    let command = format!("run --json --on sim -n 20 --rate 2 --set stage=[{stages}]");
-    let result = json(&output(home().path(), &command));
-    let spike = &result["variants"][0]["stages"][1];
+    let command = format!("run --on sim -n 20 --rate 2 --set stage=[{stages}]");
+    let spike = &measure(home().path(), &command)[0]["stages"][1];
     assert!(number(&spike["recovery_us"]) <= number(&spike["convergence_us"]["max"]), "{spike:#}");
 }
 
 #[test]
-fn a_limit_of_the_answer_sets_the_exit_code_and_diff_finds_a_lower_rate() {
+fn a_threshold_on_the_rate_sets_the_exit_code_and_diff_finds_a_lower_rate() {
     let home = home();
     let rate = number(&load(home.path(), TINY, 0)["sustained_writes_per_second"]);
     fs::rename(home.path().join("out"), home.path().join("old")).expect("writable");

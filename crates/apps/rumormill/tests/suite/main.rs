@@ -12,7 +12,7 @@ mod content;
 mod diff;
 mod epidemic;
 mod explain;
-mod first_sentences;
+mod faults;
 mod fleet;
 mod full_disk;
 mod hunt;

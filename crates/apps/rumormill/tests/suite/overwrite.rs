@@ -8,9 +8,7 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
-use serde_json::Value;
-
-use crate::support::{command, output};
+use crate::support::{command, output, summary};
 
 const SHORT: &str = "run --preset idle --nodes 5 --seconds 1 --on sim --out out";
 
@@ -22,10 +20,11 @@ fn done(home: &Path, arguments: &str) {
     assert_eq!(output.status.code(), Some(0), "{arguments}: {}", String::from_utf8_lossy(&output.stderr));
 }
 
-/// Starts a run and waits until standard error contains this text.
+/// Starts a run and waits until its log contains this text.
 fn begin(home: &Path, arguments: &str, text: &str) -> Child {
     let mut command = command(home, arguments);
-    let mut run = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the binary runs");
+    let mut run =
+        command.arg("-vv").stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the binary runs");
     let mut lines = BufReader::new(run.stderr.take().expect("it is piped")).lines();
     assert!(lines.any(|line| line.expect("text").contains(text)), "the run ended before {text}");
     // The run continues even if its standard error is closed.
@@ -62,7 +61,7 @@ fn only_a_finished_run_replaces_an_earlier_result() {
     let earlier = results(&out);
     let is_there = |name: &str| out.join(name).exists();
     for (signal, code, unfinished) in [("-KILL", None, false), ("-INT", Some(3), true)] {
-        let run = begin(home, &format!("{LONG} --overwrite"), ": measure");
+        let run = begin(home, &format!("{LONG} --overwrite"), "phase=measure");
         let refused = output(home, &format!("{SHORT} --overwrite"));
         assert_eq!(refused.status.code(), Some(2));
         let complaint = String::from_utf8_lossy(&refused.stderr).into_owned();
@@ -70,11 +69,11 @@ fn only_a_finished_run_replaces_an_earlier_result() {
         assert_eq!(end(run, signal), code);
         let now = results(&out);
         assert!(earlier.iter().all(|(path, result)| now.get(path) == Some(result)), "after {signal}");
-        assert_eq!(is_there("unfinished-1/result.json"), unfinished);
+        assert_eq!(now.keys().any(|path| path.contains("/unfinished-")), unfinished);
         assert!(is_there("report.html"));
     }
     done(home, &format!("{SHORT} --overwrite --seed 2"));
-    assert!(!is_there("unfinished-1"));
+    assert!(!is_there("unfinished-1") && !is_there("unfinished-2"));
     let now = results(&out);
     assert!(now.len() == 1 && now != earlier);
 }
@@ -83,13 +82,13 @@ fn only_a_finished_run_replaces_an_earlier_result() {
 fn a_result_survives_if_its_report_cannot_be_written() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let out = home.path().join("out");
-    let run = begin(home.path(), LONG, ": measure");
+    let run = begin(home.path(), LONG, "phase=measure");
     // A non-empty directory cannot be replaced by a file.
     fs::create_dir_all(out.join("report.html/mine")).expect("writable");
     assert_eq!(end(run, "-INT"), Some(5));
     assert_eq!(results(&out).len(), 1);
     assert!(
-        out.join("result.md").exists() || out.join("metrics.prom").exists(),
+        out.join("summary.md").exists() && out.join("delta-tree-r1/metrics.prom").exists(),
         "the other files are written"
     );
 }
@@ -118,14 +117,13 @@ fn files_of_the_user_are_never_replaced() {
     let home = home.path();
     let out = home.join("out");
     fs::write(home.join("matrix"), "on = \"sim\"\n[matrix]\n\"cluster.nodes\" = [5, 6]\n").expect("writable");
-    let one = ["scenario.toml", "result.md", "report.html", "result.json", "metrics.prom"];
-    let several = ["scenario.toml", "index.html", "summary.txt", "index.json", "metrics.csv"];
-    for (command, files) in [
-        (SHORT, one),
-        ("run --preset epidemic --nodes 5 --out out", one),
-        ("compare --on sim --nodes 5 --seconds 9 --out out", one),
-        ("run --preset idle --nodes 5 --seconds 1 --on sim --repetitions 2 --out out", several),
-        ("run matrix --seconds 1 --out out", several),
+    let files = ["scenario.toml", "summary.json", "summary.md", "summary.csv", "runs.csv", "report.html"];
+    for command in [
+        SHORT,
+        "run --preset epidemic --nodes 5 --out out",
+        "compare --on sim --nodes 5 --seconds 9 --out out",
+        "run --preset idle --nodes 5 --seconds 1 --on sim --repetitions 2 --out out",
+        "run matrix --seconds 1 --out out",
     ] {
         for file in files {
             fs::create_dir(&out).expect("writable");
@@ -134,24 +132,23 @@ fn files_of_the_user_are_never_replaced() {
             fs::remove_dir_all(&out).expect("writable");
         }
     }
-    // A file of the user beside an earlier result of the other kind.
-    let repeated = format!("{SHORT} --repetitions 2");
-    for (earlier, later, file) in [(SHORT, repeated.as_str(), "summary.txt"), (&repeated, SHORT, "result.md")]
-    {
-        done(home, earlier);
+    // The user's file is in a directory that only a second repetition would use.
+    for file in ["delta-tree-r2/result.json", "delta-tree-r2/metrics.prom"] {
+        done(home, SHORT);
+        fs::create_dir(out.join("delta-tree-r2")).expect("writable");
         fs::write(out.join(file), "mine").expect("writable");
         fs::write(out.join("notes"), "mine").expect("writable");
-        refused(home, &format!("{later} --overwrite"), file);
+        refused(home, &format!("{SHORT} --repetitions 2 --overwrite"), file);
         // The same kind of run replaces the earlier result, and leaves both files.
-        done(home, &format!("{earlier} --overwrite --seed 2"));
+        done(home, &format!("{SHORT} --overwrite --seed 2"));
         for file in [file, "notes"] {
             assert_eq!(fs::read_to_string(out.join(file)).expect("it stays"), "mine");
         }
         fs::remove_dir_all(&out).expect("writable");
     }
-    // Only result.json comes from an earlier run.
+    // The user has replaced a file of an earlier result.
     done(home, SHORT);
-    for file in ["result.md", "report.html"] {
+    for file in ["summary.md", "report.html"] {
         let made = fs::read(out.join(file)).expect("it was made");
         fs::write(out.join(file), "mine").expect("writable");
         refused(home, "report out", file);
@@ -188,15 +185,13 @@ fn a_matrix_replaces_an_earlier_one_only_when_it_is_complete() {
     assert_eq!(earlier.len(), 2);
     let are_kept =
         |now: &BTreeMap<String, Vec<u8>>| earlier.iter().all(|(path, result)| now.get(path) == Some(result));
-    for (how, text) in [("--overwrite --jobs 1", "run 2 of 2"), ("--resume", "finished before")] {
-        assert_eq!(end(begin(home, &run("endless", how), text), "-KILL"), None);
+    for how in ["--overwrite --jobs 1", "--resume"] {
+        assert_eq!(end(begin(home, &run("endless", how), "run=2"), "-KILL"), None);
         let now = results(&out);
         assert!(now.len() == 3 && are_kept(&now), "{how}: {:?}", now.keys());
     }
     done(home, &run("short", "--overwrite --seed 2"));
     let now = results(&out);
     assert!(now.keys().eq(earlier.keys()) && !are_kept(&now), "{:?}", now.keys());
-    let index = fs::read(out.join("index.json")).expect("there is one");
-    let index: Value = serde_json::from_slice(&index).expect("the index is whole");
-    assert_eq!(index["runs"].as_array().map(Vec::len), Some(2));
+    assert_eq!(summary(&out)["runs"].as_array().map(Vec::len), Some(2));
 }

@@ -12,7 +12,7 @@ use std::{
 
 use serde_json::Value;
 
-use crate::support::{BINARY, codes};
+use crate::support::{BINARY, codes, run_directory, variant};
 
 /// Runs a scenario in a directory and returns its variant.
 fn measure(home: &Path, options: &str) -> Value {
@@ -22,9 +22,7 @@ fn measure(home: &Path, options: &str) -> Value {
     // A busy machine may saturate, which gives exit code 3.
     let is_measured = matches!(output.status.code(), Some(0 | 3));
     assert!(is_measured, "{}", String::from_utf8_lossy(&output.stderr));
-    let text = fs::read(home.join("result.json")).expect("it is saved");
-    let mut result: Value = serde_json::from_slice(&text).expect("a result");
-    result["variants"][0].take()
+    variant(home)
 }
 
 /// Sets one condition at a time, so that a tool can measure it separately.
@@ -38,7 +36,8 @@ fn ping_and_iperf_confirm_the_modelled_network() {
     let measure = |condition: &str| {
         let options = format!("--preset idle --program {recipe} --nodes 2 --seconds 1 --set {condition}");
         measure(home.path(), &options);
-        let log = fs::read_to_string(home.path().join("logs/tools/n1.log")).expect("the log is kept");
+        let log = fs::read_to_string(run_directory(home.path()).join("logs/tools/n1.log"))
+            .expect("the log is kept");
         let numbers = |line: &str| {
             line.split([' ', '/']).filter_map(|word| word.parse().ok()).skip(1).collect::<Vec<f64>>()
         };

@@ -5,7 +5,7 @@ use std::{fs, process::Command, thread};
 use rumormill_scenario::presets;
 use serde_json::Value;
 
-use crate::support::{BINARY, codes};
+use crate::support::{self, BINARY, codes};
 
 /// The coordinator of the protocol central crashes, and later three other nodes.
 const COORDINATOR_DEATH: &str = r#"
@@ -34,13 +34,12 @@ fn variants(arguments: &[&str]) -> Vec<Value> {
     let path = out.path().join("run");
     let run = Command::new(BINARY)
         .args(arguments)
-        .args(["--on", "sim", "--json", "--quiet", "--out"])
+        .args(["--on", "sim", "--quiet", "--out"])
         .arg(&path)
         .output()
         .expect("the program runs");
-    let result: Value = serde_json::from_slice(&run.stdout).expect("a result as JSON");
-    assert_eq!(run.status.code(), Some(0), "{}", result["verdict"]);
-    result["variants"].as_array().expect("a list of variants").clone()
+    assert_eq!(run.status.code(), Some(0), "{run:?}");
+    support::variants(&path)
 }
 
 #[test]
@@ -190,7 +189,7 @@ fn a_saved_scenario_repeats_a_simulated_run_without_options() {
             .output()
             .expect("the program runs");
         let result: Value = serde_json::from_slice(&run.stdout).expect("a result as JSON");
-        (result["variants"][0]["event_hash"].clone(), path.join("scenario.toml"))
+        (result["runs"][0]["event_hash"].clone(), path.join("scenario.toml"))
     };
     for options in [
         "--preset crash --nodes 20 --seed 9 --set network.loss=0.1",

@@ -2,9 +2,9 @@
 
 use std::{collections::BTreeMap, fs, path::Path, process::Command};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use crate::support::BINARY;
+use crate::support::{BINARY, read_json, run_directories};
 
 fn rumormill(home: &Path, arguments: &[&str]) -> (Option<i32>, String) {
     let output = Command::new(BINARY).current_dir(home).args(arguments).output().expect("the binary runs");
@@ -18,7 +18,7 @@ fn files(directory: &Path) -> BTreeMap<String, Vec<u8>> {
     entries
         .chain(fs::read_dir(directory.join("histograms")).into_iter().flatten())
         .map(|entry| entry.expect("an entry"))
-        .filter(|entry| entry.file_name() != "histograms")
+        .filter(|entry| entry.path().is_file())
         .map(|entry| {
             let content = fs::read(entry.path()).expect("a file");
             (entry.file_name().into_string().expect("text"), content)
@@ -78,8 +78,8 @@ fn a_run_without_writes_has_a_chart() {
     assert_eq!(rumormill(home.path(), &run).0, Some(0));
     let (code, printed) = rumormill(home.path(), &["report", "idle", "--plot", "p.svg"]);
     assert_eq!(code, Some(0), "{printed}");
-    let picture = fs::read_to_string(home.path().join("p.svg")).expect("it was made");
-    assert!(picture.contains("one node sends"), "{picture}");
+    let plot = fs::read_to_string(home.path().join("p.svg")).expect("it was made");
+    assert!(plot.contains("Bandwidth per node"), "{plot}");
     let (code, printed) = rumormill(home.path(), &["report", "idle", "--plot", "p.gif"]);
     assert_eq!(code, Some(2));
     assert!(printed.contains("must end in .svg, .pdf or .png") && printed.lines().count() == 1, "{printed}");
@@ -100,15 +100,19 @@ fn poison(json: &mut Value, text: &str) {
     match json {
         Value::Array(all) => all.iter_mut().for_each(|one| poison(one, text)),
         Value::Object(all) => {
+            // The rows of a summary list only the codes of their warnings.
+            let is_row = all.contains_key("conditions");
             for (key, value) in all {
                 match value {
                     Value::String(printed)
-                        if ["name", "scenario", "protocol", "commit"].contains(&key.as_str()) =>
+                        if ["name", "variant", "scenario", "protocol", "commit", "command"]
+                            .contains(&key.as_str()) =>
                     {
                         printed.push_str(text);
                     }
                     Value::Array(remarks) if ["reasons", "warnings"].contains(&key.as_str()) => {
-                        remarks.push(serde_json::json!({"code": text, "text": text}));
+                        let remark = json!({"code": text, "text": text, "rows": [text], "invalidates": false, "varies": false});
+                        remarks.push(if is_row { text.into() } else { remark });
                     }
                     other => poison(other, text),
                 }
@@ -129,21 +133,21 @@ fn texts_of_a_foreign_result_cannot_control_the_terminal() {
     };
     for (out, seed) in [("old", "1"), ("new", "2")] {
         run(out, seed);
-        for repetition in ["r01", "r02"] {
-            let file = home.join(out).join(repetition).join("result.json");
-            let mut json: Value =
-                serde_json::from_slice(&fs::read(&file).expect("it is saved")).expect("JSON");
+        let out = home.join(out);
+        let results = run_directories(&out).into_iter().map(|run| run.join("result.json"));
+        for file in results.chain([out.join("summary.json")]) {
+            let mut json = read_json(&file);
             poison(&mut json, "\u{1b}]0;title\u{7}\u{9b}2J\r\nFAKE line\u{202e}");
             fs::write(&file, json.to_string()).expect("writable");
         }
     }
     for command in [
         "report new",
-        "report new/r01",
+        "report new/delta-tree-r1",
         "diff old new",
         "diff old new --json",
         "diff old new --markdown",
-        "diff old/r01 new/r01",
+        "diff old/delta-tree-r1 new/delta-tree-r1",
     ] {
         let (_, printed) = rumormill(home, &command.split(' ').collect::<Vec<_>>());
         assert!(printed.contains("title"), "{command}: {printed:?}");
@@ -151,7 +155,7 @@ fn texts_of_a_foreign_result_cannot_control_the_terminal() {
         assert!(!printed.contains(controls), "{command}: {printed:?}");
         assert!(!printed.lines().any(|line| line.trim_start().starts_with("FAKE")), "{command}: {printed}");
     }
-    let summary = fs::read_to_string(home.join("new/summary.txt")).expect("it is made");
+    let summary = fs::read_to_string(home.join("new/summary.md")).expect("it is made");
     assert!(!summary.contains('\u{1b}') && !summary.contains("\nFAKE"), "{summary:?}");
 }
 
@@ -176,52 +180,38 @@ fn report_regenerates_the_files_of_a_run() {
     let (code, printed) = rumormill(home.path(), &[&run[..], &more[..]].concat());
     assert_eq!(code, Some(0), "{printed}");
     let first = files(&home.path().join("r"));
-    let names: Vec<_> = first.keys().map(String::as_str).collect();
-    assert_eq!(
-        names,
-        [
-            "convergence.csv",
-            "events.csv",
-            "metrics.prom",
-            "nodes.csv",
-            "report.html",
-            "result.json",
-            "result.md",
-            "rumor.bandwidth.hgrm",
-            "rumor.convergence.hgrm",
-            "rumor.delivery.hgrm",
-            "rumor.hlog",
-            "scenario.toml",
-            "series.csv",
-            "summary.csv",
-            "writes.csv"
-        ]
-    );
-    for name in ["report.html", "result.md", "metrics.prom", "histograms/rumor.convergence.hgrm"] {
+    let histograms = ["rumor.bandwidth.hgrm", "rumor.convergence.hgrm", "rumor.delivery.hgrm", "rumor.hlog"];
+    let rendered = ["report.html", "runs.csv", "summary.csv", "summary.md"];
+    let exports = ["convergence.csv", "events.csv", "metrics.prom", "nodes.csv", "series.csv", "writes.csv"];
+    for (directory, json, others) in
+        [("r", "summary.json", &rendered[..]), ("r/rumor-r1", "result.json", &exports)]
+    {
+        let mut expected = [&[json, "scenario.toml"], others, &histograms].concat();
+        expected.sort_unstable();
+        assert_eq!(Vec::from_iter(files(&home.path().join(directory)).into_keys()), expected);
+    }
+    for name in rendered {
         fs::remove_file(home.path().join("r").join(name)).expect("it is there");
     }
     let (code, printed) = rumormill(home.path(), &["report", "r"]);
-    assert!(code == Some(0) && !printed.contains("Left out"), "{printed}");
+    assert_eq!(code, Some(0), "{printed}");
     assert!(files(&home.path().join("r")) == first, "the files are not those that the run left");
 }
 
 #[test]
-fn report_writes_what_a_result_without_its_other_files_allows() {
+fn report_needs_only_the_json_file_of_a_summary_or_a_run() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let kept = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../bench-results/compare-10000/result.json");
-    fs::copy(kept, home.path().join("result.json")).expect("a kept result");
-    let (code, printed) = rumormill(home.path(), &["report", "."]);
-    assert_eq!(code, Some(0), "{printed}");
-    assert!(
-        printed.contains("Left out: histograms/full.hlog is missing")
-            && printed.contains("series.csv is missing"),
-        "{printed}"
-    );
-    let made = files(home.path());
-    assert_eq!(
-        made.keys().collect::<Vec<_>>(),
-        ["metrics.prom", "report.html", "result.json", "result.md", "summary.csv", "writes.csv"]
-    );
+    assert_eq!(rumormill(home.path(), &["compare", "--on=sim", "-n5", "-d2s", "--out=r"]).0, Some(0));
+    for (directory, json, expected) in [
+        ("r", "summary.json", &["report.html", "runs.csv", "summary.csv", "summary.json", "summary.md"][..]),
+        ("r/full-r1", "result.json", &["report.html", "result.json"]),
+    ] {
+        let bare = tempfile::tempdir().expect("a temporary directory");
+        fs::copy(home.path().join(directory).join(json), bare.path().join(json)).expect("it is saved");
+        let (code, printed) = rumormill(bare.path(), &["report", "."]);
+        assert_eq!(code, Some(0), "{printed}");
+        assert_eq!(Vec::from_iter(files(bare.path()).into_keys()), expected);
+    }
 }
 
 #[test]
@@ -233,12 +223,12 @@ fn unreadable_results_are_refused() {
     };
     refused("r does not exist: give report the directory of a run");
     fs::create_dir(home.path().join("r")).expect("writable");
-    refused("r/result.json is not a readable result: it is not there");
+    refused("r/result.json: ");
     fs::write(home.path().join("r/result.json"), "{}").expect("writable");
     refused("missing field");
     fs::remove_file(home.path().join("r/result.json")).expect("it is there");
     fs::create_dir(home.path().join("r/result.json")).expect("writable");
-    refused("it is not a file");
+    refused("cannot read");
 }
 
 #[test]
@@ -252,18 +242,12 @@ fn the_schema_is_printed() {
     );
 }
 
-/// 300 visits of each of 5 levels would take years.
 #[test]
-fn an_index_names_each_directory_once() {
+fn a_summary_names_each_directory_once() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let run = r#"{"directory": "a", "cell": "", "values": {}, "repetition": 1, "seed": 1, "verdict": null, "variants": []}"#;
-    let index = format!(r#"{{"scenario": "idle", "repetitions": 1, "runs": [{}]}}"#, [run; 300].join(","));
-    let mut directory = home.path().to_owned();
-    for _ in 0..5 {
-        fs::write(directory.join("index.json"), &index).expect("writable");
-        directory.push("a");
-        fs::create_dir(&directory).expect("writable");
-    }
+    let summary = r#"{"schema_version": 1, "runs": [{"directory": "a"}, {"directory": "a"}]}"#;
+    fs::write(home.path().join("summary.json"), summary).expect("writable");
+    fs::create_dir(home.path().join("a")).expect("writable");
     let (code, printed) = rumormill(home.path(), &["report", "."]);
-    assert_eq!((code, printed.as_str()), (Some(2), "rumormill: index.json names \"a\" more than once\n"));
+    assert!(code == Some(2) && printed.contains("\"a\" more than once"), "{printed}");
 }

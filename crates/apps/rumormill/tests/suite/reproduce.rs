@@ -100,10 +100,10 @@ fn a_file_name_cannot_lead_out_of_the_directory_of_out() {
     let home = tempfile::tempdir().expect("a temporary directory");
     fs::write(home.path().join("...toml"), FILE.replace("VALUE", "value = 0.2")).expect("writable");
     fs::create_dir(home.path().join("X")).expect("writable");
-    fs::write(home.path().join("X/index.json"), "mine").expect("writable");
+    fs::write(home.path().join("X/summary.json"), "mine").expect("writable");
     let output = reproduce(home.path(), "...toml --out X/x --overwrite");
     let sentence = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{sentence}");
     assert!(sentence.contains("...toml: the file name must not begin with a dot"), "{sentence}");
-    assert_eq!(fs::read_to_string(home.path().join("X/index.json")).expect("it stays"), "mine");
+    assert_eq!(fs::read_to_string(home.path().join("X/summary.json")).expect("it stays"), "mine");
 }

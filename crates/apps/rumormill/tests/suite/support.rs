@@ -3,7 +3,7 @@
 use std::{
     fs,
     io::{self, Write},
-    path::Path,
+    path::{Path, PathBuf},
     process::{Command, Output},
     thread,
 };
@@ -44,8 +44,54 @@ pub(crate) fn run(home: &Path, scenario: &str, options: &[&str]) -> Value {
         .output()
         .expect("the binary runs");
     assert!(run.status.success(), "{options:?}: {}", String::from_utf8_lossy(&run.stderr));
-    let text = fs::read_to_string(out.join("result.json")).expect("a result");
-    serde_json::from_str::<Value>(&text).expect("JSON")["variants"][0].clone()
+    variant(&out)
+}
+
+/// Runs a command that must succeed, and returns the variant of each run.
+pub(crate) fn measure(home: &Path, arguments: &str) -> Vec<Value> {
+    let out = tempfile::tempdir().expect("a temporary directory");
+    words(command(home, arguments).args(["--quiet", "--out"]).arg(out.path()), 0);
+    variants(out.path())
+}
+
+pub(crate) fn read_json(file: &Path) -> Value {
+    let content = fs::read(file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
+    serde_json::from_slice(&content).expect("JSON")
+}
+
+/// The `summary.json` of the result in `out`.
+pub(crate) fn summary(out: &Path) -> Value {
+    read_json(&out.join("summary.json"))
+}
+
+/// The subdirectories of the runs that have a `result.json`, in the order of the summary.
+pub(crate) fn run_directories(out: &Path) -> Vec<PathBuf> {
+    let summary = summary(out);
+    let runs = summary["runs"].as_array().expect("a list").iter();
+    runs.map(|run| out.join(run["directory"].as_str().expect("a name")))
+        .filter(|directory| directory.join("result.json").exists())
+        .collect()
+}
+
+/// The subdirectory of the only saved run.
+pub(crate) fn run_directory(out: &Path) -> PathBuf {
+    let [directory] = run_directories(out).try_into().expect("exactly one run");
+    directory
+}
+
+/// The `result.json` of the only saved run.
+pub(crate) fn result(out: &Path) -> Value {
+    read_json(&run_directory(out).join("result.json"))
+}
+
+/// The variant of the only saved run.
+pub(crate) fn variant(out: &Path) -> Value {
+    result(out)["variants"][0].take()
+}
+
+/// The variant of each saved run.
+pub(crate) fn variants(out: &Path) -> Vec<Value> {
+    run_directories(out).iter().map(|run| read_json(&run.join("result.json"))["variants"][0].take()).collect()
 }
 
 pub(crate) fn count(value: &Value) -> u64 {
@@ -73,4 +119,10 @@ pub(crate) fn simulate(home: &Path, scenario: &str, options: &str) -> String {
 pub(crate) fn codes(result: &Value) -> Vec<&str> {
     let lists = ["reasons", "warnings"].map(|key| result["verdict"][key].as_array().expect("a list"));
     lists.into_iter().flatten().map(|remark| remark["code"].as_str().expect("a code")).collect()
+}
+
+/// The warning codes of a summary or a load test.
+pub(crate) fn warning_codes(summary: &Value) -> Vec<&str> {
+    let warnings = summary["warnings"].as_array().expect("a list");
+    warnings.iter().map(|warning| warning["code"].as_str().expect("a code")).collect()
 }

@@ -11,7 +11,7 @@ use std::{
 
 use serde_json::Value;
 
-use crate::support::{BINARY, command, output};
+use crate::support::{BINARY, command, output, summary};
 
 const FILE: &str = r#"
 name = "many"
@@ -28,9 +28,8 @@ nodes = [10, 20]
 
 /// The results below a directory, by their own directory.
 fn results(home: &Path) -> BTreeMap<String, Vec<u8>> {
-    let index = fs::read_to_string(home.join("out/index.json")).expect("there is an index");
-    let index: Value = serde_json::from_str(&index).expect("the index is whole");
-    let runs = index["runs"].as_array().expect("a list");
+    let summary = summary(&home.join("out"));
+    let runs = summary["runs"].as_array().expect("a list");
     assert_eq!(runs.len(), 8);
     let read = |run: &Value| {
         let directory = run["directory"].as_str().expect("a name").to_owned();
@@ -40,18 +39,18 @@ fn results(home: &Path) -> BTreeMap<String, Vec<u8>> {
 }
 
 #[test]
-fn each_cell_has_its_own_results_and_repetitions_alternate() {
+fn each_row_has_its_own_results_and_repetitions_alternate() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let home = home.path();
     fs::write(home.join("many.toml"), FILE).expect("writable");
     let run = output(home, "run many.toml --on sim --out out --json --quiet");
     assert_eq!(run.status.code(), Some(0), "{}", String::from_utf8_lossy(&run.stderr));
-    let index: Value = serde_json::from_slice(&run.stdout).expect("the index and nothing else");
+    let summary: Value = serde_json::from_slice(&run.stdout).expect("the summary and nothing else");
     let text_at = |run: &Value, key: &str| run[key].as_str().expect("a text").to_owned();
-    let runs = index["runs"].as_array().expect("a list");
-    let cells: Vec<_> = runs.iter().map(|run| text_at(run, "cell")).collect();
-    assert_eq!(cells[..4], cells[4..], "A B C D, A B C D");
-    assert_eq!(cells[1], "cluster.nodes=10, node.sync=digest");
+    let runs = summary["runs"].as_array().expect("a list");
+    let rows: Vec<_> = runs.iter().map(|run| (&run["variant"], &run["point"]["cluster.nodes"])).collect();
+    assert_eq!(rows[..4], rows[4..], "A B C D, A B C D");
+    assert_eq!(rows[1], (&"digest".into(), &10.into()));
     let seeds: Vec<_> = runs.iter().map(|run| run["seed"].as_u64().expect("a number")).collect();
     assert!(
         seeds[..4].iter().all(|seed| *seed == 1)
@@ -62,18 +61,13 @@ fn each_cell_has_its_own_results_and_repetitions_alternate() {
         let result: Value = serde_json::from_slice(&fs::read(path.join("result.json")).expect("it is there"))
             .expect("a result");
         assert_eq!(result["seed"], run["seed"]);
-        let nodes = if text_at(run, "cell").contains("nodes=10") { 10 } else { 20 };
-        assert_eq!(result["variants"][0]["nodes"], nodes);
+        assert_eq!(result["variants"][0]["nodes"], run["point"]["cluster.nodes"]);
         let own = path.join("scenario.toml");
         let again = format!("run {} --on sim --json --quiet --out again --overwrite", own.display());
         let again: Value = serde_json::from_slice(&output(home, &again).stdout).expect("a result");
-        assert_eq!(
-            again["variants"][0]["event_hash"], result["variants"][0]["event_hash"],
-            "the run repeats"
-        );
+        assert_eq!(again["runs"][0]["event_hash"], result["variants"][0]["event_hash"], "the run repeats");
     }
-    let summary = fs::read_to_string(home.join("out/summary.txt")).expect("there is a summary");
-    assert!(summary.contains("nodes    sync  ") && summary.contains(" runs are valid"), "{summary}");
+    assert_eq!(summary["status"], "OK");
 
     check_the_summary_files(home, runs);
 
@@ -91,44 +85,33 @@ fn each_cell_has_its_own_results_and_repetitions_alternate() {
     let single = output(home, "run --preset idle --nodes 10 --seconds 2 --on sim --out out --overwrite");
     assert_eq!(single.status.code(), Some(0), "{}", String::from_utf8_lossy(&single.stderr));
     let there = |name: &str| home.join("out").join(name).exists();
-    assert!(there("result.json") && there(&format!("{noted}/notes")), "other files remain");
-    let left =
-        ["index.json", "summary.txt", "metrics.csv", "index.html", &whole, &format!("{noted}/result.json")];
+    assert!(there("delta-tree-r1/result.json") && there(&format!("{noted}/notes")), "other files remain");
+    let left = ["histograms/rumor-nodes=10.hlog", &whole, &format!("{noted}/result.json")];
     assert!(!left.into_iter().any(there), "nothing of the sweep is left");
 }
 
-/// The summary files match the results, link to existing reports, and can be regenerated from the results
-/// alone.
+/// The summary files match the results, and can be regenerated from `summary.json` alone.
 fn check_the_summary_files(home: &Path, runs: &[Value]) {
-    const NAMES: [&str; 5] = ["index.json", "metrics.csv", "index.html", "summary.txt", "intervals.csv"];
+    const NAMES: [&str; 5] = ["summary.json", "runs.csv", "report.html", "summary.md", "summary.csv"];
     let out = home.join("out");
     let read = || NAMES.map(|name| fs::read_to_string(out.join(name)).expect("it is there"));
     let made = read();
-    let wire = "bandwidth.wire_bytes_per_node_per_second.mean";
     for (run, line) in runs.iter().zip(made[1].lines().skip(1)) {
         let directory = run["directory"].as_str().expect("a text");
         let result = fs::read(out.join(directory).join("result.json")).expect("it is there");
         let result: Value = serde_json::from_slice(&result).expect("a result");
         let measured = &result["variants"][0]["bandwidth"]["wire_bytes_per_node_per_second"]["mean"];
-        assert_eq!(run["variants"][0]["metrics"][wire], *measured);
-        assert!(line.contains(&format!(",{measured},")) && line.ends_with(directory), "{line}");
-        let report = format!("{directory}/report.html");
-        assert!(out.join(&report).exists() && made[2].contains(&report), "{report}");
+        assert_eq!(run["metrics"]["bandwidth"], *measured);
+        let hash = run["event_hash"].as_str().expect("a hash");
+        assert!(line.contains(&format!(",{hash},{},", measured.as_f64().expect("a number"))), "{line}");
     }
 
-    let index: Value = serde_json::from_str(&made[0]).expect("JSON");
-    let mut bare = index.clone();
-    for run in bare["runs"].as_array_mut().expect("a list") {
-        run["variants"] = Value::Array(Vec::new());
-    }
-    fs::write(out.join("index.json"), bare.to_string()).expect("writable");
     NAMES[1..].iter().for_each(|name| fs::remove_file(out.join(name)).expect("it is there"));
     let again = output(home, "report out");
     assert_eq!(again.status.code(), Some(0), "{}", String::from_utf8_lossy(&again.stderr));
-    assert!(!String::from_utf8_lossy(&again.stdout).contains("Left out"), "all is there");
     assert!(read() == made, "the files are not those that the runs left");
-    let picture = output(home, "report out --plot p.svg");
-    assert_eq!(picture.status.code(), Some(0), "{}", String::from_utf8_lossy(&picture.stderr));
+    let plot = output(home, "report out --plot p.svg");
+    assert_eq!(plot.status.code(), Some(0), "{}", String::from_utf8_lossy(&plot.stderr));
     assert!(fs::read_to_string(home.join("p.svg")).expect("it is there").starts_with("<svg "));
 
     let deleted = runs[1]["directory"].as_str().expect("a text");
@@ -149,7 +132,7 @@ fn a_killed_matrix_keeps_finished_runs_and_resumes() {
         .spawn()
         .expect("the binary runs");
     let begun = Instant::now();
-    while !home.join("out/index.json").exists() || results(home).len() < 2 {
+    while !home.join("out/summary.json").exists() || results(home).len() < 2 {
         assert!(begun.elapsed() < Duration::from_secs(120), "no run has finished");
         thread::sleep(Duration::from_millis(5));
     }
@@ -180,11 +163,11 @@ fn a_killed_matrix_keeps_finished_runs_and_resumes() {
     let resumed = output(home, "run many.toml --on sim --out out --resume");
     assert_eq!(resumed.status.code(), Some(0), "{}", String::from_utf8_lossy(&resumed.stderr));
     let printed = String::from_utf8_lossy(&resumed.stderr).into_owned();
-    assert_eq!(printed.matches("finished before").count(), finished.len(), "{printed}");
-    assert!(printed.contains(" take about ") || finished.len() > 6, "{printed}");
+    let measured = printed.lines().filter(|line| line.starts_with('[')).count();
+    assert_eq!(measured, 8 - finished.len(), "{printed}");
     let all = results(home);
     assert_eq!(all.len(), 8);
-    let metrics = fs::read_to_string(home.join("out/metrics.csv")).expect("it is there");
+    let metrics = fs::read_to_string(home.join("out/runs.csv")).expect("it is there");
     assert_eq!(metrics.lines().count(), 1 + 8, "{metrics}");
     assert!(finished.iter().all(|(directory, result)| all[directory] == *result), "what was finished stays");
 
@@ -200,44 +183,37 @@ fn a_killed_matrix_keeps_finished_runs_and_resumes() {
 }
 
 #[test]
-fn an_exceeded_limit_causes_exit_code_1() {
+fn a_failed_threshold_causes_exit_code_1() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let code_of = |command: &str, limit: &str| {
+    let code_of = |command: &str, threshold: &str| {
         let mut arguments: Vec<_> = command.split(' ').collect();
-        arguments.extend(["--threshold", limit]);
+        arguments.extend(["--threshold", threshold]);
         let run = Command::new(BINARY).args(arguments).current_dir(home.path()).output();
         let run = run.expect("the program runs");
-        (run.status.code(), String::from_utf8_lossy(&run.stderr).into_owned())
+        (run.status.code(), String::from_utf8_lossy(&run.stdout).into_owned())
     };
-    let code = |limit: &str| {
-        code_of("run --preset crash --nodes 10 --seconds 6 --on sim --quiet --out crash --overwrite", limit)
+    let code = |threshold: &str| {
+        code_of(
+            "run --preset crash --nodes 10 --seconds 6 --on sim --quiet --out crash --overwrite",
+            threshold,
+        )
     };
     assert_eq!(code("detection.all_dead_us.p99 <= 60s").0, Some(0));
-    // One crash is too few for a comparison, but not for a limit.
+    // One crash is too few for a comparison, but not for a threshold.
     assert_eq!(code_of("diff crash crash", "detection.all_dead_us.p99 <= 60s").0, Some(0));
     assert_eq!(code_of("diff crash crash", "detection.all_dead_us.p99 <= 1ms").0, Some(1));
-    let (code_of_limit, sentence) = code("bandwidth <= 10 B/s");
-    assert!(
-        code_of_limit == Some(1)
-            && sentence.contains("bandwidth <= 10 B/s is not kept: Bandwidth (sent per node), mean is"),
-        "{sentence}"
-    );
+    let (failed, text) = code("bandwidth <= 10 B/s");
+    assert!(failed == Some(1) && text.contains("✗ bandwidth <= 10 B/s"), "{text}");
     assert_eq!(code("wier <= 10 B/s").0, Some(2));
     let twice = "run --preset idle --nodes 5 --seconds 2 --on sim --quiet --repetitions 2 --out twice";
-    let sentences = code_of(twice, "bandwidth <= 10 B/s").1;
-    assert!(
-        ["r01, delta-tree: bandwidth", "r02, delta-tree: bandwidth"]
-            .iter()
-            .all(|run| sentences.contains(run)),
-        "{sentences}"
-    );
+    assert_eq!(code_of(twice, "bandwidth <= 10 B/s").0, Some(1));
 }
 
 /// The metrics of all runs, without those about the machine.
 fn metrics(directory: &Path) -> Vec<Vec<String>> {
-    let table = fs::read_to_string(directory.join("metrics.csv")).expect("there are metrics");
+    let table = fs::read_to_string(directory.join("runs.csv")).expect("there are metrics");
     let rows: Vec<Vec<_>> = table.lines().map(|line| line.split(',').map(str::to_owned).collect()).collect();
-    let machine_columns = ["cpu_seconds", "peak_rss_bytes"];
+    let machine_columns = ["cpu", "memory"];
     let kept: Vec<_> =
         (0..rows[0].len()).filter(|column| !machine_columns.contains(&rows[0][*column].as_str())).collect();
     assert!(kept.len() > 10 && kept.len() < rows[0].len());

@@ -3,17 +3,17 @@
 use rumormill_node::{Config, Peers, SyncStrategy};
 use serde_json::Value;
 
-use crate::support::{codes, command, count, output, words};
+use crate::support::{codes, command, count, output, variants, words};
 
-/// The result of a simulated command with this scenario file, or `None` if the input is rejected.
-fn try_measure(scenario: &str, command: &str) -> Option<Value> {
+/// The variants of a simulated command with this scenario file, or `None` if the input is rejected.
+fn try_measure(scenario: &str, command: &str) -> Option<Vec<Value>> {
     let home = tempfile::tempdir().expect("a temporary directory");
     std::fs::write(home.path().join("scenario.toml"), scenario).expect("the directory is writable");
-    let output = output(home.path(), &format!("{command} scenario.toml --on sim --quiet --json"));
-    (output.status.code() != Some(2)).then(|| serde_json::from_slice(&output.stdout).expect("JSON"))
+    let output = output(home.path(), &format!("{command} scenario.toml --on sim --quiet --out out"));
+    (output.status.code() != Some(2)).then(|| variants(&home.path().join("out")))
 }
 
-fn measure(scenario: &str, command: &str) -> Value {
+fn measure(scenario: &str, command: &str) -> Vec<Value> {
     try_measure(scenario, command).expect("valid input")
 }
 
@@ -30,8 +30,8 @@ fn run_and_compare_simulate_the_same_events() {
         let comparison = measure(&scenario, &format!("compare --sync {}", names.join(",")));
 
         for (index, name) in names.iter().enumerate() {
-            let row = &comparison["variants"][index];
-            let run = &measure(&scenario, &format!("run --sync {name}"))["variants"][0];
+            let row = &comparison[index];
+            let run = &measure(&scenario, &format!("run --sync {name}"))[0];
             assert_eq!([&row["name"], &run["name"]], [name; 2]);
             assert_eq!(event_hash(row), event_hash(run), "{name} {warm_up}");
             assert_eq!(count(&row["replication"]["warm_up_us"]) == 1_000_000, !warm_up.is_empty(), "{name}");
@@ -39,8 +39,8 @@ fn run_and_compare_simulate_the_same_events() {
     }
 }
 
-fn bandwidth(result: &Value) -> f64 {
-    result["variants"][0]["bandwidth"]["wire_bytes_per_node_per_second"]["mean"].as_f64().expect("a number")
+fn bandwidth(variants: &[Value]) -> f64 {
+    variants[0]["bandwidth"]["wire_bytes_per_node_per_second"]["mean"].as_f64().expect("a number")
 }
 
 #[test]
@@ -63,7 +63,7 @@ fn full_state_bandwidth_is_proportional_to_the_fanout() {
 fn pushing_to_all_other_nodes_takes_one_round() {
     let scenario = "cluster.nodes = 4\nworkload.writes_per_second = 20\nnode.fanout = 3";
     let result = measure(scenario, "run --sync delta-push");
-    assert!(count(&result["variants"][0]["convergence"]["t100_us"]["max"]) < 1_020_000);
+    assert!(count(&result[0]["convergence"]["t100_us"]["max"]) < 1_020_000);
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn a_strategy_is_behind_exactly_when_its_link_cannot_carry_it() {
         "cluster = { nodes = 10, keys_per_node = 20, value_bytes = 1000 }\nworkload.writes_per_second = 2";
     for (rate, is_full_behind) in [("200kbit", true), ("2mbit", true), ("50mbit", false)] {
         let result = measure(scenario, &format!("compare --sync full,delta --set network.rate={rate}"));
-        let behind = [0, 1].map(|row| codes(&result["variants"][row]).contains(&"sync-behind"));
+        let behind = [0, 1].map(|row| codes(&result[row]).contains(&"sync-behind"));
         assert_eq!(behind, [is_full_behind, false], "{rate}");
     }
 }
@@ -86,7 +86,7 @@ fn rounds_with_unreachable_peers_do_not_count_as_skipped() {
             phases.measure = '12s'
             fault = [{{ at = '1s', nodes = '40%', {fault} }}]"
         );
-        assert!(!codes(&measure(&scenario, "run --sync full")).contains(&"sync-behind"), "{fault}");
+        assert!(!codes(&measure(&scenario, "run --sync full")[0]).contains(&"sync-behind"), "{fault}");
     }
 }
 
@@ -130,8 +130,8 @@ fn every_sync_setting_changes_the_events_or_is_reported_or_rejected() {
             assert_eq!(changed.is_none(), change.starts_with("peers") && !has_choice, "{case}");
             let Some(changed) = changed else { continue };
 
-            let has_effect = event_hash(&changed["variants"][0]) != event_hash(&unchanged["variants"][0]);
-            let is_reported = codes(&changed).contains(&"settings-without-effect");
+            let has_effect = event_hash(&changed[0]) != event_hash(&unchanged[0]);
+            let is_reported = codes(&changed[0]).contains(&"settings-without-effect");
             assert_ne!(has_effect, is_reported, "{case} with {peers} peers");
         }
     }
@@ -144,7 +144,7 @@ fn a_comparison_reports_only_settings_that_affect_no_row() {
             &format!("cluster.nodes = 5\nphases.measure = '2s'\n{setting}"),
             &format!("compare {rows}"),
         );
-        codes(&result).contains(&"settings-without-effect")
+        result.iter().any(|variant| codes(variant).contains(&"settings-without-effect"))
     };
     for setting in ["node.fanout = 2", "group = [{ nodes = 2, node.fanout = 2 }]"] {
         assert!(!is_reported(setting, "--sync full,delta-tree"), "{setting}");
@@ -160,10 +160,7 @@ fn sweeps_repetitions_and_load_tests_show_both_warnings() {
     for line in ["run --rate 1,2", "compare --repetitions 2", "load --rate 1 --max-rate 1"] {
         let printed = output(home.path(), &format!("{line} {options}")).stdout;
         let text = String::from_utf8_lossy(&printed).split_whitespace().collect::<Vec<_>>().join(" ");
-        assert!(
-            text.contains("scheduled sync rounds") && text.contains("node.children has no effect"),
-            "{line}: {text}"
-        );
+        assert!(text.contains("sync-behind") && text.contains("settings-without-effect"), "{line}: {text}");
     }
 }
 

@@ -26,20 +26,26 @@ fn an_untrusted_result_cannot_reach_files_outside_its_directory() {
     assert!(!printed("check foreign/other.toml").0 && !path("ran").exists());
 
     assert!(printed("run --on sim -n 5 -d 2s --repetitions 2 --out twice").0);
-    fs::rename(path("twice/r02/histograms"), path("mine")).expect("it was saved");
-    symlink(path("mine"), path("twice/r02/histograms")).expect("writable");
+    fs::rename(path("twice/delta-tree-r2/histograms"), path("mine")).expect("it was saved");
+    symlink(path("mine"), path("twice/delta-tree-r2/histograms")).expect("writable");
     printed("run --on sim -n 5 -d 2s --out twice --overwrite");
     assert!(path("mine/delta-tree.hlog").exists());
     for (name, line) in [
         ("report.html", "report foreign"),
-        ("series.csv", "report foreign"),
+        ("delta-tree-r1/series.csv", "report foreign"),
         ("scenario.toml", "run foreign/scenario.toml"),
-        ("result.json", "diff foreign foreign"),
+        ("delta-tree-r1/result.json", "diff foreign foreign"),
+        ("summary.json", "report foreign"),
     ] {
         fs::remove_file(path("foreign").join(name)).expect("it was saved");
         symlink(path("private.json"), path("foreign").join(name)).expect("writable");
         let (has_succeeded, text) = printed(line);
-        assert!(!has_succeeded && text.contains(name) && !text.contains("SECRET"), "{name}: {text}");
+        assert!(
+            !has_succeeded
+                && text.contains(name.trim_start_matches("delta-tree-r1/"))
+                && !text.contains("SECRET"),
+            "{name}: {text}"
+        );
     }
     assert_eq!(fs::read_to_string(path("private.json")).expect("it stays"), secret);
 }

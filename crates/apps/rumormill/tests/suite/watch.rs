@@ -11,7 +11,7 @@ use std::{
 
 use serde_json::Value;
 
-use crate::support::command;
+use crate::support::{command, run_directory};
 
 /// A command that serves a page. It is ended when this is dropped.
 struct Page {
@@ -100,7 +100,6 @@ fn late_browsers_get_the_whole_run_and_nothing_is_saved() {
 
     page.process.wait().expect("it was started");
     assert!(TcpStream::connect(&page.address).is_err(), "the server ends with the run");
-    let saved = home.path().join("saved");
-    assert!(saved.join("result.json").exists());
+    let saved = run_directory(&home.path().join("saved"));
     assert!(!saved.join("logs").exists() && !saved.join("logs.new").exists());
 }

@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use serde_json::Value;
 
-use crate::support::{codes, command, output, run, words};
+use crate::support::{self, codes, command, measure, output, run, run_directory, words};
 
 /// Writes a file with this number of different lines of text, and returns its content.
 fn write_lines(home: &Path, name: &str, count: u64) -> String {
@@ -17,9 +17,10 @@ fn write_lines(home: &Path, name: &str, count: u64) -> String {
 }
 
 fn result(home: &Path, arguments: &str) -> Value {
-    let printed = output(home, &format!("{arguments} --quiet --json --overwrite --out out"));
-    serde_json::from_slice(&printed.stdout)
-        .unwrap_or_else(|_| panic!("{}", String::from_utf8_lossy(&printed.stderr)))
+    let printed = output(home, &format!("{arguments} --quiet --overwrite --out out"));
+    // Real nodes may saturate a busy machine.
+    assert!(matches!(printed.status.code(), Some(0 | 3)), "{printed:?}");
+    support::result(&home.join("out"))
 }
 
 fn refusal(home: &Path, arguments: &str) -> String {
@@ -48,9 +49,12 @@ fn a_run_with_a_file_keeps_no_data_and_repeats_only_with_the_same_file() {
     assert!((number(&workload["state_bytes_per_node"]) / 2_000.0 - 1.0).abs() < 0.05, "{workload}");
     assert!((number(&workload["writes_per_node_per_second"]) - 0.5).abs() < 1e-9, "{workload}");
     assert_eq!(codes(&first), [""; 0]);
-    for entry in fs::read_dir(home.join("out")).expect("a result") {
-        let text = fs::read_to_string(entry.expect("a file").path()).unwrap_or_default();
-        assert!(!text.contains("private.txt") && !text.contains("secret-"));
+    let out = home.join("out");
+    for entry in [run_directory(&out), out].iter().flat_map(|path| fs::read_dir(path).expect("a result")) {
+        let file = entry.expect("a file").path();
+        // Only the recorded command line names the file.
+        let text = fs::read_to_string(&file).unwrap_or_default().replace("--values private.txt", "");
+        assert!(!text.contains("private.txt") && !text.contains("secret-"), "{}", file.display());
     }
     fs::copy(home.join("out/scenario.toml"), home.join("kept.toml")).expect("a scenario");
     assert!(refusal(home, "run kept.toml").contains("add --values"));
@@ -120,7 +124,7 @@ fn simulated_messages_have_the_bytes_of_quic_packets_with_json() {
         let arguments = format!(
             "compare --on sim --nodes 30 --rate 30 --duration 10s --set phases.crash_rounds=0 --fidelity {fidelity}"
         );
-        result(home.path(), &arguments)["variants"].as_array().expect("a list").clone()
+        measure(home.path(), &arguments)
     };
     for (message, quic) in variants("message").iter().zip(&variants("quic")) {
         assert!((bandwidth(message) / bandwidth(quic) - 1.0).abs() < 0.05, "{}", message["name"]);
@@ -130,11 +134,11 @@ fn simulated_messages_have_the_bytes_of_quic_packets_with_json() {
 #[test]
 fn a_named_workload_suits_protocols_without_a_state_and_keeps_other_options() {
     let home = tempfile::tempdir().expect("a directory");
-    let both = result(
+    let both = measure(
         home.path(),
         "compare --on sim --nodes 10 --protocols foca,rumormill --rate 4 --set workload.name=heartbeats --duration 10s",
     );
-    let [foca, own] = [0, 1].map(|index| &both["variants"][index]["workload"]);
+    let [foca, own] = [0, 1].map(|index| &both[index]["workload"]);
     assert!(foca["state_bytes_per_node"].is_null(), "{foca}");
     assert_eq!(
         [number(&own["state_bytes_per_node"]), number(&own["writes_per_node_per_second"])],
@@ -149,8 +153,9 @@ fn a_named_workload_suits_protocols_without_a_state_and_keeps_other_options() {
 #[test]
 fn run_has_no_faults_without_a_scenario() {
     let home = tempfile::tempdir().expect("a directory");
-    let text = words(&mut command(home.path(), "run --on sim --nodes 10 --rate 17 --quiet"), 0);
-    assert!(text.ends_with("--preset crash") && !text.contains("Dead nodes"), "{text}");
+    let variant = &measure(home.path(), "run --on sim --nodes 10 --rate 17")[0];
+    assert!(variant["faults"][0].is_null(), "{}", variant["faults"]);
+    assert_eq!(variant["detection"]["failures"], 0);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::{fs, process::Command};
 
 use serde_json::Value;
 
-use crate::support::{BINARY, count, run};
+use crate::support::{BINARY, count, run, variant};
 
 /// Half of the mean round trips that IBM Cloud measured between Dallas, Washington and Frankfurt, in microseconds.
 const LATENCIES_US: [(&str, &str, u64); 3] = [("a", "b", 16_000), ("b", "c", 49_000), ("a", "c", 61_500)];
@@ -71,11 +71,10 @@ phases.measure = "10s"
     fs::write(home.path().join("there/scenario.toml"), SCENARIO).expect("writable");
     let run = |scenario: &str, out: &str| -> Value {
         let mut command = Command::new(BINARY);
-        command.current_dir(home.path()).args(["run", scenario, "--json", "--quiet", "--out", out]);
+        command.current_dir(home.path()).args(["run", scenario, "--quiet", "--out", out]);
         let output = command.output().expect("the binary runs");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        let mut result: Value = serde_json::from_slice(&output.stdout).expect("a result");
-        result["variants"][0].take()
+        variant(&home.path().join(out))
     };
     let first = run("there/scenario.toml", "first");
     fs::remove_dir_all(tables).expect("it is there");
