@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks the output files of runs:
-# - A cluster's result.json matches its schema.
+# - Each result.json matches its schema.
 # - An independent implementation of HdrHistogram reads the histograms.
 # - A headless Chromium shows the report without errors, at two widths, in light and dark colours.
 # - rsvg-convert, CairoSVG and Chromium draw the charts in the same way.
@@ -37,7 +37,7 @@ main() {
     "$rumormill" report "$home/bare" >/dev/null
 
     local runs=("$home"/{compare,faults}/*-r1) python=$home/python/bin/python
-    "$python" - docs/reference/result.schema.json "${runs[@]/%//result.json}" <<'PYTHON'
+    "$python" - docs/reference/result.schema.json "${runs[@]/%//result.json}" "$home"/epidemic/*/result.json <<'PYTHON'
 import json, sys
 import jsonschema
 schema, *results = (json.load(open(path, encoding="utf-8")) for path in sys.argv[1:])

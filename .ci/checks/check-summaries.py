@@ -256,6 +256,8 @@ def check_load(out):
         for name, value in reported.items():
             cells[METRICS[name][2]] = value if sustained else None
             same(f"CSV {name}", number(line[name]), value if sustained else None)
+        if steps[-1]["writes"] < 1_000:
+            cells["convergence p99"] = None
         for key, count in row["errors"].items():
             cells[METRICS[key.replace("_", "-")][2]] = count or None
         same("undelivered", row["errors"]["undelivered"], sum(step["lost_writes"] for step in steps))

@@ -297,7 +297,7 @@ mod tests {
             ("jobs", "run compare hunt explain reproduce"),
             ("out", "run compare hunt reproduce"),
             ("quiet", "run compare hunt reproduce explain"),
-            ("require", "run compare hunt diff"),
+            ("threshold", "run compare hunt diff"),
             ("library", "run compare hunt check explain"),
             ("budget", "hunt"),
         ] {

@@ -9,7 +9,7 @@ use crate::{
     Basis,
     Better::{Higher, Lower, Neither},
     Family,
-    Level::{Compared, Full},
+    Level::{Compared, Full, Judged},
     Percentiles, Section, Summary,
     field::field,
     metric::Cases,
@@ -70,7 +70,7 @@ const ROW: MetricGroup = MetricGroup::new(
 
 /// The row of `consensus.agreement_us`.
 pub const AGREEMENT: Percentiles =
-    ROW.named("agree", "All nodes act on a value").times(field!(consensus?.agreement_us), Full, Full);
+    ROW.named("agree", "All nodes act on a value").times(field!(consensus?.agreement_us), Judged, Full);
 
 /// The row of `consensus.first_us`.
 pub const FIRST: Percentiles =

@@ -16,7 +16,7 @@ use crate::{
     Basis,
     Better::{Lower, Neither},
     Family, Item,
-    Level::{Compared, Full, Listed, Matrix},
+    Level::{Compared, Full, Judged, Listed, Matrix},
     Metric, MetricSpec, MetricValue, Percentiles, Section, Summary, VariantResult, ZoneDetection,
     field::{Readable, field},
     metric::Cases,
@@ -191,12 +191,12 @@ pub const FIRST_DEAD: Percentiles = FAILURE_ROW
 /// The row of `detection.half_dead_us`.
 pub const HALF_DEAD: Percentiles = FAILURE_ROW
     .named("detection-50", "Half of the nodes know that it is dead")
-    .times(field!(detection.half_dead_us), Full, Full);
+    .times(field!(detection.half_dead_us), Judged, Full);
 
 /// The row of `detection.most_dead_us`.
 pub const MOST_DEAD: Percentiles = FAILURE_ROW
     .named("detection-99", "99% of the nodes know that it is dead")
-    .times(field!(detection.most_dead_us), Full, Full);
+    .times(field!(detection.most_dead_us), Judged, Full);
 
 /// The row of `detection.all_dead_us`.
 pub const ALL_DEAD: Percentiles = FAILURE_ROW
@@ -225,18 +225,18 @@ pub const CRASH_BYTES: MetricSpec = FAILURE_ROW
 /// The row of `detection.partition_50_us`.
 pub const PARTITION_50: MetricSpec = CLUSTER_ROW
     .named("partition-50", "Half of the views show a partition")
-    .one(field!(detection.partition_50_us), Micros, Lower, Full);
+    .one(field!(detection.partition_50_us), Micros, Lower, Judged);
 
 /// The row of `detection.partition_99_us`.
 pub const PARTITION_99: MetricSpec = CLUSTER_ROW
     .named("partition-99", "99% of the views show a partition")
-    .one(field!(detection.partition_99_us), Micros, Lower, Full);
+    .one(field!(detection.partition_99_us), Micros, Lower, Judged);
 
 /// The row of `detection.partition_us`.
 #[rustfmt::skip]
 pub const PARTITION: MetricSpec = CLUSTER_ROW
     .named("partition", "All nodes know of a partition")
-    .one(field!(detection.partition_us), Micros, Lower, Full);
+    .one(field!(detection.partition_us), Micros, Lower, Judged);
 
 /// The row of `detection.false_suspicions`.
 pub const FALSE_SUSPICIONS: MetricSpec = NODE_ROW
@@ -258,13 +258,13 @@ pub const FALSE_POSITIVES_OF_HEALTHY: MetricSpec = PAIR_ROW
 #[rustfmt::skip]
 pub const RECOVERY: MetricSpec = CLUSTER_ROW
     .named("recovery-100", "Recovery of all views")
-    .one(field!(detection.recovery_us), Micros, Lower, Full);
+    .one(field!(detection.recovery_us), Micros, Lower, Judged);
 
 /// The row of `detection.no_false_positive_us`.
 #[rustfmt::skip]
 pub const NO_FALSE_POSITIVE: MetricSpec = CLUSTER_ROW
     .named("recovery", "Recovery after the end of a fault")
-    .one(field!(detection.no_false_positive_us).read_by(|variant, _| variant.detection.recovery()), Micros, Lower, Matrix);
+    .one(field!(detection.no_false_positive_us).read_by(|variant, _| recovery(variant)), Micros, Lower, Matrix);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
@@ -293,9 +293,9 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(PAIR_ROW.named("false-positives-both-healthy", "False positives about healthy nodes, at healthy observers")
             .one(field!(detection.false_positives_of_healthy_at_healthy), Count, Lower, Full))
         .with(CLUSTER_ROW.named("recovery-95", "Recovery of 95% of the views")
-            .one(field!(detection.recovery_95_us), Micros, Lower, Full))
+            .one(field!(detection.recovery_95_us), Micros, Lower, Judged))
         .with(CLUSTER_ROW.named("recovery-99", "Recovery of 99% of the views")
-            .one(field!(detection.recovery_99_us), Micros, Lower, Full))
+            .one(field!(detection.recovery_99_us), Micros, Lower, Judged))
         .with(RECOVERY)
         .with(NO_FALSE_POSITIVE)
 }
@@ -331,15 +331,15 @@ fn failure_time(index: usize, key: &str, label: String, time: fn(&FailureTimes) 
     row.metric(FAILURE_ROW, move |variant| time(variant.detection.each.get(index)?).read(None))
 }
 
-impl Detection {
-    /// The time from the end of a fault until no live node was considered dead. If the run ended first, it is a lower bound.
-    fn recovery(&self) -> Option<MetricValue> {
-        match &self.at_least {
-            // A live node that is considered dead at the end keeps the views from healing.
-            Some(all) if self.no_false_positive_us.is_none() => {
-                Some(MetricValue { value: all.recovery_us as f64, is_bound: true })
-            }
-            _ => self.no_false_positive_us.read(None),
+/// The time from the end of a fault until no live node was considered dead. If the run ended first, it is a lower bound.
+fn recovery(variant: &VariantResult) -> Option<MetricValue> {
+    match (variant.detection.no_false_positive_us, variant.detection.at_least) {
+        // A cluster that is split at the end hasn't recovered, even if it overcame an earlier fault.
+        (Some(us), _) => {
+            Some(MetricValue { value: us as f64, is_bound: variant.membership.wrongly_gone_pairs > 0 })
+        }
+        (None, waited) => {
+            waited.map(|waited| MetricValue { value: waited.recovery_us as f64, is_bound: true })
         }
     }
 }

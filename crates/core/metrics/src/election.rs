@@ -9,7 +9,7 @@ use crate::{
     Basis,
     Better::{Lower, Neither},
     Family,
-    Level::Full,
+    Level::{Full, Judged},
     MetricSpec, Percentiles, Section, Summary,
     field::field,
     metric::Cases,
@@ -42,13 +42,13 @@ const ROW: MetricGroup = MetricGroup::new(Family::Election, Basis::Times, Cases:
 #[rustfmt::skip]
 pub const AGREEMENT: Percentiles = ROW
     .named("leader-known", "All nodes follow a new leader")
-    .times(field!(election?.agreement_us), Full, Full);
+    .times(field!(election?.agreement_us), Judged, Full);
 
 /// The row of `election.without_leader_us`.
 #[rustfmt::skip]
 pub const WITHOUT_LEADER: MetricSpec = ROW
     .named("leaderless", "Time without a leader")
-    .one(field!(election?.without_leader_us), Micros, Lower, Full);
+    .one(field!(election?.without_leader_us), Micros, Lower, Judged);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
@@ -59,7 +59,7 @@ pub(crate) fn section() -> Section {
         .with(AGREEMENT)
         .with(WITHOUT_LEADER)
         .with(ROW.named("two-leaders", "Time with two leaders")
-            .one(field!(election?.two_leaders_us), Micros, Lower, Full))
+            .one(field!(election?.two_leaders_us), Micros, Lower, Judged))
         .with(ROW.named("not-following", "Nodes that did not follow the leader at the end")
             .one(field!(election?.not_following), Count, Lower, Full))
 }

@@ -70,6 +70,8 @@ pub enum Level {
     Exported,
     /// The table of `--all-metrics`.
     Full,
+    /// The verdict, which checks times against the machine's delay and clock error.
+    Judged,
     /// `summary.csv` and `runs.csv`.
     Listed,
     /// The charts of a matrix, and comparisons of results and of backends.

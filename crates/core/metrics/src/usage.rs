@@ -7,7 +7,7 @@ use crate::{
     Basis,
     Better::{Lower, Neither},
     Family,
-    Level::{Compared, Exported, Full},
+    Level::{Compared, Exported, Full, Judged},
     Percentiles, Section, Shortcut, VariantResult,
     field::field,
     metric::Cases,
@@ -84,7 +84,7 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         if shares_stores { "CPU per node and second (shared stores)" } else { "CPU per node and second" };
     Section::new("This machine")
         .with(ROW.named("cpu-per-node", cpu_label)
-            .one(field!(cpu_us_per_node_per_second), Micros, Lower, Full))
+            .one(field!(cpu_us_per_node_per_second), Micros, Lower, Judged))
         .with(SCHEDULER_LAG)
         .with(ROW.named("measured", "Measured")
             .one(field!(measured_seconds), Seconds, Neither, Full))

@@ -87,8 +87,16 @@ fn the_list_of_keys_equals_the_keys_of_a_printed_scenario() {
     // A topology or a table of regions is printed as its zones, and a named workload or a size of the state as other keys.
     // The keys of pairs are those of [network]. One run has no matrix, and a default warm-up is omitted.
     let is_left_out = |key: &String| {
-        ["topology", "matrix", regions::KEY, "workload.name", "cluster.state_bytes", "phases.warm_up"]
-            .contains(&key.as_str())
+        [
+            "topology",
+            "matrix",
+            "thresholds",
+            regions::KEY,
+            "workload.name",
+            "cluster.state_bytes",
+            "phases.warm_up",
+        ]
+        .contains(&key.as_str())
             || ["network.between.", "group."].iter().any(|table| key.starts_with(table))
     };
     known.retain(|key| !is_left_out(key));

@@ -31,7 +31,8 @@ impl Destination {
         // Without a readable summary, we can't tell which files are ours.
         summary::read(home.path()).map_err(|error| {
             Error::BadInput(format!(
-                "in {}: {error}; remove the result, or choose another --out",
+                "{}/summary.json is not part of an earlier result that this version can read ({error}); \
+                 remove it or choose another --out",
                 home.path().display()
             ))
         })?;

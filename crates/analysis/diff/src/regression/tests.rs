@@ -257,9 +257,9 @@ fn different_experiments_and_invalid_results_are_not_judged() {
     let lines =
         reasons([named("cluster.nodes=10"), named("cluster.nodes=20")].concat(), named("cluster.nodes=20"));
     assert_eq!(lines, ["only OLD has the cell cluster.nodes=10"]);
-    new.verdict.status = VerdictStatus::Saturated;
+    new.variants[0].verdict.status = VerdictStatus::Saturated;
     let compared = compare(cell(vec![old]), cell(vec![new]), None);
-    assert!(matches!(compared, Err(NotValid(lines)) if lines[0].starts_with("NEW is saturated")));
+    assert!(matches!(compared, Err(NotValid(lines)) if lines[0].starts_with("NEW delta is saturated")));
 }
 
 #[test]

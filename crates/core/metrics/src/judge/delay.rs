@@ -24,14 +24,14 @@ pub(super) fn machine_delay_us(variant: &VariantResult, stalls: &[StallEffect]) 
 /// The lag covers only the measured phase, so it says nothing about the boot.
 pub(super) fn spoils_a_time(variant: &VariantResult, delay_us: u64) -> bool {
     let mut compared =
-        metrics().iter().filter(|metric| metric.level >= Level::Full && metric.family != Family::Boot);
+        metrics().iter().filter(|metric| metric.level >= Level::Judged && metric.family != Family::Boot);
     compared.any(|metric| metric.value(variant).is_some_and(|value| metric.is_delayed(value, delay_us)))
 }
 
 /// Reports the uncertainty of the clocks if it exceeds a time that users compare.
 /// Up to [`EXPLAINED_US`] it is only a warning, because a busy machine can cause the same error.
 pub(super) fn judge_clocks(verdict: &mut Verdict, variant: &VariantResult, uncertainty_us: u64) {
-    if metrics().iter().any(|metric| metric.level >= Level::Full && variant.is_within_clock_error(metric)) {
+    if metrics().iter().any(|metric| metric.level >= Level::Judged && variant.is_within_clock_error(metric)) {
         let severity =
             if uncertainty_us as f64 > EXPLAINED_US { Severity::Delayed } else { Severity::Warning };
         verdict.add(Problem::UncertainClocks { severity, uncertainty_us });

@@ -25,7 +25,7 @@ fn with_all(run: &Measurement, metrics: &[&Metric], seed: u64) -> Measurement {
         Measurement::Epidemic(_) => &mut result,
     };
     for metric in metrics {
-        let value = if metric.is_compared() { 100 * seed } else { 100 };
+        let value = if metric.is_compared() { 1_000 * seed } else { 1_000 };
         let (block, key) = metric.path.rsplit_once('.').unwrap_or(("", &metric.path));
         let pointer = block.split('.').filter(|key| !key.is_empty()).map(|key| format!("/{key}"));
         let block = json.pointer_mut(&pointer.collect::<String>()).and_then(|block| block.as_object_mut());
@@ -34,7 +34,7 @@ fn with_all(run: &Measurement, metrics: &[&Metric], seed: u64) -> Measurement {
         block.insert(key.to_owned(), if is_flag { true.into() } else { value.into() });
         // Times and rounds have values only if their count is above 0.
         for recorded in ["count", "reached"] {
-            block.entry(recorded).and_modify(|count| *count = 100.into());
+            block.entry(recorded).and_modify(|count| *count = 1_000.into());
         }
     }
     Measurement::read(&result).expect("all metrics are numbers")
@@ -85,7 +85,7 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
     cluster.convergence.last_times = Some(LastTimes::default());
     cluster.detection.deaths_in_reach = Some(DeathsInReach::default());
     let cluster = run("delta", 0.0).with(|variant| *variant = cluster).measurement();
-    let epidemic = epidemic(EpidemicResult { repetitions: 100, ..EpidemicResult::default() });
+    let epidemic = epidemic(EpidemicResult { repetitions: 1_000, ..EpidemicResult::default() });
     for (template, is_epidemic) in [(cluster, false), (epidemic, true)] {
         let all: Vec<_> =
             metrics().iter().filter(|metric| metric.path.starts_with("epidemic.") == is_epidemic).collect();

@@ -42,5 +42,11 @@ pub(crate) fn replace(home: &RunDirectory, finished: &RunDirectory) -> Result<()
     let mut replaced = inventory::files(home);
     replaced.retain(|file| !file.starts_with(finished.path()));
     inventory::remove(&replaced, home.path())?;
-    finished.move_into(home)
+    finished.move_into(home)?;
+
+    // A command that was killed before its first result leaves an empty directory. Removing any other one fails.
+    for leftover in home.all_aside() {
+        let _ = std::fs::remove_dir(leftover.path());
+    }
+    Ok(())
 }
