@@ -49,7 +49,7 @@ repeatable() {
     for run in 1 2; do
         crash 30 "$2" "$home/$1-$run"
     done
-    cmp "$home/$1-1/events.csv" "$home/$1-2/events.csv"
+    cmp "$home/$1-1"/*-r1/events.csv "$home/$1-2"/*-r1/events.csv
     echo "$1: the same seed gives the same result"
 }
 

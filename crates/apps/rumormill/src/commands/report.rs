@@ -110,7 +110,7 @@ fn restore(directory: &Path, files: Vec<Export>) -> Result<(), Error> {
             Some(saved) if !is_export(&file.name, &saved) => {
                 let path = directory.join(&file.name);
                 return Err(Error::BadInput(format!(
-                    "{} is not part of the result, but would be replaced: move it",
+                    "{} is not part of an earlier result, but would be replaced: move it",
                     path.display()
                 )));
             }

@@ -235,7 +235,11 @@ fn unreadable_results_are_refused() {
 fn the_schema_is_printed() {
     let (code, schema) = rumormill(Path::new("."), &["keys", "--schema"]);
     let schema: Value = serde_json::from_str(&schema).expect("it is JSON");
-    assert_eq!((code, &schema["type"]), (Some(0), &"object".into()));
+    assert_eq!(code, Some(0));
+    for (index, kind) in ["RunResult", "EpidemicRun"].into_iter().enumerate() {
+        assert_eq!(schema["anyOf"][index]["$ref"], format!("#/$defs/{kind}"));
+        assert_eq!(schema["$defs"][kind]["type"], "object");
+    }
     assert!(
         schema["$defs"]["VariantResult"]["properties"]["peak_rss_bytes"].is_object(),
         "flattened keys are there"
