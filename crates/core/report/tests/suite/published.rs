@@ -16,6 +16,7 @@ const METRICS: &str = include_str!("../../../../../docs/results/measurements.md"
 const REAL_NODES: &str = include_str!("../../../../../docs/results/models.md");
 
 /// Parses a file in `bench-results/`.
+#[expect(clippy::disallowed_methods, reason = "only this test reads files, not the library")]
 fn saved<T: DeserializeOwned>(name: &str) -> T {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../bench-results").join(name);
     let text = fs::read_to_string(path).unwrap_or_else(|error| panic!("{name}: {error}"));
