@@ -225,6 +225,7 @@ impl Context {
     }
 
     /// Learns the address in an update, unless the update is from an earlier generation of the member.
+    #[inline]
     pub(crate) fn learn_address(&mut self, update: &Update) {
         let Update { member, state, address: Some(address), .. } = *update else { return };
         let is_current = state.generation() >= self.members.state(member).generation();
