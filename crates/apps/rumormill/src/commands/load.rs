@@ -28,7 +28,7 @@ Examples:
   rumormill load --threshold 'convergence-p99 <= 200ms' --threshold 'sustained >= 200'
   rumormill load --on sim --protocols rumormill,memberlist --threshold 'convergence-p99 <= 5s'
 
-The test raises the rate of writes in steps until one fails, and confirms its answer with a long step. It writes a
+The test raises the write rate in steps until one fails, and confirms its answer with a long step. It writes a
 report with charts. rumormill help load lists all options.";
 
 pub(crate) const MORE_EXAMPLES: &str = "\
@@ -45,7 +45,7 @@ Examples:
   rumormill load --preset crash --on sim          the faults of a scenario happen in the long step
   rumormill diff runs/before runs/after           compares two load tests
 
-The test raises the rate of writes in steps until one fails, and narrows the limit to 10%. Long steps confirm a rate
+The test raises the write rate in steps until one fails, and narrows the limit to 10%. Long steps confirm a rate
 below this edge, with three seeds in virtual time. A step fails if it fails a threshold, or if its writes arrive more
 slowly than they are offered. A delivery is one value that arrives at one receiver.
 Without options, values are 1 kB of random bytes.
