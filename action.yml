@@ -22,7 +22,7 @@ inputs:
     description: Name of a preset, or a scenario file that ends with .toml
     default: "versions"
   repetitions:
-    description: Number of runs of each version
+    description: Number of runs of each version. Fewer than three need a threshold
     default: "5"
   options:
     description: More options of "rumormill run", such as "--nodes 50 --on sim". White space separates them, and quotation marks have no effect

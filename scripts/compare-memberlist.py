@@ -6,7 +6,7 @@
                                             golang-github-hashicorp-memberlist-dev)
   scripts/compare-memberlist.py storm       a gossip storm in 1,000 nodes, with and without Lifeguard's suspicion
 
-Each comparison prints means with 95 % confidence intervals. After its last run, it replaces its table in bench-results/memberlist.
+Each comparison prints means ± the standard deviation across runs. After its last run, it replaces its table in bench-results/memberlist.
 RUMORMILL names the binary. Otherwise target/release/rumormill runs.
 """
 
@@ -25,10 +25,6 @@ KEPT = ROOT / "bench-results/memberlist"
 SIMULATED = ["--on", "sim", "--threads", "1"]
 SERF_MODEL = ["--protocol", "memberlist", "--set", "node.preset=serf", "--on", "sim"]
 BINARY = os.environ.get("RUMORMILL", str(ROOT / "target/release/rumormill"))
-
-# Student's t for a 95 % interval, by degrees of freedom. Above 30 it is close to 2.
-STUDENT = [12.71, 4.30, 3.18, 2.78, 2.57, 2.45, 2.36, 2.31, 2.26, 2.23, 2.20, 2.18, 2.16, 2.14, 2.13]
-STUDENT += [2.12, 2.11, 2.10, 2.09, 2.09, 2.08, 2.07, 2.07, 2.06, 2.06, 2.06, 2.05, 2.05, 2.05, 2.04]
 
 
 def main():
@@ -120,7 +116,7 @@ def storm(seeds):
 def measure(scenario, seed, *options):
     """The metrics of one run."""
     with tempfile.TemporaryDirectory() as out:
-        command = [BINARY, "run", str(scenario), *options, "--seed", str(seed), "--quiet", "--overwrite", "--out", out]
+        command = [BINARY, "run", str(scenario), *options, "--seed", str(seed), "--repetitions", "1", "--quiet", "--overwrite", "--out", out]
         done = subprocess.run(command, stdout=subprocess.DEVNULL, check=False)
         # Blocked nodes can make a result that is not valid as a measurement of ordinary work.
         if done.returncode not in (0, 3):
@@ -142,20 +138,19 @@ def write(path, rows):
 
 
 def table(rows):
-    """The mean of each metric with its 95 % interval, for each kind of run."""
+    """The mean of each metric with its standard deviation, for each kind of run."""
     names = [name for name in ("side", "verdict", "config", "duration_ms") if name in rows[0]]
     metrics = [name for name in rows[0] if name not in (*names, "seed", "blocked", "interval_ms")]
     print(*names, "runs", *metrics, sep=" | ")
     for kind in sorted({tuple(str(row[name]) for name in names) for row in rows}):
         alike = [row for row in rows if tuple(str(row[name]) for name in names) == kind]
-        print(*kind, len(alike), *(interval([float(row[name]) for row in alike]) for name in metrics), sep=" | ")
+        print(*kind, len(alike), *(spread([float(row[name]) for row in alike]) for name in metrics), sep=" | ")
 
 
-def interval(values):
+def spread(values):
     if len(values) < 2:
         return f"{values[0]:.1f}"
-    error = statistics.stdev(values) / len(values) ** 0.5
-    return f"{statistics.mean(values):.1f} ± {STUDENT[min(len(values), len(STUDENT) + 1) - 2] * error:.1f}"
+    return f"{statistics.mean(values):.1f} ± {statistics.stdev(values):.1f}"
 
 
 if __name__ == "__main__":

@@ -48,7 +48,7 @@ def measure(writes, seed):
     with tempfile.TemporaryDirectory() as home:
         out = pathlib.Path(home, "result")
         options = ["--sync", "full,delta-push,delta", "--rate", f"{writes}/node", "--seed", str(seed), "--out", out]
-        output = subprocess.check_output([PROGRAM, "compare", SCENARIO, *options, "--quiet", "--json"])
+        output = subprocess.check_output([PROGRAM, "compare", SCENARIO, *options, "--repetitions", "1", "--quiet", "--json"])
         runs = [out / run["directory"] for run in json.loads(output)["runs"]]
         series = [row for run in runs for row in csv.DictReader((run / "series.csv").read_text().splitlines())]
         links = statistics.mean(int(row["links"]) for row in series if row["phase"] == "measure")

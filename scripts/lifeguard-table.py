@@ -55,7 +55,7 @@ def run(options, config, blocked, duration, interval):
     )
     command = [
         options.binary, "run", str(ROOT / "scenarios/lifeguard.toml"), "--on", "sim",
-        "--threads", "1", "--quiet", "--seed", str(options.seed),
+        "--repetitions", "1", "--quiet", "--seed", str(options.seed),
         # All connections exist before the first block, because the members in the paper need none.
         "--set", "phases.warm_up=300s", "--set", f"node.lifeguard={config}", "--set", fault,
     ]  # fmt: skip

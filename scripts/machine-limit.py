@@ -128,7 +128,7 @@ def idle(program, nodes, seed=1):
     descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     processes = [] if nodes + SPARE_DESCRIPTORS <= descriptors else ["--processes", -(-nodes // (descriptors - SPARE_DESCRIPTORS))]
     options = ["--nodes", nodes, "--set", "phases.measure=15s", "--seed", seed, "--force", *processes]
-    result = rumormill(program, "result.json", "run", "--preset", "idle", *options)
+    result = rumormill(program, "result.json", "run", "--clock", "real", "--preset", "idle", *options)
     [variant] = result["variants"]
     return {
         "machine": f"{result['environment']['cpu_model']}, {result['environment']['cores']} cores",
@@ -161,7 +161,7 @@ def coordinator(program):
 
 def coordinator_seconds(program, nodes, seconds, *options):
     """The CPU time of the coordinator's own process in a run without a warm-up, and the duration of the run."""
-    arguments = ["run", "--preset", "idle", "--nodes", nodes, "--duration", f"{seconds}s", "--set", "phases.warm_up=0s", *options]
+    arguments = ["run", "--clock", "real", "--preset", "idle", "--nodes", nodes, "--duration", f"{seconds}s", "--set", "phases.warm_up=0s", *options]
     with tempfile.TemporaryDirectory() as home:
         command = [program, *map(str, arguments), "--processes", "2", "--force", "--quiet", "--out", f"{home}/result"]
         began = time.monotonic()

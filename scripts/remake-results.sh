@@ -77,7 +77,7 @@ sizes_and_rates() {
 }
 
 state() {
-    run run "$directory/scenario.toml" --on sim ${quick:+--set matrix.nodes=[20] --duration 20s}
+    run run "$directory/scenario.toml" --on sim --repetitions 1 ${quick:+--set matrix.nodes=[20] --duration 20s}
     keep_all
 }
 
@@ -105,7 +105,7 @@ real_10000() {
         directory=$results/$preset
         keep_run result.json scenario.toml
     done <<END
-idle
+idle --clock real
 writes
 crash
 END
@@ -113,7 +113,7 @@ END
 
 # The real nodes have their own results. So a change of the model needs only the simulated ones again, which take a second.
 cassandra() {
-    cassandra_with simulated --protocol cassandra --on sim
+    cassandra_with simulated --protocol cassandra --on sim --repetitions 1
 }
 
 cassandra_real() {
@@ -154,7 +154,7 @@ library() {
     local scenarios=$directory nodes
     for nodes in 100 1000; do
         [[ -z $quick ]] || nodes=20
-        run compare "$scenarios/crash.toml" --protocols memberlist --libraries ./ml --nodes "$nodes"
+        run compare "$scenarios/crash.toml" --protocols memberlist --libraries ./ml --nodes "$nodes" --repetitions 1
         directory=$scenarios/$nodes
         keep_all
     done

@@ -58,13 +58,13 @@ try() {
     done
 }
 
-"$RUMORMILL" check --nodes "$nodes" >"$out/check.txt" 2>&1
+"$RUMORMILL" check --clock real --nodes "$nodes" >"$out/check.txt" 2>&1
 code=$?
 say "check: exit code $code"
 cat "$out/check.txt"
 if [ "$code" != 0 ]; then exit "$code"; fi
 
-try idle 0 --preset idle --duration 30s
+try idle 0 --clock real --preset idle --duration 30s
 try crash 0 --preset crash --duration 150s
-try saturated "0 3" --preset idle --duration 20s --set node.protocol_period=100ms --set node.probe_timeout=50ms --force
+try saturated "0 3" --clock real --preset idle --duration 20s --set node.protocol_period=100ms --set node.probe_timeout=50ms --force
 exit "$good"

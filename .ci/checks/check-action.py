@@ -97,8 +97,8 @@ def recipe(home):
         shutil.copy(source.with_suffix(".toml"), home / name / f"{name}.toml")
     message = "json.dumps(message).encode()"
     copy_with_change(source, home / "more/gossip.py", message, PADDED.format(message))
-    # Real time has chance, so only the bytes count.
-    given = {"kind": "recipe", "old": "old/old.toml", "scenario": "idle", "repetitions": "1", "only": "bandwidth"}
+    # A single run in real time can only be judged by a threshold.
+    given = {"kind": "recipe", "old": "old/old.toml", "scenario": "idle", "repetitions": "1", "threshold": "bandwidth <= +10%"}
     given["options"] = "--nodes 5 --duration 4s --set phases.warm_up=1s"
     # Real nodes mostly wait, so both comparisons run at the same time.
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
@@ -134,7 +134,7 @@ def passes(what, outcome):
 
 
 def fails(what, outcome):
-    is_named = any(BANDWIDTH in line and "WORSE" in line for line in outcome.summary.splitlines())
+    is_named = any(BANDWIDTH in line and "WORSE" in line or "bandwidth" in line and "✗" in line for line in outcome.summary.splitlines())
     assert outcome.code == 1 and outcome.status() == "FAIL" and is_named, f"{what}: exit code {outcome.code}\n{outcome.log}"
     growth = outcome.bandwidth("new") / outcome.bandwidth("old") - 1
     assert 0.15 < growth < 0.25, f"{what}: the change must cost about 20%, but costs {growth:.1%}"

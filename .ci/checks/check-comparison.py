@@ -51,7 +51,7 @@ def main() -> None:
         (delta["convergence"]["unconverged_writes"] == 0, "with delta, all writes reached all nodes"),
         (digest["convergence"]["unconverged_writes"] == 0, "with digest, all writes reached all nodes"),
         (variants["delta-tree"]["convergence"]["unconverged_writes"] == 0, "with delta-tree, all writes reached all nodes"),
-        (delta["detection"]["failures"] == 3 * max(delta["nodes"] // 10, 1), "a tenth of the nodes crashed in each of three rounds"),
+        (delta["detection"]["failures"] == max(delta["nodes"] // 10, 1), "a tenth of the nodes crashed"),
         (delta["detection"]["undetected"] == 0, "with delta, all nodes detected the crashes"),
         (environment["crypto_provider"] is not None, "the crypto provider is known"),
         (environment["socket_receive_buffer_bytes"] > 0, "the size of the socket buffers is known"),

@@ -116,7 +116,7 @@ def check(seed):
     with tempfile.TemporaryDirectory() as home:
         file = pathlib.Path(home, "scenario.toml")
         file.write_text(toml(scenario(seed)))
-        command = [PROGRAM, "run", file, "--on", "sim", "--threads", "1", "--quiet", "--out", f"{home}/result"]
+        command = [PROGRAM, "run", file, "--on", "sim", "--repetitions", "1", "--quiet", "--out", f"{home}/result"]
         done = subprocess.run(command, capture_output=True, text=True, check=False)
         # Full state can overload a slow link during the boot. The result is then not valid, but the content must still be right.
         if done.returncode not in (0, 3):

@@ -309,8 +309,7 @@ exec {args.program} "$@"
 def unprepared(args):
     """Runs compare and load on hosts that have only sshd. Each host must get one copy of the program."""
     small = ["--nodes", "12", "--set", "node.protocol_period=500ms", "--set", "node.probe_timeout=200ms", *ssh_options()]
-    run = Run(args, ["compare", "--sync", "digest,delta-tree", "--duration", "2s", "--set", "node.sync_interval=200ms",
-                     "--set", "phases.crash_rounds=2", *small])
+    run = Run(args, ["compare", "--sync", "digest,delta-tree", "--duration", "2s", "--set", "node.sync_interval=200ms", *small])
     expect(run.measured()["convergence"]["writes"] > 0, "there were no writes")
     copies = sum("copying this program" in line for line in run.stderr_lines)
     expect(copies == 1 and len(list(pathlib.Path().glob("cache-*/rumormill-agent/*/*"))) == HOSTS, f"{copies} variants copied the program")

@@ -160,7 +160,7 @@ def fingerprint(name, scenario):
     with tempfile.TemporaryDirectory() as home:
         file = pathlib.Path(home, "scenario.toml")
         file.write_text(toml(scenario))
-        backend = [] if "spread" in scenario else ["--on", "sim"]
+        backend = [] if "spread" in scenario else ["--on", "sim", "--repetitions", "1"]
         command = [PROGRAM, "run", file, *backend, "--quiet", "--json", "--out", f"{home}/result"]
         done = subprocess.run(command, capture_output=True, text=True, check=False)
         if done.returncode:

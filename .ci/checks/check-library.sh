@@ -55,7 +55,7 @@ repeatable() {
 
 # crash NODES COMMAND OUT: runs a library, and checks that all nodes notice the crash, and nothing else.
 crash() {
-    timeout 60 "$rumormill" run --preset crash --nodes "$1" --library "$2" --quiet --out "$3" \
+    timeout 60 "$rumormill" run --preset crash --repetitions 1 --nodes "$1" --library "$2" --quiet --out "$3" \
         --threshold 'unnoticed <= 0' --threshold 'false-positives <= 0' >/dev/null
 }
 

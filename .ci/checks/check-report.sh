@@ -18,7 +18,7 @@ trap 'rm -rf "$home"' EXIT
 main() {
     tools
     # These runs have writes, a crash and a fault that ends. They are simulated, so any machine is fast enough.
-    run compare --on sim --nodes 80 --seconds 12 --set workload.writes_per_second=4 --out "$home/compare"
+    run compare --on sim --nodes 80 --seconds 12 --repetitions 1 --set workload.writes_per_second=4 --out "$home/compare"
     printf '%s\n' 'name = "faults"' '[cluster]' 'nodes = 60' '[workload]' 'writes_per_second = 4.0' '[phases]' \
         'measure = "30s"' '[[fault]]' 'at = "4s"' 'kind = "partition"' 'nodes = 9' 'for = "8s"' '[[fault]]' \
         'at = "15s"' 'kind = "crash"' 'nodes = 3' >"$home/faults.toml"
@@ -28,7 +28,7 @@ main() {
         '[network]' 'latency = "5ms"' '[matrix]' 'nodes = [10, 40, 120]' '"network.loss" = [0.0, 0.1]' >"$home/many.toml"
     run run "$home/many.toml" --on sim --out "$home/many"
     run compare --on sim --nodes 20 --seconds 12 --repetitions 3 --threshold 'convergence <= 10s' --out "$home/seeds"
-    run compare --on sim --nodes 5,10,20 --rate 1,10 --seconds 12 --out "$home/sweep"
+    run compare --on sim --nodes 5,10,20 --rate 1,10 --seconds 12 --repetitions 1 --out "$home/sweep"
     run load --on sim --nodes 3,5 --seconds 10 --set network.rate=300kbit --out "$home/load"
     "$rumormill" diff "$home/seeds" --across variant=full,delta --out "$home/diff" >/dev/null
     # A result without histograms and time series.

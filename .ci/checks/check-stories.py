@@ -124,7 +124,7 @@ def run(settings, home, name):
     """Runs a scenario, and returns the directory of its only run. `None` if it is refused, such as a fault of less than 1 ms."""
     file, out = home / f"{name}.toml", home / name
     file.write_text(to_toml(settings))
-    command = [PROGRAM, "run", file, "--quiet", "--overwrite", "--threads", "1", "--out", out]
+    command = [PROGRAM, "run", file, "--quiet", "--overwrite", "--repetitions", "1", "--out", out]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode == 2:
         return None

@@ -116,7 +116,7 @@ def check_chance(options, seconds, seed):
 
 
 def check_named(name, seed):
-    variants = measure("compare", f"--workload {name} --set phases.crash_rounds=0", 10, seed) + measure("run", f"--workload {name}", 30, seed)
+    variants = measure("compare", f"--workload {name}", 10, seed) + measure("run", f"--workload {name}", 30, seed)
     return [f"seed {seed}, --workload {name}: {variant['name']} drifts" for variant in variants if has_drift(variant)]
 
 
@@ -124,6 +124,7 @@ def measure(command, options, seconds, seed):
     """The variants of a result."""
     with tempfile.TemporaryDirectory() as home:
         line = [PROGRAM, command, *options.split(), "--on", "sim", "--duration", f"{seconds}s", "--seed", str(seed)]
+        line += ["--repetitions", "1", "--set", "phases.crash_rounds=0"]
         done = subprocess.run([*line, "--quiet", "--out", f"{home}/result"], capture_output=True, text=True, check=False)
         if done.returncode:
             sys.exit(f"{' '.join(map(str, line))} ended with exit code {done.returncode}: {done.stderr}")

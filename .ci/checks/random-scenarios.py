@@ -251,7 +251,7 @@ def carry_out(command, *codes):
 
 def run(folder, *options):
     """Returns the measured variant, and the summary. `None` if rumormill rejected the scenario."""
-    command = ["run", folder / "scenario.toml", "--on", "sim", "--quiet", "--overwrite", "--out", folder / "result"]
+    command = ["run", folder / "scenario.toml", "--on", "sim", "--repetitions", "1", "--quiet", "--overwrite", "--out", folder / "result"]
     command += [f"--threshold={name} <= 0" for name in ERROR_COUNTS]
     # Exit code 1 means that a threshold failed.
     done = carry_out([*command, *options], 0, 1, 2)
@@ -303,14 +303,10 @@ def leaves_time_for_probes(scenario):
     return milliseconds(scenario["node"].get("protocol_period", "1s")) >= 3 * round_trip
 
 
-# These lists have differences from a mean.
-DEVIATIONS = {"wire_parts"}
-
-
 def negative(name, value):
     """The names of all negative metrics."""
     if isinstance(value, dict):
-        return [found for key, of in value.items() if key not in DEVIATIONS for found in negative(f"{name}.{key}", of)]
+        return [found for key, of in value.items() for found in negative(f"{name}.{key}", of)]
     if isinstance(value, list):
         return [found for of in value for found in negative(name, of)]
     return [f"{name} is {value}"] if isinstance(value, (int, float)) and value < 0 else []

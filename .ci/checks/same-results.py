@@ -63,8 +63,8 @@ def main():
 
 def presets(chosen):
     """The name of each preset, with the arguments that run it and no scenario file."""
-    yield "compare-variants", (["compare", "--on", "sim", "--nodes", "30"], None)
-    yield "compare-protocols", (["compare", "--on", "sim", "--nodes", "30", "--all-metrics", "--protocols", "rumormill,memberlist,cassandra,foca"], None)
+    yield "compare-variants", (["compare", "--on", "sim", "--repetitions", "1", "--nodes", "30"], None)
+    yield "compare-protocols", (["compare", "--on", "sim", "--repetitions", "1", "--nodes", "30", "--all-metrics", "--protocols", "rumormill,memberlist,cassandra,foca"], None)
     for path in sorted((ROOT / "scenarios").glob("*.toml")):
         if chosen is None or path.stem in chosen.split(","):
             backend = ["--nodes", "1000"] if "\nspread = " in path.read_text() else ["--on", "sim", "--nodes", "40"]
@@ -74,7 +74,7 @@ def presets(chosen):
 def random_scenarios(count):
     generator = importlib.import_module("random-scenarios")
     for seed in range(1, count + 1):
-        yield f"random-{seed}", (["run", "scenario.toml", "--on", "sim", "--threads", "1"], toml(generator.scenario(seed)))
+        yield f"random-{seed}", (["run", "scenario.toml", "--on", "sim", "--repetitions", "1"], toml(generator.scenario(seed)))
 
 
 def outputs(program, arguments, scenario):

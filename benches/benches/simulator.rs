@@ -74,7 +74,7 @@ fn simulator(criterion: &mut Criterion<CpuTime>) {
 fn experiment(registry: &Registry, settings: &[&str], preset: &str) -> Experiment {
     let scenario = scenario(preset, &[settings, &["cluster.nodes=500"]].concat());
     let experiment = rumormill_sim::simulated(scenario, registry).expect("the protocol can run it");
-    Experiment { variants: vec![experiment.variants[0].on_one_thread()], ..experiment }
+    Experiment { variants: vec![experiment.variants[0].with_threads(1)], ..experiment }
 }
 
 criterion_group!(name = benches; config = Criterion::default().with_measurement(CpuTime); targets = simulator);

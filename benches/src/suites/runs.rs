@@ -36,7 +36,7 @@ fn simulated(sync: SyncStrategy) -> impl FnMut() {
 }
 
 fn real() -> impl FnMut() {
-    run(scenario_with("clock=stepped"), Arc::new(Local { force: true }))
+    run(scenario_with("clock=stepped"), Arc::new(Local { force: true, threads: None }))
 }
 
 fn scenario_with(setting: &str) -> Scenario {
@@ -46,7 +46,7 @@ fn scenario_with(setting: &str) -> Scenario {
 fn run(scenario: Scenario, backend: Arc<dyn Backend>) -> impl FnMut() {
     let registry = registry();
     let factory = registry.named("protocol", &scenario.protocol).expect("the protocol exists");
-    let variant = Variant::new(scenario, factory, backend).on_one_thread();
+    let variant = Variant::new(scenario, factory, backend).with_threads(1);
     move || {
         let result = variant.measure(&mut Silent).expect("the scenario can run").variant;
         assert!(result.convergence.pairs_us.count > 0, "writes arrive");

@@ -2,29 +2,24 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_metrics::{Metric, Threshold, statistics::Interval};
+use rumormill_metrics::{Metric, Threshold};
 use rumormill_report::summary::{Report, Status, ThresholdResult};
 use rumormill_scenario::Protocols;
 use serde::Serialize;
 
 use crate::{
-    ComparedCell, ComparedMetric, Diff, NotValid, SettingDifferences, Sides, comparable, regression, report,
+    ComparedCell, Diff, Finding, NotValid, SettingDifferences, Sides, comparable, regression, report,
     thresholds,
 };
 
-/// The significance test assumes equal noise on both sides. Above this ratio between the values, the confidence
-/// interval uses the separate noise of each side.
-const LARGE_RATIO: f64 = 1.5;
-
-/// The user's definition of a regression. By default, each compared metric counts.
+/// The user's definition of a regression.
 #[derive(Clone, Debug, Default)]
 pub struct Criteria {
-    /// The smallest change that counts, relative to the old value. The default is 0 for simulations with the same
-    /// messages, and 0.05 otherwise.
+    /// The tolerance, relative to the old value. The default is 0.05.
     pub min_effect: Option<f64>,
-    /// With thresholds, only their metrics and the main ones count.
+    /// Each threshold replaces the usual rule for its metric.
     pub thresholds: Vec<Threshold>,
-    /// The metrics that count instead of the main ones.
+    /// The metrics to judge instead of the usual ones.
     pub only: Vec<Metric>,
 }
 
@@ -46,6 +41,8 @@ pub enum Conclusion {
     NotJudged,
     /// The results differ in the cluster, the network or the workload.
     NotComparable,
+    /// The results differ, but there are too few runs to tell a change from noise.
+    TooFewRuns,
 }
 
 impl Conclusion {
@@ -58,7 +55,7 @@ impl Conclusion {
             Self::NoRegression if has_thresholds => Status::Pass,
             Self::NoRegression | Self::NotJudged => Status::Ok,
             Self::Regression => Status::Fail,
-            Self::NotComparable => Status::Invalid,
+            Self::NotComparable | Self::TooFewRuns => Status::Invalid,
         }
     }
 }
@@ -134,23 +131,13 @@ impl Comparison {
                 .of_nodes
                 .push(format!("the variant is {} in OLD and {} in NEW", variants.old, variants.new));
         }
-        if !settings.of_experiment.is_empty() || !settings.of_nodes.is_empty() {
-            // The number of applied writes then differs for a reason, so the bytes must not be corrected for it.
-            let runs = sides.old.iter_mut().chain(&mut sides.new).flat_map(|cell| &mut cell.runs);
-            runs.flat_map(|run| &mut run.variants).for_each(|variant| variant.bandwidth.writes_applied = 0);
-        }
-        let mut diff = regression::judge(&sides.old, &sides.new, criteria.min_effect);
-        for row in diff
-            .rows
-            .iter_mut()
-            .filter(|row| row.noise.is_some() && row.old.max(row.new) > LARGE_RATIO * row.old.min(row.new))
-        {
-            row.noise = own_noise(row, &sides).or(row.noise);
-        }
-
+        let diff = regression::judge(&sides, criteria);
         let both_sides = report::collect(&sides);
         let thresholds = thresholds::judge(criteria, &diff, &sides, &both_sides.summary);
-        let conclusion = Conclusion::from_thresholds(&thresholds);
+        let is_undecided =
+            thresholds.is_empty() && diff.rows.iter().any(|row| row.finding == Finding::TooFewRuns);
+        let conclusion =
+            if is_undecided { Conclusion::TooFewRuns } else { Conclusion::from_thresholds(&thresholds) };
         let status = conclusion.status(criteria.is_explicit());
         Ok(Self { conclusion, diff, thresholds, status, settings, sides, both_sides })
     }
@@ -166,20 +153,4 @@ fn kinds_of_nodes(cells: &[ComparedCell]) -> String {
             .map_or(variant.protocol.as_str(), |replication| replication.strategy.as_str())
     });
     Vec::from_iter(kinds.collect::<BTreeSet<_>>()).join(", ")
-}
-
-/// Half of the width of the interval of a ratio, from the intervals of both sides. `None` if a single run has none.
-fn own_noise(row: &ComparedMetric, sides: &Sides<Vec<ComparedCell>>) -> Option<f64> {
-    let interval = |cells: &Vec<ComparedCell>| match &cells
-        .iter()
-        .find(|cell| cell.name == row.cell)?
-        .variants(&row.variant)[..]
-    {
-        [only] => only.intervals.get(&row.metric.path).copied(),
-        runs => {
-            Interval::from_values(&runs.iter().filter_map(|run| row.metric.compared(run)).collect::<Vec<_>>())
-        }
-    };
-    let ratio = interval(&sides.new)?.relative_to(&interval(&sides.old)?)?;
-    Some(ratio.margin() * (1.0 + row.change?))
 }

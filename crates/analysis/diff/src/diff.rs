@@ -2,31 +2,22 @@
 
 use derive_more::Display;
 use rumormill_metrics::Metric;
+use rumormill_report::summary::Value;
 use serde::Serialize;
+
+use crate::Sides;
 
 /// The differences between two results.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Diff {
-    /// The method of comparison.
-    pub method: Method,
     /// Repetitions on the old and the new side. If cells have different numbers, this is the smallest.
     pub repetitions: [usize; 2],
-    /// The smallest change that counts, relative to the old value.
+    /// The tolerance: the largest change that is accepted, relative to the old value.
     pub min_effect: f64,
-    /// The probability that a comparison of equal programs finds at least one change.
-    pub family_level: f64,
+    /// The significance level of all tests together.
+    pub significance: f64,
     /// All metrics, sorted by cell and variant.
     pub rows: Vec<ComparedMetric>,
-}
-
-/// The method of comparison.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Method {
-    /// Both sides simulated the same messages with the same effects. Every difference comes from the program.
-    Exact,
-    /// The runs differ randomly, so metrics are tested statistically.
-    Statistical,
 }
 
 /// One metric on both sides.
@@ -38,39 +29,24 @@ pub struct ComparedMetric {
     pub variant: String,
     /// The metric. Files contain its path in a variant of `result.json`.
     pub metric: Metric,
-    /// The median of the old repetitions, or the mean for counts. Bytes for writes are corrected to the mean
-    /// number of writes of both sides.
+    /// The mean of the old runs.
     pub old: f64,
-    /// Like `old`, for the new repetitions.
+    /// The mean of the new runs.
     pub new: f64,
-    /// The old value without the correction for the number of writes.
-    pub old_measured: f64,
-    /// The new value without the correction for the number of writes.
-    pub new_measured: f64,
+    /// The standard deviation across the old runs, if there are several.
+    pub old_stddev: Option<f64>,
+    /// The same for the new runs.
+    pub new_stddev: Option<f64>,
     /// Whether `old` is a lower bound, because the runs ended first.
     pub old_is_bound: bool,
     /// Whether `new` is a lower bound, because the runs ended first.
     pub new_is_bound: bool,
     /// The change relative to the old value. `None` if the old value is 0.
     pub change: Option<f64>,
-    /// The half-width of the 95 % confidence interval of `change`. Two results of the same program differ by
-    /// less in 95 of 100 comparisons.
-    pub noise: Option<f64>,
-    /// The p-value of the rank test. Needs repetitions.
-    pub rank_probability: Option<f64>,
-    /// The p-value that decided the finding.
-    pub probability: Option<f64>,
-    /// The p-value corrected for the number of metrics.
-    pub corrected: Option<f64>,
+    /// The two-sided p-value after the Benjamini-Hochberg correction, if the metric was tested.
+    pub p_value: Option<f64>,
     /// The result of the test.
     pub finding: Finding,
-    /// If the finding is [`Finding::CannotTell`]: the number of repetitions on each side that would probably
-    /// decide it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub repetitions_needed: Option<usize>,
-    /// The reason why the metric was not judged.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub reason: Option<String>,
 }
 
 /// The result of comparing one metric.
@@ -86,19 +62,16 @@ pub enum Finding {
     /// An improvement.
     #[display("better")]
     Better,
-    /// Not significant.
-    #[display("chance")]
-    Chance,
-    /// Significant for this metric alone, but not after the correction for the number of metrics.
-    #[display("cannot tell")]
-    CannotTell,
-    /// Larger than the noise, but smaller than the smallest change that counts.
+    /// Within the tolerance.
     #[display("small")]
     Small,
-    /// A single cause of bytes that grew, while the total went down.
-    #[display("outweighed")]
-    Outweighed,
-    /// Not judged, because there is too little data.
+    /// Beyond the tolerance, but the runs vary too much to rule out noise.
+    #[display("not significant")]
+    NotSignificant,
+    /// Different, but a test needs more runs.
+    #[display("too few runs")]
+    TooFewRuns,
+    /// Listed only for information, or hidden behind a lower bound.
     #[display("not judged")]
     NotJudged,
 }
@@ -107,5 +80,40 @@ impl Diff {
     /// The metrics that became worse.
     pub fn regressions(&self) -> impl Iterator<Item = &ComparedMetric> {
         self.rows.iter().filter(|row| row.finding == Finding::Worse)
+    }
+}
+
+impl ComparedMetric {
+    /// A row that isn't judged yet.
+    pub(crate) fn new(cell: &str, variant: &str, metric: Metric, Sides { old, new }: Sides<Value>) -> Self {
+        Self {
+            cell: cell.to_owned(),
+            variant: variant.to_owned(),
+            metric,
+            old: old.number,
+            new: new.number,
+            old_stddev: old.stddev,
+            new_stddev: new.stddev,
+            old_is_bound: old.is_lower_bound,
+            new_is_bound: new.is_lower_bound,
+            change: Some((new.number - old.number) / old.number.abs()).filter(|change| change.is_finite()),
+            p_value: None,
+            finding: Finding::NotJudged,
+        }
+    }
+
+    pub(crate) fn means(&self) -> Sides<Value> {
+        Sides {
+            old: Value {
+                stddev: self.old_stddev,
+                is_lower_bound: self.old_is_bound,
+                ..Value::exact(self.old)
+            },
+            new: Value {
+                stddev: self.new_stddev,
+                is_lower_bound: self.new_is_bound,
+                ..Value::exact(self.new)
+            },
+        }
     }
 }

@@ -1,18 +1,16 @@
 //! The table of a comparison.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use rumormill_metrics::Better;
 use rumormill_protocol::units;
 use rumormill_report::{
     Layout, Summary, Table,
     export::markdown,
     layout::{Block, Fact, marked},
-    summary::{Row, Value},
+    summary::Row,
 };
 
 use crate::{
-    ComparedMetric, Comparison, Conclusion, Diff, Finding, Method, report::find_row, sides::row_name,
+    ComparedMetric, Comparison, Conclusion, Diff, Finding, report::find_row, samples::RUNS_MIN,
+    sides::row_name,
 };
 
 impl Comparison {
@@ -24,7 +22,10 @@ impl Comparison {
     /// A comment for a pull request: the metrics that changed, and all of them in a collapsed section.
     pub fn markdown(&self, summary: &Summary) -> String {
         let changed = self.layout_of(summary, |finding| {
-            matches!(finding, Finding::Worse | Finding::Better | Finding::CannotTell)
+            matches!(
+                finding,
+                Finding::Worse | Finding::Better | Finding::NotSignificant | Finding::TooFewRuns
+            )
         });
         let all = markdown::table(&self.table(summary, |_| true));
         format!(
@@ -38,35 +39,72 @@ impl Comparison {
         let differing = self.settings.of_experiment.iter().chain(&self.settings.of_nodes);
         layout.conditions.extend(differing.map(|line| Fact::new("differs", line)));
         layout.conditions.extend(self.settings.of_defaults.iter().map(|line| Fact::new("default", line)));
-        layout.conditions.push(Fact::new("method", method(&self.diff)));
+        layout.conditions.push(Fact::new("rule", rule(&self.diff)));
 
-        let table = self.table(summary, is_shown);
-        if !table.is_empty() {
-            layout.blocks.push(Block::Table(table));
+        // The informational metrics have long names and no finding, so a table of their own keeps both narrow.
+        for is_judged in [true, false] {
+            let table = self
+                .table(summary, |finding| is_shown(finding) && (finding != Finding::NotJudged) == is_judged);
+            if !table.is_empty() {
+                layout.blocks.push(Block::Table(table));
+            }
         }
-        let mut notes = notes(&self.diff);
-        notes.push(self.conclusion.fact());
-        layout.blocks.push(Block::Facts(notes));
+
+        layout.blocks.push(Block::Facts(self.outcome()));
         layout
     }
 
+    /// The conclusion, qualified by what remains open, and how to settle that.
+    fn outcome(&self) -> Vec<Fact> {
+        let [old, new] = self.diff.repetitions;
+        let repetitions = if old.min(new) < RUNS_MIN { RUNS_MIN } else { 2 * old.min(new) };
+        let repeat = format!("run both sides with --repetitions {repetitions}");
+        let is_worse = |finding| {
+            self.diff.rows.iter().any(|row| row.finding == finding && row.direction() == Finding::Worse)
+        };
+        let has_other_window =
+            self.settings.of_experiment.iter().any(|line| line.starts_with("phases.measure "));
+
+        let (result, hint) = match self.conclusion {
+            Conclusion::NoRegression if is_worse(Finding::TooFewRuns) => {
+                (Fact::new("result", "thresholds passed; too few runs to judge anything else"), repeat)
+            }
+            Conclusion::NoRegression if is_worse(Finding::NotSignificant) => {
+                (Fact::new("result", "no significant regression, but noise could be hiding one"), repeat)
+            }
+            Conclusion::TooFewRuns => (
+                self.conclusion.fact(),
+                format!("{repeat}, or give diff a threshold such as --threshold 'bandwidth <= +10%'"),
+            ),
+            Conclusion::NotComparable if has_other_window => {
+                (self.conclusion.fact(), "run both sides with the same --duration".to_owned())
+            }
+            _ => return vec![self.conclusion.fact()],
+        };
+        vec![result, Fact::new("hint", hint)]
+    }
+
     /// A section for each variant and point. Metrics that are 0 on both sides are left out.
-    fn table(&self, summary: &Summary, is_shown: fn(Finding) -> bool) -> Table {
+    fn table(&self, summary: &Summary, is_shown: impl Fn(Finding) -> bool) -> Table {
         let rows: Vec<_> =
             self.diff.rows.iter().filter(|row| is_nonzero(row) && is_shown(row.finding)).collect();
-        let mut table = Table::new("", ["old", "new", "change", "finding"]);
+        let has_findings = rows.iter().any(|row| row.finding != Finding::NotJudged);
+        let mut table = if has_findings {
+            Table::new("", ["old", "new", "change", "finding"])
+        } else {
+            Table::new("not judged", ["old", "new", "change"])
+        };
+
         for section in rows.chunk_by(|a, b| (&a.cell, &a.variant) == (&b.cell, &b.variant)) {
             let ComparedMetric { cell, variant, .. } = section[0];
             let sides = self.summary_rows(summary, cell, variant);
             let names: Vec<_> = sides.iter().map(|side| side.name()).collect();
             table.heading(&marked(&row_name(cell, variant), &names, &summary.warnings));
 
-            // A percentile with too few samples appears only if it fails the comparison.
-            let has_samples = |row: &ComparedMetric| {
-                sides.iter().all(|side| side.samples.too_few_for(&row.metric).is_none())
-            };
-            for row in section.iter().filter(|row| has_samples(row) || row.finding == Finding::Worse) {
-                table.row(&row.metric.name, cells(row, self.conclusion != Conclusion::NotComparable));
+            for row in section {
+                let mut cells = figures(row);
+                cells.extend(has_findings.then(|| finding(row, self.conclusion)));
+                table.row(&row.metric.name, cells);
             }
         }
         table
@@ -89,6 +127,7 @@ impl Conclusion {
             Self::NoRegression => "no regression",
             Self::Regression => "regression or failed threshold",
             Self::NotJudged => "not judged: --across needs --threshold or --only to pass or fail",
+            Self::TooFewRuns => "undecided: too few runs to tell a change from noise",
             Self::NotComparable => "not comparable: the cluster, network or workload differs",
         };
         Fact::new("result", text)
@@ -99,66 +138,24 @@ fn is_nonzero(row: &ComparedMetric) -> bool {
     row.old != 0.0 || row.new != 0.0
 }
 
-fn cells(row: &ComparedMetric, is_judged: bool) -> Vec<String> {
-    let show =
-        |number, is_lower_bound| Value { is_lower_bound, ..Value::exact(number) }.show(row.metric.unit);
-    // Between different experiments, a change is neither better nor worse.
-    let finding = match row.finding {
-        Finding::Worse | Finding::Better if !is_judged => {
+fn figures(row: &ComparedMetric) -> Vec<String> {
+    let means = row.means().map(|mean| mean.show_with_spread(row.metric.unit));
+    vec![means.old, means.new, row.change.map_or_else(|| "from 0".to_owned(), units::change)]
+}
+
+fn finding(row: &ComparedMetric, conclusion: Conclusion) -> String {
+    match row.finding {
+        // Between different experiments, a change is neither better nor worse.
+        Finding::Worse | Finding::Better if conclusion == Conclusion::NotComparable => {
             if row.new > row.old { "higher" } else { "lower" }.to_owned()
         }
+        Finding::NotJudged => String::new(),
         finding => finding.to_string(),
-    };
-    vec![
-        show(row.old, row.old_is_bound),
-        show(row.new, row.new_is_bound),
-        row.change.map_or_else(|| "from 0".to_owned(), units::change),
-        finding,
-    ]
-}
-
-fn method(diff: &Diff) -> String {
-    let effect = units::percent(diff.min_effect);
-    match diff.method {
-        Method::Exact if diff.min_effect > 0.0 => {
-            format!("exact (same simulated messages); changes of at least {effect} count")
-        }
-        Method::Exact => "exact (same simulated messages); every change counts".to_owned(),
-        Method::Statistical => {
-            let [old, new] = diff.repetitions;
-            format!(
-                "medians over runs (old: {old}, new: {new}), means for counts; significant changes of at least {effect} count"
-            )
-        }
     }
 }
 
-/// Explains the findings that need it.
-fn notes(diff: &Diff) -> Vec<Fact> {
-    let mut reasons = BTreeMap::<&str, BTreeSet<&str>>::new();
-    for row in diff.rows.iter().filter(|row| is_nonzero(row)) {
-        if let Some(reason) = &row.reason {
-            reasons.entry(reason).or_default().insert(&row.metric.name);
-        }
-    }
-    let mut notes: Vec<_> = reasons
-        .into_iter()
-        .map(|(reason, names)| {
-            Fact::new("not judged", format!("{}: {reason}", Vec::from_iter(names).join(", ")))
-        })
-        .collect();
-
-    if diff.rows.iter().any(|row| row.old != row.old_measured || row.new != row.new_measured) {
-        notes.push(Fact::new("bytes", "adjusted to the same number of writes"));
-    }
-    if diff.rows.iter().any(|row| row.finding == Finding::Outweighed) {
-        notes.push(Fact::new("outweighed", "more bytes for this message type, but fewer in total"));
-    }
-
-    let may_be_worse =
-        diff.rows.iter().filter(|row| (row.new > row.old) != (row.metric.better == Better::Higher));
-    if let Some(needed) = may_be_worse.filter_map(|row| row.repetitions_needed).max() {
-        notes.push(Fact::new("cannot tell", format!("run both sides again with --repetitions {needed}")));
-    }
-    notes
+fn rule(diff: &Diff) -> String {
+    // The cast drops the rounding error of the multiplication.
+    let percent = (diff.min_effect * 100.0) as f32;
+    format!("a regression is more than {percent}% worse, with p ≤ {} (t-test)", diff.significance)
 }

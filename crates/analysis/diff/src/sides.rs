@@ -1,6 +1,6 @@
 //! The two sides of a comparison, and their runs.
 
-use rumormill_metrics::{EpidemicRun, Measurement, Record, RunResult, VariantResult};
+use rumormill_metrics::{EpidemicRun, Measurement, Record, RunResult};
 use rumormill_report::summary::Point;
 
 /// The runs of one cell of a matrix, or of a scenario without a matrix.
@@ -59,12 +59,6 @@ impl ComparedCell {
     pub(crate) fn scenario_toml(&self) -> &str {
         let of_cluster = self.runs.first().and_then(|run| run.scenario_toml.as_deref());
         of_cluster.or(self.epidemic.as_ref().map(|run| run.scenario_toml.as_str())).unwrap_or_default()
-    }
-
-    /// The variants of all runs that have this name.
-    pub(crate) fn variants(&self, name: &str) -> Vec<VariantResult> {
-        let all = self.runs.iter().flat_map(|run| &run.variants);
-        all.filter(|variant| variant.name == name).cloned().collect()
     }
 }
 

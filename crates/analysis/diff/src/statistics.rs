@@ -1,11 +1,7 @@
-//! The statistical tests of a regression. All functions are pure.
+//! The statistical tests behind a finding. All functions are pure.
 
-mod holm;
-mod moderated;
-mod power;
-mod rank;
+mod multiple_tests;
+mod t_test;
 
-pub(crate) use holm::holm;
-pub(crate) use moderated::Moderated;
-pub(crate) use power::repetitions_needed;
-pub(crate) use rank::{mann_whitney, smallest};
+pub(crate) use multiple_tests::benjamini_hochberg;
+pub(crate) use t_test::{SampleMean, paired_t_test, welch_t_test};

@@ -1,24 +1,15 @@
-//! Applies `--threshold` and `--only` to a comparison.
+//! Applies `--threshold` to a comparison.
 
-use rumormill_metrics::{MetricSpec, Statistic::P50, Threshold, bandwidth, churn, convergence, detection};
+use rumormill_metrics::{Metric, Statistic, Threshold};
 use rumormill_protocol::Unit;
 use rumormill_report::summary::{Check, Summary, ThresholdResult, Value};
 
-use crate::{ComparedCell, ComparedMetric, Criteria, Diff, Sides, report::find_row, sides::row_name};
+use crate::{
+    ComparedCell, ComparedMetric, Criteria, Diff, Sides, regression::is_tail, report::find_row,
+    sides::row_name,
+};
 
-/// The metrics whose regressions count next to the thresholds, unless the user chooses others.
-const MAIN_METRICS: [MetricSpec; 8] = [
-    bandwidth::WIRE,
-    convergence::T100.at(P50),
-    detection::ALL_DEAD.at(P50),
-    detection::NO_FALSE_POSITIVE,
-    churn::KNOWN.at(P50),
-    convergence::UNDELIVERED,
-    detection::UNDETECTED,
-    detection::FALSE_POSITIVES,
-];
-
-/// The user's thresholds, followed by a failed one for each metric that regressed and counts.
+/// The user's thresholds, followed by a failed one for each metric that regressed and has none.
 pub(crate) fn judge(
     criteria: &Criteria,
     diff: &Diff,
@@ -28,34 +19,55 @@ pub(crate) fn judge(
     let mut results: Vec<_> =
         criteria.thresholds.iter().map(|threshold| check(threshold, diff, sides, summary)).collect();
 
-    let mut regressions: Vec<_> = diff.regressions().filter(|row| counts(row, criteria, &results)).collect();
+    let mut regressions: Vec<_> =
+        diff.regressions().filter(|row| !has_threshold(row, criteria, &results)).collect();
     regressions.sort_by_key(|row| &row.metric.name);
     for rows in regressions.chunk_by(|left, right| left.metric == right.metric) {
         let metric = &rows[0].metric;
         let checks = rows.iter().map(|row| {
-            let new = Value { is_lower_bound: row.new_is_bound, ..Value::exact(row.new) };
-            Check::new(row_name(&row.cell, &row.variant), false, Some(new), metric.unit)
+            Check::new(row_name(&row.cell, &row.variant), false, Some(row.means().new), metric.unit)
         });
         results.push(ThresholdResult::new(&format!("{} must not regress", metric.name), checks.collect()));
     }
+
+    results.extend(criteria.only.iter().filter_map(|metric| unmeasured(metric, diff, sides, summary)));
     results
 }
 
-/// Whether a regression fails the comparison. In the rows that a threshold selects, it decides instead.
-fn counts(row: &ComparedMetric, criteria: &Criteria, results: &[ThresholdResult]) -> bool {
-    let name = row_name(&row.cell, &row.variant);
-    let mut judged = criteria.thresholds.iter().zip(results);
-    if judged.any(|(threshold, result)| {
-        *threshold.metric() == row.metric && result.checks.iter().any(|check| check.row == name)
-    }) {
-        return false;
-    }
+/// A failure if a metric that the user chose has disappeared from a row, or can't be compared in any.
+fn unmeasured(
+    metric: &Metric,
+    diff: &Diff,
+    sides: &Sides<Vec<ComparedCell>>,
+    summary: &Summary,
+) -> Option<ThresholdResult> {
+    let compared: Vec<_> = diff.rows.iter().filter(|row| row.metric == *metric).collect();
 
-    if criteria.only.is_empty() {
-        criteria.thresholds.is_empty() || MAIN_METRICS.iter().any(|main| row.metric.is(*main))
-    } else {
-        criteria.only.contains(&row.metric)
+    let mut checks = Vec::new();
+    for cell in &sides.old {
+        for variant in cell.variant_names() {
+            let was_measured = find_row(summary, "old", cell, variant)
+                .is_some_and(|index| summary.rows[index].values.get(metric).is_some());
+            let is_compared = compared.iter().any(|row| row.cell == cell.name && row.variant == variant);
+            if !is_compared && (was_measured || compared.is_empty()) {
+                checks.push(Check::new(row_name(&cell.name, variant), false, None, metric.unit));
+            }
+        }
     }
+    (!checks.is_empty()).then(|| ThresholdResult::new(&format!("{} must not regress", metric.name), checks))
+}
+
+/// Whether a threshold decides about this row. One for a median, such as `convergence <= +20%`, also covers the mean.
+fn has_threshold(row: &ComparedMetric, criteria: &Criteria, results: &[ThresholdResult]) -> bool {
+    let name = row_name(&row.cell, &row.variant);
+    criteria.thresholds.iter().zip(results).any(|(threshold, result)| {
+        let metric = threshold.metric();
+        let is_median = metric.field == row.metric.field
+            && metric.unit == Unit::Micros
+            && metric.statistic == Some(Statistic::P50);
+        let is_covered = *metric == row.metric || is_median && row.metric.statistic == Some(Statistic::Mean);
+        is_covered && result.checks.iter().any(|check| check.row == name)
+    })
 }
 
 /// An absolute bound judges the same aggregate as in `run`, and a relative one the change that the table shows.
@@ -80,11 +92,8 @@ fn check(
 
             let value = match row {
                 _ if !threshold.is_change() => aggregate("new", cell),
-                Some(row) => Some(change(
-                    Value::exact(row.old),
-                    Value { is_lower_bound: row.new_is_bound, ..Value::exact(row.new) },
-                )),
-                None => before.and_then(|old| Some(change(aggregate("old", old)?, aggregate("new", cell)?))),
+                Some(row) if !is_tail(metric) => Some(change(row.means().old, row.means().new)),
+                _ => before.and_then(|old| Some(change(aggregate("old", old)?, aggregate("new", cell)?))),
             };
             let unit = if threshold.is_change() { Unit::Share } else { metric.unit };
             let passed = value.is_some_and(|value| threshold.accepts(value.number, value.is_lower_bound));
@@ -99,6 +108,6 @@ fn change(old: Value, new: Value) -> Value {
     if old.number == new.number {
         Value::exact(0.0)
     } else {
-        Value { number: new.number / old.number - 1.0, ..new }
+        Value { number: new.number / old.number - 1.0, stddev: None, ..new }
     }
 }

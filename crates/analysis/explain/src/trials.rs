@@ -48,7 +48,7 @@ impl<'a> Trials<'a> {
         let limit = TrialLimit { until, interrupted, death: None };
         let similar = Vec::new();
         let baseline = Vec::new();
-        let threads = room_for(variant.backend.memory_needed(&variant));
+        let threads = room_for(variant.memory_bytes());
         Self {
             variant,
             anomaly,
@@ -180,7 +180,7 @@ impl<'a> Trials<'a> {
             return Ok(None);
         }
         let mut traced_progress = TracedProgress { progress: &mut limit, trace };
-        let metrics = trace.watch(&variant.on_one_thread()).measure(&mut traced_progress)?.variant;
+        let metrics = trace.watch(&variant.with_threads(1)).measure(&mut traced_progress)?.variant;
         if metrics.verdict.unfinished {
             return Ok(None);
         }

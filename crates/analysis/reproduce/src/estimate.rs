@@ -1,11 +1,13 @@
 //! The mean of a metric over the seeds of some sweep points, as publications report it.
 
-use rumormill_metrics::{Metric, statistics::Interval};
+use rumormill_metrics::Metric;
 use rumormill_protocol::Unit;
 use rumormill_report::{
     Status,
     summary::{Run, Value},
 };
+
+use crate::interval::Interval;
 
 /// A mean with its 95% confidence interval.
 #[derive(Clone, Copy, Debug)]

@@ -4,6 +4,7 @@
 //! soon as it exists. A [`Store`] keeps the measured metrics, or has earlier ones.
 
 mod estimate;
+mod interval;
 pub mod papers;
 mod published;
 mod store;

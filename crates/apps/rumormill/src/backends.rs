@@ -68,7 +68,7 @@ impl Backends<'_> {
         Ok(match scenario.run.on {
             BackendKind::Sim => Arc::new(Sim { shards: threads, force, ..Sim::from_settings(&scenario.run) }),
             BackendKind::Local | BackendKind::Programs => match capacity(self.options) {
-                Capacity { processes: 1, force } => Arc::new(Local { force }),
+                Capacity { processes: 1, force } => Arc::new(Local { force, threads: None }),
                 capacity => {
                     Arc::new(Processes::new(capacity, VERSION, output::print_error, log::active_filter()))
                 }

@@ -1,26 +1,20 @@
 //! Chooses the clock of real nodes. All runs of one command have the same one, and its kept scenario names it.
 
-use rumormill_harness::{Error, Registry};
+use rumormill_harness::Error;
 use rumormill_scenario::{Clock, Scenario, ScenarioBuilder};
 
-use crate::{backends, options::BackendOptions};
-
-/// The sentence of `run` if it takes the stepped clock by itself.
-pub(crate) const TOO_SMALL: &str = "This machine is too small for these nodes in real time, \
-    so they get the stepped clock. --clock real chooses real time.\n";
+use crate::options::BackendOptions;
 
 /// The rule by which a command chooses the clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ClockRule {
     /// The stepped clock, unless the user names the other one.
     Stepped,
-    /// Real time if this machine is large enough, unless the user names a clock.
-    ByMachine,
     /// Always real time, because of the named command or option.
     Real(&'static str),
 }
 
-/// Sets the key `clock` if it is missing, and returns the chosen clock. `has_real_variant` tells that a variant has real nodes,
+/// Sets the key `clock` if it is missing. `has_real_variant` is true if a variant has real nodes,
 /// whatever backend the scenario names.
 ///
 /// # Errors
@@ -30,8 +24,7 @@ pub(crate) fn choose(
     has_real_variant: bool,
     builder: &mut ScenarioBuilder,
     options: &BackendOptions,
-    registry: &Registry,
-) -> Result<Option<Clock>, Error> {
+) -> Result<(), Error> {
     let matrix = builder.clone().into_matrix()?;
     let scenarios = matrix.cells.iter().map(|cell| &cell.scenario);
     let real: Vec<_> = scenarios
@@ -39,7 +32,7 @@ pub(crate) fn choose(
         .collect();
     let Some(first) = real.first() else {
         let problem = "--clock is an option of real nodes, and a simulation has virtual time: leave it out, or add --on local";
-        return if options.clock.is_some() { Err(Error::BadInput(problem.into())) } else { Ok(None) };
+        return if options.clock.is_some() { Err(Error::BadInput(problem.into())) } else { Ok(()) };
     };
     let rule = if options.processes.is_some_and(|processes| processes > 1) {
         ClockRule::Real("--processes")
@@ -49,19 +42,13 @@ pub(crate) fn choose(
         rule
     };
     if first.names_clock {
-        return check_named(rule, &real).map(|()| None);
+        return check_named(rule, &real);
     }
     let clock = match rule {
         ClockRule::Real(_) => Clock::Real,
-        ClockRule::ByMachine
-            if options.force || real.iter().all(|scenario| fits(scenario, options, registry)) =>
-        {
-            Clock::Real
-        }
-        ClockRule::ByMachine | ClockRule::Stepped => Clock::Stepped,
+        ClockRule::Stepped => Clock::Stepped,
     };
-    builder.set(&format!("clock={clock}"))?;
-    Ok(Some(clock))
+    Ok(builder.set(&format!("clock={clock}"))?)
 }
 
 fn check_named(rule: ClockRule, scenarios: &[&Scenario]) -> Result<(), Error> {
@@ -77,10 +64,4 @@ fn check_named(rule: ClockRule, scenarios: &[&Scenario]) -> Result<(), Error> {
         _ => return Ok(()),
     };
     Err(Error::BadInput(problem))
-}
-
-/// Whether this machine can run a scenario in real time. The check of the variants reports a protocol without real nodes.
-fn fits(scenario: &Scenario, options: &BackendOptions, registry: &Registry) -> bool {
-    let Ok(factory) = registry.named("protocol", &scenario.protocol) else { return true };
-    backends::capacity(options).carries_real_time(scenario, &factory.footprint(scenario))
 }

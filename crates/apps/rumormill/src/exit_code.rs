@@ -11,7 +11,7 @@ pub(crate) const CHECK_FAILED: u8 = 1;
 const BAD_INPUT: u8 = 2;
 /// The result is not valid, a search is undecided, or the user interrupted the command.
 pub(crate) const NOT_VALID: u8 = 3;
-/// The results cannot be compared.
+/// The results cannot be compared, or have too few runs.
 pub(crate) const NOT_COMPARABLE: u8 = 4;
 
 /// The command failed after its start, for example because a disk was full.

@@ -14,6 +14,7 @@ use std::{
 mod backends;
 mod clock;
 mod commands;
+mod default_experiment;
 mod exit_code;
 mod invocation;
 mod junit;

@@ -26,6 +26,11 @@ impl Monitor {
         Ok(Self { display: Display::stderr(quiet), live: None, directory: PathBuf::new() })
     }
 
+    /// Shows which fraction of a search is done.
+    pub(crate) fn share(&mut self, done: f64, elapsed: Duration) {
+        self.display.share(done, elapsed);
+    }
+
     /// Sets the directory for the logs of programs.
     pub(crate) fn log_into(&mut self, directory: &Path) {
         directory.clone_into(&mut self.directory);
@@ -46,8 +51,8 @@ impl SweepProgress for Monitor {
         }
     }
 
-    fn share(&mut self, done: f64, elapsed: Duration) {
-        self.display.share(done, elapsed);
+    fn batch_share(&mut self, done: f64) {
+        self.display.hold(done);
     }
 
     fn clear(&mut self) {

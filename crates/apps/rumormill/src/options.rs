@@ -41,7 +41,7 @@ pub(crate) struct BackendOptions {
     #[arg(skip)]
     pub(crate) recipe: Option<String>,
     /// Clock of real nodes: real, or stepped, which waits for the nodes
-    /// [default: stepped in compare; in run, real if this machine is large enough] (clock)
+    /// [default: stepped, or real with programs, hosts or --processes] (clock)
     #[arg(long, hide_short_help = true, value_name = "real|stepped")]
     pub(crate) clock: Option<String>,
     /// With --on local, number of processes among which the nodes are divided [default: 1]
@@ -66,7 +66,6 @@ impl BackendOptions {
         match self {
             Self { fidelity: Some(_), .. } => Some("--fidelity"),
             Self { threads: Some(_), .. } => Some("--threads"),
-            Self { parallel: JobsOption { jobs: Some(_) }, .. } => Some("--jobs"),
             _ => None,
         }
     }
@@ -75,7 +74,7 @@ impl BackendOptions {
 /// The number of simulations at the same time.
 #[derive(Debug, Default, Args)]
 pub(crate) struct JobsOption {
-    /// Number of simulations at the same time, one thread each [default: one per core, fewer if memory is short]
+    /// Number of simulated or stepped runs at a time [default: one per core, fewer if memory is short]
     #[arg(short, long, hide_short_help = true, value_name = "N", value_parser = count_up_to(THREADS_MAX))]
     pub(crate) jobs: Option<usize>,
 }
@@ -126,7 +125,8 @@ pub(crate) struct RunOptions {
     /// Price of 1 GB of traffic between zones, for the monthly cost (price_per_gb)
     #[arg(long, hide_short_help = true, value_name = "PRICE", allow_negative_numbers = true)]
     pub(crate) price_per_gb: Option<String>,
-    /// Runs everything R times, each time with a different seed (repetitions)
+    /// Runs everything R times, each time with a different seed
+    /// [default: 3 for simulated or stepped runs of at most 300 nodes and 5 minutes, otherwise 1] (repetitions)
     #[arg(long, alias = "runs", value_name = "R", allow_negative_numbers = true)]
     pub(crate) repetitions: Option<String>,
     /// Fails (exit code 1) unless every row meets this threshold, such as 'detection-p99 <= 15s'; may be repeated
@@ -145,7 +145,7 @@ pub(crate) struct RunOptions {
     /// Replaces an existing result in the directory of --out. Your own files stay, but not your changes to its files
     #[arg(long, hide_short_help = true, conflicts_with = "resume")]
     pub(crate) overwrite: bool,
-    /// Continues an interrupted series of runs in the directory of --out
+    /// Reuses the finished runs in the directory of --out, also after extending a list or raising --repetitions
     #[arg(long, hide_short_help = true, requires = "out")]
     pub(crate) resume: bool,
     #[command(flatten)]

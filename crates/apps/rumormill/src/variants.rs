@@ -100,7 +100,7 @@ impl VariantOptions {
 
         let clock_rule = if self.programs.is_empty() { clock_rule } else { ClockRule::Real("--programs") };
         let has_real_variant = !self.programs.is_empty() || self.backends.contains(&BackendChoice::Local);
-        clock::choose(clock_rule, has_real_variant, &mut builder, &options.backend, registry)?;
+        clock::choose(clock_rule, has_real_variant, &mut builder, &options.backend)?;
         Ok(builder)
     }
 

@@ -1,20 +1,22 @@
 //! The backend `local`: real nodes in this process.
 
-use std::{fmt, time::Duration};
+use std::{fmt, sync::Arc, time::Duration};
 
 use rumormill_harness::{
-    Backend, Error, MeasuredVariant, Progress, Variant, raise_descriptor_limit, usable_cores,
+    Backend, Demand, Error, MeasuredVariant, Progress, Variant, cores, raise_descriptor_limit, usable_cores,
 };
 use rumormill_metrics::Reduction;
-use rumormill_scenario::BackendKind;
+use rumormill_scenario::{BackendKind, Clock};
 
-use crate::{Capacity, LocalCluster, LocalSpec};
+use crate::{Capacity, LocalCluster, LocalSpec, spec::stepped_threads};
 
 /// The backend `local`: real nodes in this process.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Local {
     /// Whether to ignore estimates of this machine's limits.
     pub force: bool,
+    /// The number of threads with the stepped clock. `None` means automatic.
+    pub threads: Option<usize>,
 }
 
 impl Local {
@@ -42,16 +44,37 @@ impl Backend for Local {
         self.capacity().reduction(variant)
     }
 
+    fn demand(&self, variant: &Variant) -> Option<Demand> {
+        if variant.scenario.run.clock == Clock::Real {
+            return None;
+        }
+
+        let needs = self.capacity().needs(variant).ok()?;
+        Some(Demand {
+            threads: stepped_threads(variant.scenario.nodes_ever(), cores()),
+            memory_bytes: needs.memory_bytes,
+            sockets: needs.ports,
+        })
+    }
+
+    fn with_threads(&self, threads: usize) -> Option<Arc<dyn Backend>> {
+        Some(Arc::new(Self { threads: Some(threads), ..*self }))
+    }
+
     fn wall_time(&self, variant: &Variant) -> Duration {
-        self.capacity()
-            .needs(variant)
-            .map_or_else(|_| variant.duration_max(), |needs| needs.duration(usable_cores()))
+        let cores = if variant.scenario.run.clock == Clock::Real { usable_cores() } else { 1.0 };
+        self.capacity().needs(variant).map_or_else(|_| variant.duration_max(), |needs| needs.duration(cores))
     }
 
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
         raise_descriptor_limit();
         let scenario = &variant.scenario;
-        let spec = LocalSpec::from_scenario(scenario, variant.require_factory()?, scenario.nodes_ever())?;
+        let mut spec = LocalSpec::from_scenario(scenario, variant.require_factory()?, scenario.nodes_ever())?;
+        if let Some(threads) = self.threads
+            && spec.clock == Clock::Stepped
+        {
+            spec.shards = threads;
+        }
         variant.drive(Box::new(LocalCluster::launch(spec)?), progress)
     }
 }

@@ -130,6 +130,10 @@ impl Train {
         self.packets
     }
 
+    pub(crate) const fn payload_bytes(&self) -> usize {
+        self.bytes.len()
+    }
+
     /// Whether a packet to this address can follow the present ones.
     /// The answer to a long foreign datagram can be too long for that.
     pub(crate) fn has_room(&self, socket: &NodeSocket, destination: SocketAddr, packet: &[u8]) -> bool {

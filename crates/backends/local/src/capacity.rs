@@ -94,20 +94,6 @@ impl Capacity {
         ))
     }
 
-    /// Whether this machine is large enough for valid times of a scenario in real time.
-    /// The choice of the clock changes the result, so it does not follow the noise of the measurement.
-    pub fn carries_real_time(&self, scenario: &Scenario, footprint: &Footprint) -> bool {
-        let cost = self.packet_cost();
-        let cores = harness::usable_cores();
-        let needs = |cost| Needs::new(scenario, footprint, self.processes, cost);
-        let typical = needs(cost.rounded());
-        let write_cores = typical.writes.cores(scenario.peak_writes_per_second());
-        typical.cores.unwrap_or(0.0).max(write_cores) <= cores * BUSY_WARNING_SHARE
-            && needs(cost).cores.unwrap_or(0.0) <= cores * BUSY_SATURATED_SHARE
-            && typical.burst_cores <= cores
-            && full_state::reduction(scenario, footprint, cores, cost.rounded()).is_none()
-    }
-
     /// The longer interval for full state or digests that this machine can keep up with. `None` if the requested one is possible.
     pub fn reduction(&self, variant: &Variant) -> Option<Reduction> {
         if self.force {

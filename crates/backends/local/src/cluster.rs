@@ -10,8 +10,8 @@ use std::{
 
 use quinn_proto::EndpointConfig;
 use rumormill_harness::{
-    Action, BootStamps, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Look, NodeLook,
-    TimedEvent,
+    Action, BootStamps, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Interface, Look,
+    NodeLook, TimedEvent,
 };
 use rumormill_metrics::{Histogram, MachineUsage, Shortcut};
 use rumormill_net::{
@@ -24,7 +24,7 @@ use rumormill_scenario::Clock;
 
 use crate::{
     bound_sockets::BoundSockets,
-    kernel::KernelWatch,
+    kernel::{KernelWatch, ledger},
     node::LocalNode,
     real_time::RealTimeShards,
     shards::{ClusterContext, Place, ShardCounters, ShardRequest, Shards, lost},
@@ -50,6 +50,8 @@ pub struct LocalCluster {
     shards: Box<dyn Shards>,
     /// The CPU time of all nodes when the measured phase began.
     cpu_time_before: Option<Duration>,
+    /// The same for the helper threads of the stepped clock.
+    helper_cpu_time_before: Duration,
     watch: KernelWatch,
     shortcuts: Vec<Shortcut>,
 }
@@ -131,6 +133,7 @@ impl LocalCluster {
             buffers,
             shards,
             cpu_time_before: None,
+            helper_cpu_time_before: Duration::ZERO,
             watch,
             shortcuts,
         })
@@ -178,6 +181,7 @@ impl LocalCluster {
             all.lag.add(&shard.lag);
             all.stalls.extend(shard.stalls);
             all.cpu_time += shard.cpu_time;
+            all.ledger_bytes += shard.ledger_bytes;
             all.missing_packets += shard.missing_packets;
             all.under_way_wire_bytes += shard.under_way_wire_bytes;
         }
@@ -222,11 +226,17 @@ impl Cluster for LocalCluster {
 
     fn begin_usage(&mut self) {
         self.cpu_time_before = self.cpu_time();
+        self.helper_cpu_time_before = self.shards.helper_cpu_time();
     }
 
     fn end_usage(&mut self, own: MachineUsage) -> MachineUsage {
         let used = self.cpu_time().zip(self.cpu_time_before).map(|(now, before)| now.saturating_sub(before));
-        MachineUsage { nodes_cpu_seconds: used.map(|time| time.as_secs_f64()), ..own }
+        let helped = self.shards.helper_cpu_time().saturating_sub(self.helper_cpu_time_before);
+        MachineUsage {
+            cpu_seconds: own.cpu_seconds + helped.as_secs_f64(),
+            nodes_cpu_seconds: used.map(|time| time.as_secs_f64()),
+            ..own
+        }
     }
 
     fn lag(&mut self) -> Result<Histogram, ClusterError> {
@@ -243,19 +253,22 @@ impl Cluster for LocalCluster {
 
     fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
         let nodes = self.read_nodes(|now, node| node.snapshot(now))?;
-        let kernel = self.watch.look();
-        let ShardCounters { lag, stalls, missing_packets, under_way_wire_bytes, .. } = self.counters()?;
-        let mut interface = kernel.interface;
-        if let Some(interface) = &mut interface {
-            // The nodes have counted these bytes, and the kernel will count them at their arrival.
-            interface.wire_bytes += under_way_wire_bytes;
-        }
+        let (interface_bytes, process_bytes) = ledger::read(|| self.watch.sent_wire_bytes());
+        let ShardCounters { lag, stalls, missing_packets, under_way_wire_bytes, ledger_bytes, .. } =
+            self.counters()?;
+
+        // The nodes have counted the bytes that are under way, and the kernel will count them at their arrival.
+        let other_clusters_bytes = process_bytes.saturating_sub(ledger_bytes);
+        let interface = interface_bytes.map(|bytes| Interface {
+            wire_bytes: bytes.saturating_sub(other_clusters_bytes) + under_way_wire_bytes,
+            is_shared: true,
+        });
         Ok(CounterSnapshot {
             nodes,
             lag,
             stalls,
             // The kernel does not count the packets that a firewall drops.
-            kernel_drops: kernel.drops.max(missing_packets),
+            kernel_drops: self.watch.drops().max(missing_packets),
             interface,
             ..CounterSnapshot::default()
         })
@@ -272,7 +285,7 @@ impl Cluster for LocalCluster {
             sent.add(shard_sent);
         }
         let nodes = in_node_order(answers.into_iter().map(|(_, looks)| looks).collect());
-        Ok(Look { sent, nodes, lag: self.lag()?, kernel_drops: self.watch.look().drops, busiest_host: None })
+        Ok(Look { sent, nodes, lag: self.lag()?, kernel_drops: self.watch.drops(), busiest_host: None })
     }
 
     fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {

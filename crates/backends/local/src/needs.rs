@@ -45,11 +45,6 @@ const FIRST_WRITE_PACKETS: f64 = 33.0;
 /// The most failures that count as separate floods. The news of further failures shares their packets.
 const FLOODS_MAX: usize = 30;
 
-/// The longest time in which the machine may deliver one write to all nodes. The verdict marks longer times.
-const WRITE_SECONDS_MAX: f64 = 0.02;
-/// The same limit for the news of one crash or join.
-const FLOOD_SECONDS_MAX: f64 = 0.1;
-
 /// Packets per node and second of a protocol without an estimate, and for each write.
 const TYPICAL_PACKETS: f64 = 3.0;
 
@@ -73,8 +68,6 @@ pub struct Needs {
     pub cores: Option<f64>,
     /// The part of these cores that spreads writes.
     pub(crate) writes: WriteCost,
-    /// Cores that real time needs, so that a write or the news of a crash reaches all nodes without a long queue.
-    pub(crate) burst_cores: f64,
     clock: Clock,
     /// CPU time from the end of the boot to the end of the run.
     run_cpu_seconds: f64,
@@ -99,7 +92,6 @@ impl Needs {
             cores: cores(scenario, footprint, cost),
             writes: WriteCost::new(scenario, footprint, cost),
             boot_cpu_seconds: nodes as f64 * ends / 2.0 * HANDSHAKE_SECONDS * cost.slowdown(),
-            burst_cores: burst_cores(scenario, footprint, cost),
             clock: scenario.run.clock,
             run_cpu_seconds: run_cpu_seconds(scenario, footprint, cost, settle),
             settle,
@@ -195,20 +187,6 @@ fn round_seconds(scenario: &Scenario, cost: PacketCost) -> f64 {
     scenario.cluster.nodes as f64 * PACKET_FACTOR * cost.small_seconds
 }
 
-/// See [`Needs::burst_cores`].
-fn burst_cores(scenario: &Scenario, footprint: &Footprint, cost: PacketCost) -> f64 {
-    let round_seconds = round_seconds(scenario, cost);
-    let write_seconds = match footprint.packet_rates {
-        _ if !scenario.has_writes() => 0.0,
-        Some(_) => WriteCost::new(scenario, footprint, cost).seconds_alone(),
-        None => TYPICAL_PACKETS * round_seconds,
-    };
-    let is_calm =
-        scenario.is_calm() && scenario.phases.crash_rounds == 0 && scenario.cluster.boot == Boot::Warm;
-    let flood_seconds = if is_calm { 0.0 } else { FLOOD_PACKETS * round_seconds };
-    (write_seconds / WRITE_SECONDS_MAX).max(flood_seconds / FLOOD_SECONDS_MAX)
-}
-
 /// See [`Needs::run_cpu_seconds`].
 fn run_cpu_seconds(scenario: &Scenario, footprint: &Footprint, cost: PacketCost, settle: Duration) -> f64 {
     let phases = &scenario.phases;
@@ -220,11 +198,11 @@ fn run_cpu_seconds(scenario: &Scenario, footprint: &Footprint, cost: PacketCost,
         Some(all) => (all - writes.cores(scenario.workload.writes_per_second), writes.cores(mean_rate)),
         None => (TYPICAL_PACKETS * round_seconds, TYPICAL_PACKETS * round_seconds * mean_rate),
     };
-    let rounds = scenario.crash_rounds();
-    let crashing = scenario.node.traits.period * CRASH_ROUND_PERIODS * rounds.len() as u32;
+    let crashes = scenario.crash_round_victims().len();
+    let crashing = scenario.node.traits.period * CRASH_ROUND_PERIODS * u32::from(crashes > 0);
     let all_seconds =
         writing_seconds + (settle + crashing + phases.cool_down.min(TYPICAL_COOL_DOWN)).as_secs_f64();
-    let floods = (failures(scenario) + rounds.concat().len()).min(FLOODS_MAX)
+    let floods = (failures(scenario) + crashes).min(FLOODS_MAX)
         + scenario.plan.joins.len()
         + scenario.plan.leaves.len();
     let burst_packets =

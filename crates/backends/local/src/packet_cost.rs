@@ -10,7 +10,7 @@ use std::{
 use ring::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use rumormill_net::MAX_PACKET_BYTES;
 
-use crate::shards::thread_cpu_time;
+use rumormill_harness::thread_cpu_time;
 
 /// The sizes of the measured packets: a probe or an acknowledgement, and a full packet.
 const SMALL_BYTES: usize = 64;

@@ -9,7 +9,6 @@ use rumormill_harness::{Action, ClusterError, Stall, TimedEvent};
 use rumormill_metrics::Histogram;
 use rumormill_net::{Egress, NetworkConfig, QuicTemplate};
 use rumormill_protocol::{NodeId, Purpose, Time, stream};
-use rustix::time::{ClockId, clock_gettime};
 
 use crate::{
     BootGoal,
@@ -26,6 +25,12 @@ pub(crate) trait Shards: Send {
 
     /// Runs all nodes until this time.
     fn advance_to(&mut self, until: Time) -> Result<(), ClusterError>;
+
+    /// The CPU time of the threads that have helped the caller of [`advance_to`](Self::advance_to). In real time, the
+    /// whole process is measured instead.
+    fn helper_cpu_time(&self) -> Duration {
+        Duration::ZERO
+    }
 
     /// Passes a request to the shard with this number.
     fn send(&mut self, shard: usize, request: ShardRequest) -> Result<(), ClusterError>;
@@ -56,6 +61,8 @@ pub(crate) struct ShardCounters {
     pub(crate) missing_packets: u64,
     /// With the stepped clock: the bytes in the modelled network.
     pub(crate) under_way_wire_bytes: u64,
+    /// With the stepped clock: the bytes that it has entered in the [`ledger`](crate::kernel::ledger).
+    pub(crate) ledger_bytes: u64,
 }
 
 /// The data that all nodes share.
@@ -112,9 +119,4 @@ pub(crate) fn thread_name(shard: usize) -> String {
 /// The error after a panic of a shard.
 pub(crate) fn lost(shard: usize) -> ClusterError {
     ClusterError::Lost(thread_name(shard))
-}
-
-/// The CPU time of this thread since its start.
-pub(crate) fn thread_cpu_time() -> Duration {
-    clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default()
 }

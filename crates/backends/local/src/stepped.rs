@@ -14,7 +14,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{ClusterError, Contention};
+use rumormill_harness::{ClusterError, Contention, thread_cpu_time};
 use rumormill_protocol::Time;
 
 use crate::shards::{ClusterContext, ShardRequest, Shards, lost, thread_name};
@@ -35,6 +35,7 @@ pub(crate) struct SteppedShards {
     /// The longest step.
     step: Duration,
     contention: Contention,
+    helper_cpu_time: Duration,
     /// One thread runs all shards until then. The result does not depend on it.
     alone_until: Instant,
     /// The shard that has panicked.
@@ -54,6 +55,7 @@ impl SteppedShards {
             now: Time::ZERO,
             step,
             contention: Contention::default(),
+            helper_cpu_time: Duration::ZERO,
             alone_until: Instant::now(),
             lost_shard: None,
         }
@@ -86,12 +88,16 @@ impl SteppedShards {
             let mut threads = Vec::new();
             for (number, shard) in self.shards.iter_mut().enumerate() {
                 let builder = thread::Builder::new().name(thread_name(number));
-                let thread = builder.spawn_scoped(scope, move || run_thread(shard, barrier, step, end));
+                let thread = builder
+                    .spawn_scoped(scope, move || (run_thread(shard, barrier, step, end), thread_cpu_time()));
                 threads.push(thread.map_err(ClusterError::NoThread)?);
             }
             for (number, thread) in threads.into_iter().enumerate() {
                 match thread.join() {
-                    Ok(time) => waited += time,
+                    Ok((wait, cpu_time)) => {
+                        waited += wait;
+                        self.helper_cpu_time += cpu_time;
+                    }
                     Err(_) => self.lost_shard = Some(number),
                 }
             }
@@ -146,6 +152,10 @@ impl Shards for SteppedShards {
         self.return_receipts();
         self.now = self.now.max(until);
         Ok(())
+    }
+
+    fn helper_cpu_time(&self) -> Duration {
+        self.helper_cpu_time
     }
 
     fn send(&mut self, shard: usize, request: ShardRequest) -> Result<(), ClusterError> {

@@ -40,7 +40,7 @@ impl WriteCost {
     }
 
     /// The CPU time of a write that travels alone.
-    pub(crate) fn seconds_alone(self) -> f64 {
+    fn seconds_alone(self) -> f64 {
         self.packet_seconds + self.delivery_seconds
     }
 

@@ -485,14 +485,13 @@ impl Cluster for ProgramCluster {
             let crashed = node.has_ended;
             nodes.push(NodeSnapshot { traffic_counters, alive, crashed, ..NodeSnapshot::default() });
         }
-        let mut interface = Interface { wire_bytes: 0, packets: 0, others: None };
+        let mut interface = Interface { wire_bytes: 0, is_shared: false };
         let mut kernel_drops = 0;
         for host in &self.context.hosts {
             let counters = host.counters();
             let counters =
                 counters.map_err(|error| ClusterError::system("read the kernel's counters", error))?;
             interface.wire_bytes += counters.received_bytes;
-            interface.packets += counters.received_packets;
             kernel_drops += counters.dropped;
         }
         Ok(CounterSnapshot {

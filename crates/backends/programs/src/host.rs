@@ -52,7 +52,6 @@ pub(crate) struct VirtualHost {
 pub(crate) struct Counters {
     /// Bytes that reached the node.
     pub(crate) received_bytes: u64,
-    pub(crate) received_packets: u64,
     /// Packets that the node sent and the kernel dropped, because the switch was too slow.
     pub(crate) dropped: u64,
 }
@@ -156,7 +155,7 @@ impl Counters {
     /// Parses `/proc/net/dev`.
     fn parse(text: &str) -> Option<Self> {
         let counters = interface_counters(DEVICE, text)?;
-        Some(Self { received_bytes: counters[0], received_packets: counters[1], dropped: counters[11] })
+        Some(Self { received_bytes: counters[0], dropped: counters[11] })
     }
 }
 
@@ -174,7 +173,7 @@ mod tests {
                     9      10   11   12   13    14      15         16\n  \
                     eth0:     101     102  103  104  105   106        107       108      \
                     109     110  111  112  113   114     115        116\n";
-        let counters = Counters { received_bytes: 101, received_packets: 102, dropped: 112 };
+        let counters = Counters { received_bytes: 101, dropped: 112 };
         assert_eq!(Counters::parse(text), Some(counters));
     }
 }

@@ -8,10 +8,10 @@ use std::{
 };
 
 use rumormill_harness::{
-    Backend, Cluster, Error, MEMORY_SHARE, MeasuredVariant, Progress, Resources, Variant, cores,
+    Backend, Cluster, Demand, Error, MEMORY_SHARE, MeasuredVariant, Progress, Resources, Variant, cores,
     idle_timeout, network,
 };
-use rumormill_net::{NetworkConfig, QuicTemplate, tls::null, transport};
+use rumormill_net::{QuicTemplate, tls::null, transport};
 use rumormill_protocol::{IpVersion, LinkConfig, MakeNode, NodeId, Transport};
 use rumormill_scenario::{BackendKind, Fidelity, RunSettings, Scenario};
 
@@ -49,11 +49,27 @@ impl Backend for Sim {
         Some(self.fidelity)
     }
 
-    fn on_one_thread(&self) -> Option<Arc<dyn Backend>> {
-        match self.shards {
-            None | Some(1) => Some(Arc::new(Self { shards: Some(1), ..*self })),
-            Some(_) => None,
+    fn demand(&self, variant: &Variant) -> Option<Demand> {
+        // An explicit number of threads is meant for one run at a time.
+        if self.shards > Some(1) {
+            return None;
         }
+
+        let scenario = &variant.scenario;
+        let threads = if variant.command().is_some() {
+            1
+        } else {
+            shards(scenario.nodes_ever(), scenario.latency_min())
+        };
+        Some(Demand {
+            threads: self.shards.unwrap_or(threads),
+            memory_bytes: self.memory_bytes(scenario, variant.factory.as_ref()?),
+            sockets: 0,
+        })
+    }
+
+    fn with_threads(&self, threads: usize) -> Option<Arc<dyn Backend>> {
+        Some(Arc::new(Self { shards: self.shards.or(Some(threads)), ..*self }))
     }
 
     fn check(&self, variant: &Variant) -> Result<(), Error> {
@@ -70,18 +86,10 @@ impl Backend for Sim {
         })
     }
 
-    fn memory_needed(&self, variant: &Variant) -> f64 {
-        variant.factory.as_ref().map_or(0.0, |factory| self.memory_bytes(&variant.scenario, factory))
-    }
-
     fn wall_time(&self, variant: &Variant) -> Duration {
         let seconds =
             variant.factory.as_ref().map_or(0.0, |factory| self.cpu_seconds(&variant.scenario, factory));
         Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX)
-    }
-
-    fn threads_alone(&self, scenario: &Scenario) -> usize {
-        threads(scenario.nodes_ever())
     }
 
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
@@ -120,7 +128,7 @@ impl Sim {
             // The kernel drops duplicates.
             network.duplicate = 0.0;
         }
-        let threads = Threads::AtMost(self.shards.unwrap_or_else(|| shards(nodes, &network)));
+        let threads = Threads::AtMost(self.shards.unwrap_or_else(|| shards(nodes, network.latency_min())));
         let book = book(nodes, network.ip);
         tracing::debug!(?transport, fidelity = self.fidelity.name(), cpu_per_packet = ?network.cpu_per_packet, "simulating");
         if transport == Transport::Quic && self.fidelity == Fidelity::Quic {
@@ -133,13 +141,8 @@ impl Sim {
 
 /// The number of threads for a simulation. Threads synchronise once per network latency. With a short latency, waiting
 /// takes longer than the work.
-fn shards(nodes: usize, network: &NetworkConfig) -> usize {
-    if network.latency_min() < SHARD_LATENCY_MIN { 1 } else { threads(nodes) }
-}
-
-/// The number of threads that make a simulation of this many nodes fastest, if it has all cores.
-fn threads(nodes: usize) -> usize {
-    (nodes / SHARD_NODES_MIN).clamp(1, cores())
+fn shards(nodes: usize, latency_min: Duration) -> usize {
+    if latency_min < SHARD_LATENCY_MIN { 1 } else { (nodes / SHARD_NODES_MIN).clamp(1, cores()) }
 }
 
 /// Nodes with a stand-in for TLS, which makes packets of the same size.

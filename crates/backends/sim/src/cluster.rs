@@ -1,7 +1,6 @@
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     sync::Arc,
-    thread,
     time::{Duration, Instant},
 };
 
@@ -9,6 +8,7 @@ use rumormill_harness::{
     Action, Capabilities, Cluster, ClusterError, Contention, CounterSnapshot, Inspection, Look, TimedEvent,
     Transfer,
 };
+use rumormill_metrics::MachineUsage;
 use rumormill_net::{
     ContentQuery, ContentReader, ContentReport, NetworkConfig, QuicNode, QuicTemplate, TrafficCounters,
 };
@@ -21,7 +21,8 @@ use crate::{
     shard::{Followed, Shard, by_number},
     simulated::Simulated,
     sockets::SocketNode,
-    windows,
+    threads::on_threads,
+    windows::{self, ThreadTimes},
 };
 
 /// Maximum number of nodes in a cluster, limited by their addresses.
@@ -71,6 +72,8 @@ pub(crate) struct SimCluster<M: Simulated> {
     lookahead: Duration,
     /// `None` if the number of shards stays as it is.
     contention: Option<Contention>,
+    /// The CPU time of all threads but the caller's, since the measured phase began.
+    helper_cpu_time: Duration,
     ip: IpVersion,
     now: Time,
     /// The driver of nodes that keep their own time.
@@ -106,21 +109,24 @@ impl<M: Simulated> SimCluster<M> {
         }
         let ip = network.ip;
         let now = Time::ZERO;
-        Self { nodes, shards: all, lookahead, contention, ip, now, template, driver }
+        Self {
+            nodes,
+            shards: all,
+            lookahead,
+            contention,
+            helper_cpu_time: Duration::ZERO,
+            ip,
+            now,
+            template,
+            driver,
+        }
     }
 
     /// Runs a function on all shards in parallel, and returns the results in order.
     fn map_shards<T: Send>(&mut self, task: impl Fn(&mut Shard<M>) -> T + Sync) -> Vec<T> {
-        if self.shards.len() == 1 {
-            return vec![task(&mut self.shards[0])];
-        }
-        let task = &task;
-        thread::scope(|scope| {
-            let threads: Vec<_> =
-                self.shards.iter_mut().map(|shard| scope.spawn(move || task(shard))).collect();
-            let answers = threads.into_iter().map(thread::ScopedJoinHandle::join);
-            answers.map(|answer| answer.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
-        })
+        let (answers, cpu_time) = on_threads(&mut self.shards, |_, shard| task(shard));
+        self.helper_cpu_time += cpu_time;
+        answers
     }
 
     fn continue_with_one_thread(&mut self) {
@@ -172,7 +178,6 @@ impl<M: Simulated> Cluster for SimCluster<M> {
     fn capabilities(&self) -> Capabilities {
         let unreported = self.driver.iter().flat_map(|driver| driver.unreported());
         Capabilities {
-            uses_one_thread: self.shards.len() == 1,
             unreported: unreported.collect(),
             reports_losses: self.driver.as_ref().is_some_and(|driver| driver.reports_losses()),
             ..Capabilities::default()
@@ -194,7 +199,9 @@ impl<M: Simulated> Cluster for SimCluster<M> {
 
     fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
         let begun = Instant::now();
-        let waited = windows::run_until(&mut self.shards, self.now, until, self.lookahead);
+        let ThreadTimes { waited, helper_cpu_time } =
+            windows::run_until(&mut self.shards, self.now, until, self.lookahead);
+        self.helper_cpu_time += helper_cpu_time;
         self.now = self.now.max(until);
         if let Some(why) = self.driver.as_ref().and_then(|driver| driver.failure()) {
             return Err(ClusterError::Library(why));
@@ -214,6 +221,14 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         let shards = self.shards.len();
         self.shards[node.index() % shards].act(self.now, &self.template, node, action);
         Ok(())
+    }
+
+    fn begin_usage(&mut self) {
+        self.helper_cpu_time = Duration::ZERO;
+    }
+
+    fn end_usage(&mut self, own: MachineUsage) -> MachineUsage {
+        MachineUsage { cpu_seconds: own.cpu_seconds + self.helper_cpu_time.as_secs_f64(), ..own }
     }
 
     fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {

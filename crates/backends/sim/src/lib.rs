@@ -43,6 +43,7 @@ mod simulate;
 mod simulated;
 mod sockets;
 mod tcp;
+mod threads;
 mod wheel;
 mod windows;
 

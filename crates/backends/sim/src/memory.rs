@@ -23,10 +23,9 @@ const DELIVERY_KEPT_SECONDS: f64 = 10.0;
 const IDLE_NODE_SHARE: f64 = 20e-6;
 /// The CPU time of a delivery in a small cluster.
 const TYPICAL_DELIVERY_SECONDS: f64 = 6e-6;
-/// The CPU time of a byte of full state.
-const STATE_BYTE_SECONDS: f64 = 3e-11;
-/// The usual length of boot, settling and cool-down.
-const OTHER_PHASES_SECONDS: f64 = 15.0;
+/// The CPU time of a byte of full state, in single pages and in bundles.
+const STATE_BYTE_SECONDS: f64 = 2e-11;
+const BUNDLED_STATE_BYTE_SECONDS: f64 = 3e-12;
 /// Single packets of QUIC need this many times the CPU time of messages.
 const QUIC_FACTOR: f64 = 4.0;
 
@@ -52,17 +51,18 @@ impl Sim {
     /// The CPU time of a run. Machines and protocols differ from it by a factor of about 2.
     pub(crate) fn cpu_seconds(&self, scenario: &Scenario, factory: &NodeFactory) -> f64 {
         let nodes = scenario.cluster.nodes as f64;
-        let seconds =
-            (scenario.phases.warm_up + scenario.phases.measure).as_secs_f64() + OTHER_PHASES_SECONDS;
+        let seconds = scenario.expected_duration().as_secs_f64();
         let exchange = factory.footprint(scenario).state_exchange;
         let state_bytes = exchange
             .map_or(0.0, |exchange| exchange.bytes_per_interval * seconds / exchange.interval.as_secs_f64());
+        let state_byte_seconds =
+            if scenario.allows_bundles() { BUNDLED_STATE_BYTE_SECONDS } else { STATE_BYTE_SECONDS };
         let deliveries = scenario.random_writes() * nodes;
         let factor = if self.fidelity == Fidelity::Quic { QUIC_FACTOR } else { 1.0 };
         factor
             * (nodes * seconds * IDLE_NODE_SHARE
                 + deliveries * TYPICAL_DELIVERY_SECONDS
-                + state_bytes * STATE_BYTE_SECONDS)
+                + state_bytes * state_byte_seconds)
     }
 
     /// The memory that a cluster of `nodes` nodes needs, in bytes.

@@ -48,11 +48,11 @@ pub fn simulate_each(
 ) {
     let mut memory_bytes = 1.0f64;
     for variant in variants {
-        memory_bytes = memory_bytes.max(variant.backend.memory_needed(variant));
+        memory_bytes = memory_bytes.max(variant.memory_bytes());
     }
     let simulate = |number: usize, tell: &dyn Fn((usize, Result<MeasuredVariant, Error>))| {
         if !interrupted() {
-            tell((number, variants[number].on_one_thread().measure(&mut NoProgress(interrupted))));
+            tell((number, variants[number].with_threads(1).measure(&mut NoProgress(interrupted))));
         }
     };
     pool(room_for(memory_bytes), variants.len(), simulate, |news| match news {

@@ -16,7 +16,7 @@ use std::{
 
 use rumormill_protocol::Time;
 
-use crate::{shard::Shard, simulated::Simulated, wheel::QueuedEvent};
+use crate::{shard::Shard, simulated::Simulated, threads::on_threads, wheel::QueuedEvent};
 
 /// Number of checks before a waiting shard goes to sleep.
 const SPINS: u32 = 2_000;
@@ -25,30 +25,31 @@ const SPINS: u32 = 2_000;
 /// for it.
 const STEPS: u32 = 2;
 
+/// How the threads spent their time, summed over them.
+#[derive(Default)]
+pub(crate) struct ThreadTimes {
+    /// Waiting for each other.
+    pub(crate) waited: Duration,
+    /// The CPU time of all threads but the caller's.
+    pub(crate) helper_cpu_time: Duration,
+}
+
 /// Processes all events from `now` to `until`, with one thread per shard. `lookahead` is the minimum latency
-/// of the network. With several shards it must be at least [`STEPS`] ns, so that no step is empty. Returns how long the
-/// threads waited for each other, as the sum over all of them.
+/// of the network. With several shards it must be at least [`STEPS`] ns, so that no step is empty.
 pub(crate) fn run_until<M: Simulated>(
     shards: &mut [Shard<M>],
     now: Time,
     until: Time,
     lookahead: Duration,
-) -> Duration {
+) -> ThreadTimes {
     let end = Time(until.nanos().saturating_add(1));
     if shards.len() == 1 {
         shards[0].run_until(end);
-        return Duration::ZERO;
+        return ThreadTimes::default();
     }
     let exchange = ShardExchange::<M>::new(shards.len(), lookahead);
-    thread::scope(|scope| {
-        let (first, others) = shards.split_at_mut(1);
-        for (number, shard) in others.iter_mut().enumerate() {
-            let exchange = &exchange;
-            scope.spawn(move || exchange.run(number + 1, shard, now, end));
-        }
-        exchange.run(0, &mut first[0], now, end);
-    });
-    Duration::from_nanos(exchange.waited_ns.into_inner())
+    let (waits, helper_cpu_time) = on_threads(shards, |number, shard| exchange.run(number, shard, now, end));
+    ThreadTimes { waited: waits.into_iter().sum(), helper_cpu_time }
 }
 
 /// Packets from one shard to another.
@@ -63,8 +64,6 @@ struct ShardExchange<M: Simulated> {
     asleep: AtomicUsize,
     sleep: Mutex<()>,
     wake: Condvar,
-    /// How long the threads waited for each other, as the sum over all of them.
-    waited_ns: AtomicU64,
     /// Whether a shard panicked.
     broken: AtomicBool,
 }
@@ -83,12 +82,12 @@ impl<M: Simulated> ShardExchange<M> {
             asleep: AtomicUsize::new(0),
             sleep: Mutex::new(()),
             wake: Condvar::new(),
-            waited_ns: AtomicU64::new(0),
             broken: AtomicBool::new(false),
         }
     }
 
-    fn run(&self, number: usize, shard: &mut Shard<M>, mut now: Time, end: Time) {
+    /// Runs one shard, and returns how long it waited for the others.
+    fn run(&self, number: usize, shard: &mut Shard<M>, mut now: Time, end: Time) -> Duration {
         // Releases the other shards if this one panics.
         let _guard = Guard { exchange: self };
         self.report_progress(number, shard, now);
@@ -107,7 +106,7 @@ impl<M: Simulated> ShardExchange<M> {
         }
         self.wait_for_others(number, &mut waited, |last| last >= end);
         self.deliver_mail(number, shard);
-        self.waited_ns.fetch_add(waited.as_nanos() as u64, Ordering::Relaxed);
+        waited
     }
 
     /// Transfers the shard's packets to the others, and reports its progress.

@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use rumormill_metrics::Reduction;
-use rumormill_scenario::{BackendKind, Fidelity, Scenario};
+use rumormill_scenario::{BackendKind, Fidelity};
 
 use crate::{Error, MeasuredVariant, Progress, Variant};
 
@@ -37,24 +37,18 @@ pub trait Backend: fmt::Display + Send + Sync {
         false
     }
 
-    /// This backend with a single thread, if several runs can share a machine without an effect on their results. `None` for
+    /// What a run needs of a machine that it shares with others. `None` if other runs would distort its result, as in
     /// real time.
-    fn on_one_thread(&self) -> Option<Arc<dyn Backend>> {
+    fn demand(&self, _variant: &Variant) -> Option<Demand> {
         None
     }
 
-    /// The estimated memory of a variant's cluster in this process, in bytes. It limits how many variants run at
-    /// the same time. Only needed if [`on_one_thread`](Self::on_one_thread) returns a value.
-    fn memory_needed(&self, _variant: &Variant) -> f64 {
-        0.0
+    /// This backend with at most this many threads, or `None` if their number is fixed.
+    fn with_threads(&self, _threads: usize) -> Option<Arc<dyn Backend>> {
+        None
     }
 
-    /// The number of threads with which a scenario runs fastest, if it has all cores.
-    fn threads_alone(&self, _scenario: &Scenario) -> usize {
-        1
-    }
-
-    /// The estimated time of a variant on the wall clock. A simulation has one thread for it.
+    /// The estimated time of a variant on the wall clock. A run with a [`demand`](Self::demand) has one thread for it.
     fn wall_time(&self, variant: &Variant) -> Duration {
         variant.scenario.expected_duration()
     }
@@ -64,4 +58,15 @@ pub trait Backend: fmt::Display + Send + Sync {
     fn reduction(&self, _variant: &Variant) -> Option<Reduction> {
         None
     }
+}
+
+/// The resources that a run occupies in this process.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Demand {
+    /// The number of threads with which it runs fastest.
+    pub threads: usize,
+    /// Its estimated peak memory.
+    pub memory_bytes: f64,
+    /// Its UDP sockets, each of which takes a file descriptor and a port.
+    pub sockets: u64,
 }

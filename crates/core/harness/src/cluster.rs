@@ -76,7 +76,7 @@ pub trait Cluster {
     fn begin_usage(&mut self) {}
 
     /// Returns the usage of the cluster's machines since [`begin_usage`](Self::begin_usage).
-    /// `own` is the usage of this process.
+    /// `own` is the usage of this process. Outside real time, its CPU time is only that of the calling thread.
     fn end_usage(&mut self, own: MachineUsage) -> MachineUsage {
         own
     }

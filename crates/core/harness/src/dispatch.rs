@@ -78,9 +78,8 @@ enum TransitionKind {
     End(usize),
     Join(NodeId),
     Leave(NodeId),
-    /// A node of a crash round goes down, or starts again.
+    /// A node of a crash round goes down.
     Crash(NodeId),
-    Restart(NodeId),
     /// A period of a recurring fault begins or ends.
     Period,
 }
@@ -177,13 +176,6 @@ impl<'a> Dispatcher<'a> {
         (vec![(node, Action::Crash)], Transition { kind: TransitionKind::Crash(node), paused: Vec::new() })
     }
 
-    /// The restart of a node after its crash round.
-    pub(crate) fn restart(&self, node: NodeId) -> (Vec<(NodeId, Action)>, Transition) {
-        let join = Command::Join { seeds: self.faults.seeds(node, Duration::ZERO) };
-        let actions = vec![(node, Action::Restart { moves: 0 }), (node, Action::Command(join))];
-        (actions, Transition { kind: TransitionKind::Restart(node), paused: Vec::new() })
-    }
-
     fn transition(
         &mut self,
         kind: TransitionKind,
@@ -213,7 +205,7 @@ impl<'a> Dispatcher<'a> {
             TransitionKind::End(fault) if faults[fault].kind.stops_nodes() => {
                 self.set_liveness(&faults[fault].nodes, true);
             }
-            TransitionKind::Join(node) | TransitionKind::Restart(node) => self.set_liveness(&[node], true),
+            TransitionKind::Join(node) => self.set_liveness(&[node], true),
             TransitionKind::Leave(node) | TransitionKind::Crash(node) => self.set_liveness(&[node], false),
             TransitionKind::Begin(_) | TransitionKind::End(_) | TransitionKind::Period => {}
         }
@@ -277,7 +269,6 @@ impl Transition {
                 recorder.left(node, at);
             }
             TransitionKind::Crash(node) => recorder.crashed(node, at),
-            TransitionKind::Restart(node) => recorder.started_again(node, at),
             TransitionKind::Period => {}
         }
         for (node, is_paused) in self.paused {

@@ -131,6 +131,7 @@ fn shape(scenario: &Scenario, backend: BackendKind) -> ClusterShape {
         writes_per_second: scenario.peak_writes_per_second(),
         has_proposals: scenario.workload.proposals_per_second > 0.0,
         has_virtual_time: backend.has_virtual_time(),
+        allows_bundles: backend.has_virtual_time() && scenario.allows_bundles(),
         backend: backend.to_string(),
     }
 }

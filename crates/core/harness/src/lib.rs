@@ -33,7 +33,7 @@ mod testing;
 mod variant;
 mod workload;
 
-pub use backend::Backend;
+pub use backend::{Backend, Demand};
 pub use boot::warm_boot;
 pub use change::Change;
 pub use cluster::{Cluster, ClusterError, Interrupted, Transfer, contacts};
@@ -42,7 +42,8 @@ pub use factory::{NodeFactory, how_many};
 pub use failure::Error;
 pub use machine::{
     Contention, Gauge, Lock, MEMORY_SHARE, Pulse, Resources, SPARE_DESCRIPTORS, UsageMeter, busy_share,
-    cores, environment, interface_counters, raise_descriptor_limit, room_for, set_jobs, usable_cores,
+    cores, environment, interface_counters, raise_descriptor_limit, room_for, set_jobs, thread_cpu_time,
+    usable_cores,
 };
 pub use network::{idle_timeout, network};
 pub use observer::Observer;

@@ -14,7 +14,7 @@ mod usage;
 pub use contention::Contention;
 pub use environment::environment;
 pub(crate) use kernel::descriptor_limit;
-pub use kernel::raise_descriptor_limit;
+pub use kernel::{raise_descriptor_limit, thread_cpu_time};
 pub use lock::Lock;
 pub use proc::interface_counters;
 pub use pulse::Pulse;

@@ -4,8 +4,8 @@ mod crashes;
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use rumormill_metrics::{
-    Ending, InitialState, LAG_WARNING_US, MachineUsage, Recorder, Recording, TimedSnapshot, VariantResult,
-    statistics::BATCHES,
+    Ending, InitialState, LAG_WARNING_US, MachineUsage, PARTS, Recorder, Recording, TimedSnapshot,
+    VariantResult,
 };
 use rumormill_protocol::{Dot, NodeId, NodeSet, Time};
 use rumormill_scenario::Scenario;
@@ -195,7 +195,7 @@ impl<'a> BootedCluster<'a> {
 fn timetable(scenario: &Scenario, start: Time) -> Timetable {
     let phases = &scenario.phases;
     let begin = start + phases.warm_up;
-    let part_ends = (1..=BATCHES as u32).map(|part| begin + phases.measure * part / BATCHES as u32).collect();
+    let part_ends = (1..=PARTS as u32).map(|part| begin + phases.measure * part / PARTS as u32).collect();
     Timetable { start, measured: begin..begin + phases.measure, part_ends, ip: scenario.network.ip }
 }
 
@@ -473,8 +473,9 @@ impl Run<'_, '_> {
 
     fn begin_usage(&mut self) {
         self.cluster.begin_usage();
-        let has_one_thread = self.cluster.capabilities().uses_one_thread;
-        self.usage_meter = Some(if has_one_thread { UsageMeter::for_thread() } else { UsageMeter::start() });
+        // Other runs may share the process, unless this one is in real time. The cluster adds its own threads.
+        let is_real_time = self.cluster.capabilities().is_real_time();
+        self.usage_meter = Some(if is_real_time { UsageMeter::start() } else { UsageMeter::for_thread() });
     }
 
     fn end_usage(&mut self) {

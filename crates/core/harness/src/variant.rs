@@ -67,11 +67,16 @@ impl Variant {
         (self.backend.name(), self.backend.fidelity()) == (other.backend.name(), other.backend.fidelity())
     }
 
-    /// The same variant with one thread. A variant that needs the machine for itself stays the same.
+    /// The same variant with at most this many threads, unless its backend has a fixed number.
     #[must_use]
-    pub fn on_one_thread(&self) -> Self {
-        let backend = self.backend.on_one_thread().unwrap_or_else(|| Arc::clone(&self.backend));
+    pub fn with_threads(&self, threads: usize) -> Self {
+        let backend = self.backend.with_threads(threads).unwrap_or_else(|| Arc::clone(&self.backend));
         Self { backend, ..self.clone() }
+    }
+
+    /// The estimated memory of a run that can share the machine, and otherwise 0.
+    pub fn memory_bytes(&self) -> f64 {
+        self.backend.demand(self).unwrap_or_default().memory_bytes
     }
 
     /// Whether the nodes are programs, which a scenario names by their recipe.
@@ -120,7 +125,7 @@ impl Variant {
         match self.lock_steps() {
             Some(steps) => steps.duration_max(),
             None => {
-                phases.warm_up + phases.measure + phases.cool_down + self.scenario.crash_rounds_duration_max()
+                phases.warm_up + phases.measure + phases.cool_down + self.scenario.crash_round_duration_max()
             }
         }
     }

@@ -1,6 +1,7 @@
 //! Metrics about sent bytes and packets: their block of `result.json` and their rows of the catalogue.
 
 mod collector;
+mod kernel_check;
 
 use std::collections::BTreeMap;
 
@@ -21,11 +22,11 @@ use crate::{
     Statistic::{Max, Mean, P50, P99},
     Summary, VariantResult,
     field::{Readable, field},
-    metric::Cases,
     metric_spec::{ItemSpec, MetricGroup},
 };
 
-pub(crate) use collector::{finish, seed_differences, wire_parts};
+pub(crate) use collector::finish;
+pub(crate) use kernel_check::KERNEL_TOLERANCE;
 
 /// Bytes and packets **sent** in the measured phase. Each byte counts once, at its sender.
 ///
@@ -280,7 +281,7 @@ pub fn wire_bytes_by_cause(
     messages.into_iter().chain(transport).chain(remainder).collect::<Vec<_>>().into_iter()
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Bandwidth, Basis::Bytes, Cases::None);
+const ROW: MetricGroup = MetricGroup::new(Family::Bandwidth, Basis::Bytes);
 
 /// The row of `bandwidth.wire_bytes_per_node_per_second.mean`.
 #[rustfmt::skip]
@@ -417,9 +418,6 @@ const BY_CAUSE: &str = "bandwidth.by_cause_bytes_per_node_per_second";
 
 /// Prefix of the short names of bytes by cause, as in `bandwidth-for-delta`.
 pub(crate) const CAUSE_PREFIX: &str = "bandwidth-for-";
-
-/// The causes that disseminate writes. Their bytes grow with the number of writes.
-pub const CAUSES_OF_WRITES: [&str; 3] = ["delta", "announce", "pull"];
 
 /// Tables and comparisons leave out a cause below this share of the wire bytes of every variant.
 const SMALL_SHARE: f64 = 0.005;

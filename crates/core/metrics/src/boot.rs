@@ -15,7 +15,6 @@ use crate::{
     Level::Full,
     MetricSpec, Percentiles, Section, Summary,
     field::field,
-    metric::Cases,
     metric_spec::MetricGroup,
 };
 
@@ -51,7 +50,7 @@ pub struct BootResult {
 /// An interrupted run does not measure the block.
 const ROW: MetricGroup = MetricGroup {
     is_measured: |variant| !variant.boot.mode.is_empty(),
-    ..MetricGroup::new(Family::Boot, Basis::Times, Cases::None)
+    ..MetricGroup::new(Family::Boot, Basis::Times)
 };
 
 /// The row of `boot.seconds`.

@@ -13,7 +13,6 @@ use crate::{
     Level::{Compared, Full, Matrix},
     MetricSpec, Percentiles, Section, Summary,
     field::field,
-    metric::Cases,
     metric_spec::MetricGroup,
 };
 
@@ -57,13 +56,9 @@ impl Churn {
     }
 }
 
-/// The times of nodes that join or leave together are not independent.
-const ROW: MetricGroup = MetricGroup::new(Family::Churn, Basis::Times, Cases::One);
-const JOIN_OR_LEAVE_ROW: MetricGroup = MetricGroup {
-    is_measured: |variant| variant.churn.joined + variant.churn.left > 0,
-    cases: Cases::Itself,
-    ..ROW
-};
+const ROW: MetricGroup = MetricGroup::new(Family::Churn, Basis::Times);
+const JOIN_OR_LEAVE_ROW: MetricGroup =
+    MetricGroup { is_measured: |variant| variant.churn.joined + variant.churn.left > 0, ..ROW };
 const RESTART_ROW: MetricGroup = MetricGroup { is_measured: |variant| variant.churn.restarts > 0, ..ROW };
 
 /// The row of `churn.restarts_declared_dead`.

@@ -1,7 +1,5 @@
 //! The interface between the recorder and the families of metrics.
 
-use std::collections::BTreeMap;
-
 use rumormill_net::{ContentReport, Inspection};
 use rumormill_protocol::{Dot, Event, NodeId, Status, Time};
 use rumormill_scenario::Scenario;
@@ -27,7 +25,7 @@ pub(crate) trait Collector {
         true
     }
 
-    /// Computes the block, and adds its histograms, standard errors and anomalies to `details`.
+    /// Computes the block, and adds its histograms and anomalies to `details`.
     fn finish(&self, end: &End<'_>, details: &mut Details) -> Self::Block;
 }
 
@@ -127,8 +125,6 @@ pub(crate) struct End<'a> {
 #[derive(Debug, Default)]
 pub(crate) struct Details {
     pub(crate) histograms: Histograms,
-    /// By the path of the metric in a variant.
-    pub(crate) standard_errors: BTreeMap<String, f64>,
     /// In any order.
     pub(crate) anomalies: Vec<Anomaly>,
 }

@@ -12,7 +12,6 @@ use crate::{
     Level::Full,
     Section,
     field::field,
-    metric::Cases,
     metric_spec::MetricGroup,
 };
 
@@ -39,7 +38,7 @@ pub struct Conflicts {
     pub invented_pairs: u64,
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Conflicts, Basis::Times, Cases::None);
+const ROW: MetricGroup = MetricGroup::new(Family::Conflicts, Basis::Times);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]

@@ -12,7 +12,6 @@ use crate::{
     Level::{Compared, Full, Judged},
     Percentiles, Section, Summary,
     field::field,
-    metric::Cases,
     metric_spec::MetricGroup,
 };
 
@@ -62,11 +61,7 @@ pub enum OpenReason {
     RunEnded,
 }
 
-const ROW: MetricGroup = MetricGroup::new(
-    Family::Consensus,
-    Basis::Times,
-    Cases::Counted(|variant| Some(variant.consensus.as_ref()?.proposals as f64)),
-);
+const ROW: MetricGroup = MetricGroup::new(Family::Consensus, Basis::Times);
 
 /// The row of `consensus.agreement_us`.
 pub const AGREEMENT: Percentiles =

@@ -7,8 +7,7 @@ use rumormill_protocol::Unit::Count;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Basis, Better::Lower, Family, Level::Listed, MetricSpec, Section, field::field, metric::Cases,
-    metric_spec::MetricGroup,
+    Basis, Better::Lower, Family, Level::Listed, MetricSpec, Section, field::field, metric_spec::MetricGroup,
 };
 
 pub(crate) use collector::{ContentCollector, nodes_differ};
@@ -51,7 +50,7 @@ impl ContentResult {
     }
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Content, Basis::Times, Cases::None);
+const ROW: MetricGroup = MetricGroup::new(Family::Content, Basis::Times);
 
 /// The row of `content.diverged`.
 pub const DIVERGED: MetricSpec =

@@ -18,9 +18,8 @@ use crate::{
     Level::{Compared, Full, Listed, Matrix},
     MetricSpec, Percentiles, Section,
     Statistic::Mean,
-    Summary, VariantResult, ZoneConvergence,
+    Summary, ZoneConvergence,
     field::field,
-    metric::Cases,
     metric_spec::MetricGroup,
 };
 
@@ -126,7 +125,7 @@ pub struct WritesAt {
     pub control_messages_per_write: Option<f64>,
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Convergence, Basis::Times, Cases::Counted(made_writes));
+const ROW: MetricGroup = MetricGroup::new(Family::Convergence, Basis::Times);
 
 /// The row of `convergence.writes`.
 pub const WRITES: MetricSpec = ROW
@@ -140,6 +139,10 @@ pub const DELIVERY: Percentiles = ROW
     .times(field!(convergence.pairs_us), Compared, Compared)
     .with_histogram();
 
+/// The mean of `convergence.t100_us`.
+pub const T100_MEAN: MetricSpec = ROW
+    .named("convergence-mean", "Convergence (all nodes have a write), mean")
+    .one(field!(convergence.t100_us).at(Mean), Micros, Lower, Full);
 /// The row of `convergence.lowest_reliability`.
 pub const LOWEST_RELIABILITY: MetricSpec = ROW
     .named("reliability-lowest", "Share of live nodes that a write reaches, lowest in any fiftieth")
@@ -182,10 +185,12 @@ pub const UNDELIVERED: MetricSpec = ROW
     .one(field!(convergence.unconverged_writes), Count, Lower, Matrix);
 
 /// The row of `convergence.unmade_writes`.
-pub const UNMADE: MetricSpec = ROW
-    .named("unmade", "Writes that were never made")
-    .one(field!(convergence.unmade_writes), Count, Lower, Compared)
-    .cases(Cases::Counted(planned_writes));
+pub const UNMADE: MetricSpec = ROW.named("unmade", "Writes that were never made").one(
+    field!(convergence.unmade_writes),
+    Count,
+    Lower,
+    Compared,
+);
 
 /// The row of `staleness.share`.
 pub const STALE_READS: MetricSpec = MetricGroup { family: Family::Staleness, ..ROW }
@@ -208,8 +213,7 @@ pub(crate) fn section() -> Section {
         .with(T95)
         .with(T99)
         .with(T100)
-        .with(ROW.named("convergence-mean", "Convergence (all nodes have a write), mean")
-            .one(field!(convergence.t100_us).at(Mean), Micros, Lower, Full))
+        .with(T100_MEAN)
         .with(ROW.named("hops", "Hops of the last delivery of a write, mean")
             .one(field!(convergence.last_hops), Precise, Lower, Compared))
         .with(ROW.named("last-distance", "Last delivery of a write: latency of the paths, mean")
@@ -231,14 +235,4 @@ pub(crate) fn section() -> Section {
             .one(field!(convergence.refused_writes), Count, Lower, Full))
         .with(UNMADE)
         .with(STALE_READS)
-}
-
-/// The number of writes that nodes made. `None` if they do not report writes.
-fn made_writes(variant: &VariantResult) -> Option<f64> {
-    (!WRITES.metric().is_unreported(variant)).then_some(variant.convergence.writes as f64)
-}
-
-/// The number of writes, including those that were never made.
-fn planned_writes(variant: &VariantResult) -> Option<f64> {
-    Some(made_writes(variant)? + UNMADE.metric().value(variant)?)
 }

@@ -19,24 +19,20 @@ use crate::{
     Level::{Compared, Full, Judged, Listed, Matrix},
     Metric, MetricSpec, MetricValue, Percentiles, Section, Summary, VariantResult, ZoneDetection,
     field::{Readable, field},
-    metric::Cases,
     metric_spec::{ItemSpec, MetricGroup},
 };
 
 pub(crate) use collector::DetectionCollector;
-pub use crash_cost::{CrashCost, TrafficWindow};
+pub use crash_cost::TrafficWindow;
 
 /// How fast failures were detected, and how many false alarms there were. Times are in microseconds since the
 /// failure.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Detection {
-    /// Nodes that failed in the measured phase, or in the crash rounds after it.
+    /// Nodes that failed in the measured phase, or in the crash round after it.
     pub failures: u64,
-    /// The number of finished crash rounds. Missing if the run has no such phase.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub crash_rounds: Option<u64>,
-    /// The bytes that one crash of these rounds adds to the idle traffic of each live node. Restarts do not count. Missing if
+    /// The bytes that one crash of that round adds to the idle traffic of each live node. Missing if
     /// the nodes sent no more than before.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wire_bytes_per_node_per_crash: Option<u64>,
@@ -158,111 +154,118 @@ pub struct FailureTimes {
     pub all_dead_us: Option<u64>,
 }
 
-const FAILURE_ROW: MetricGroup = MetricGroup::new(
-    Family::Detection,
-    Basis::Times,
-    Cases::Counted(|variant| Some(variant.detection.failures as f64)),
-);
-/// The times of nodes that notice a partition or recover together are not independent.
-const CLUSTER_ROW: MetricGroup = MetricGroup::new(Family::Detection, Basis::Times, Cases::One);
-/// False alarms that count once for each accused node.
-const NODE_ROW: MetricGroup = MetricGroup::new(Family::Detection, Basis::Times, Cases::NodeSeconds);
-/// False alarms that count once for each observer.
-const PAIR_ROW: MetricGroup = MetricGroup::new(Family::Detection, Basis::Times, Cases::PairSeconds);
+const ROW: MetricGroup = MetricGroup::new(Family::Detection, Basis::Times);
 
 /// The row of `detection.failures`.
-pub const FAILURES: MetricSpec = FAILURE_ROW
+pub const FAILURES: MetricSpec = ROW
     .named("failures", "Dead nodes")
     .one(field!(detection.failures), Count, Neither, Compared)
     .basis(Basis::Facts);
 
 /// The row of `detection.first_suspect_us`.
-pub const FIRST_SUSPECT: Percentiles = FAILURE_ROW
+pub const FIRST_SUSPECT: Percentiles = ROW
     .named("first-suspect", "First node suspects it")
     .times(field!(detection.first_suspect_us), Compared, Full)
     .with_histogram();
 
 /// The row of `detection.first_dead_us`.
-pub const FIRST_DEAD: Percentiles = FAILURE_ROW
+pub const FIRST_DEAD: Percentiles = ROW
     .named("first-dead", "First node declares it dead")
     .times(field!(detection.first_dead_us), Compared, Full)
     .with_histogram();
 
 /// The row of `detection.half_dead_us`.
-pub const HALF_DEAD: Percentiles = FAILURE_ROW
-    .named("detection-50", "Half of the nodes know that it is dead")
-    .times(field!(detection.half_dead_us), Judged, Full);
+pub const HALF_DEAD: Percentiles = ROW.named("detection-50", "Half of the nodes know that it is dead").times(
+    field!(detection.half_dead_us),
+    Judged,
+    Full,
+);
 
 /// The row of `detection.most_dead_us`.
-pub const MOST_DEAD: Percentiles = FAILURE_ROW
-    .named("detection-99", "99% of the nodes know that it is dead")
-    .times(field!(detection.most_dead_us), Judged, Full);
+pub const MOST_DEAD: Percentiles = ROW.named("detection-99", "99% of the nodes know that it is dead").times(
+    field!(detection.most_dead_us),
+    Judged,
+    Full,
+);
 
 /// The row of `detection.all_dead_us`.
-pub const ALL_DEAD: Percentiles = FAILURE_ROW
+pub const ALL_DEAD: Percentiles = ROW
     .named("detection", "Detection (all nodes know of a death)")
     .times(field!(detection.all_dead_us), Matrix, Full)
     .with_histogram();
 
 /// The row of `detection.pairs_us`.
-pub const PAIRS: Percentiles = FAILURE_ROW
+pub const PAIRS: Percentiles = ROW
     .named("detection-one", "Detection by one node")
     .times(field!(detection.pairs_us), Compared, Compared)
     .with_histogram();
 
 /// The row of `detection.undetected`.
 #[rustfmt::skip]
-pub const UNDETECTED: MetricSpec = FAILURE_ROW
+pub const UNDETECTED: MetricSpec = ROW
     .named("unnoticed", "Dead nodes that some node missed")
     .one(field!(detection.undetected), Count, Lower, Matrix);
 
 /// The row of `detection.wire_bytes_per_node_per_crash`.
-pub const CRASH_BYTES: MetricSpec = FAILURE_ROW
+pub const CRASH_BYTES: MetricSpec = ROW
     .named("crash-bytes", "Bytes of a crash (sent per node)")
     .one(field!(detection.wire_bytes_per_node_per_crash), Bytes, Lower, Compared)
     .basis(Basis::Bytes);
 
 /// The row of `detection.partition_50_us`.
-pub const PARTITION_50: MetricSpec = CLUSTER_ROW
-    .named("partition-50", "Half of the views show a partition")
-    .one(field!(detection.partition_50_us), Micros, Lower, Judged);
+pub const PARTITION_50: MetricSpec = ROW.named("partition-50", "Half of the views show a partition").one(
+    field!(detection.partition_50_us),
+    Micros,
+    Lower,
+    Judged,
+);
 
 /// The row of `detection.partition_99_us`.
-pub const PARTITION_99: MetricSpec = CLUSTER_ROW
-    .named("partition-99", "99% of the views show a partition")
-    .one(field!(detection.partition_99_us), Micros, Lower, Judged);
+pub const PARTITION_99: MetricSpec = ROW.named("partition-99", "99% of the views show a partition").one(
+    field!(detection.partition_99_us),
+    Micros,
+    Lower,
+    Judged,
+);
 
 /// The row of `detection.partition_us`.
 #[rustfmt::skip]
-pub const PARTITION: MetricSpec = CLUSTER_ROW
+pub const PARTITION: MetricSpec = ROW
     .named("partition", "All nodes know of a partition")
     .one(field!(detection.partition_us), Micros, Lower, Judged);
 
 /// The row of `detection.false_suspicions`.
-pub const FALSE_SUSPICIONS: MetricSpec = NODE_ROW
-    .named("false-suspect", "False suspicions of live nodes")
-    .one(field!(detection.false_suspicions), Count, Lower, Compared);
+pub const FALSE_SUSPICIONS: MetricSpec = ROW.named("false-suspect", "False suspicions of live nodes").one(
+    field!(detection.false_suspicions),
+    Count,
+    Lower,
+    Compared,
+);
 
 /// The row of `detection.false_positives`.
 #[rustfmt::skip]
-pub const FALSE_POSITIVES: MetricSpec = NODE_ROW
+pub const FALSE_POSITIVES: MetricSpec = ROW
     .named("false-positives", "False positives (live nodes declared dead)")
     .one(field!(detection.false_positives), Count, Lower, Matrix);
 
 /// The row of `detection.false_positives_of_healthy`.
-pub const FALSE_POSITIVES_OF_HEALTHY: MetricSpec = PAIR_ROW
+pub const FALSE_POSITIVES_OF_HEALTHY: MetricSpec = ROW
     .named("false-positives-healthy", "False positives about healthy nodes, per observer")
     .one(field!(detection.false_positives_of_healthy), Count, Lower, Compared);
 
 /// The row of `detection.recovery_us`.
 #[rustfmt::skip]
-pub const RECOVERY: MetricSpec = CLUSTER_ROW
+pub const RECOVERY: MetricSpec = ROW
     .named("recovery-100", "Recovery of all views")
     .one(field!(detection.recovery_us), Micros, Lower, Judged);
 
+/// The mean of `detection.all_dead_us`.
+pub const ALL_DEAD_MEAN: MetricSpec = ROW
+    .named("detection-mean", "Detection (all nodes know of a death), mean")
+    .one(field!(detection.all_dead_us).at(crate::Statistic::Mean), Micros, Lower, Full);
 /// The row of `detection.no_false_positive_us`.
 #[rustfmt::skip]
-pub const NO_FALSE_POSITIVE: MetricSpec = CLUSTER_ROW
+pub const NO_FALSE_POSITIVE: MetricSpec = ROW
     .named("recovery", "Recovery after the end of a fault")
     .one(field!(detection.no_false_positive_us).read_by(|variant, _| recovery(variant)), Micros, Lower, Matrix);
 
@@ -276,8 +279,7 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(HALF_DEAD)
         .with(MOST_DEAD)
         .with(ALL_DEAD)
-        .with(FAILURE_ROW.named("detection-mean", "Detection (all nodes know of a death), mean")
-            .one(field!(detection.all_dead_us).at(crate::Statistic::Mean), Micros, Lower, Full))
+        .with(ALL_DEAD_MEAN)
         .with(PAIRS)
         .with(each_failure(variants))
         .with(CRASH_BYTES)
@@ -287,14 +289,14 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(PARTITION)
         .with(FALSE_SUSPICIONS)
         .with(FALSE_POSITIVES)
-        .with(NODE_ROW.named("false-positives-several", "False positives shared by several observers")
+        .with(ROW.named("false-positives-several", "False positives shared by several observers")
             .one(field!(detection.false_positives_by_several), Count, Lower, Listed))
         .with(FALSE_POSITIVES_OF_HEALTHY)
-        .with(PAIR_ROW.named("false-positives-both-healthy", "False positives about healthy nodes, at healthy observers")
+        .with(ROW.named("false-positives-both-healthy", "False positives about healthy nodes, at healthy observers")
             .one(field!(detection.false_positives_of_healthy_at_healthy), Count, Lower, Full))
-        .with(CLUSTER_ROW.named("recovery-95", "Recovery of 95% of the views")
+        .with(ROW.named("recovery-95", "Recovery of 95% of the views")
             .one(field!(detection.recovery_95_us), Micros, Lower, Judged))
-        .with(CLUSTER_ROW.named("recovery-99", "Recovery of 99% of the views")
+        .with(ROW.named("recovery-99", "Recovery of 99% of the views")
             .one(field!(detection.recovery_99_us), Micros, Lower, Judged))
         .with(RECOVERY)
         .with(NO_FALSE_POSITIVE)
@@ -328,7 +330,7 @@ fn failure_time(index: usize, key: &str, label: String, time: fn(&FailureTimes) 
         better: Neither,
         level: Full,
     };
-    row.metric(FAILURE_ROW, move |variant| time(variant.detection.each.get(index)?).read(None))
+    row.metric(ROW, move |variant| time(variant.detection.each.get(index)?).read(None))
 }
 
 /// The time from the end of a fault until no live node was considered dead. If the run ended first, it is a lower bound.

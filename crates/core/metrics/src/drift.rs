@@ -4,8 +4,8 @@ use rumormill_protocol::{Cause, NodeId};
 use rumormill_scenario::{Scenario, ValueFile};
 
 use crate::{
-    PartCounts, mean,
-    traffic::{Traffic, changes_traffic},
+    mean,
+    traffic::{PartCounts, Traffic, changes_traffic},
     truth::GroundTruth,
 };
 

@@ -12,7 +12,6 @@ use crate::{
     Level::{Full, Judged},
     MetricSpec, Percentiles, Section, Summary,
     field::field,
-    metric::Cases,
     metric_spec::MetricGroup,
 };
 
@@ -36,7 +35,7 @@ pub struct ElectionResult {
     pub not_following: u64,
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Election, Basis::Times, Cases::None);
+const ROW: MetricGroup = MetricGroup::new(Family::Election, Basis::Times);
 
 /// The row of `election.agreement_us`.
 #[rustfmt::skip]

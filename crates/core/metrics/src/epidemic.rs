@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rumormill_protocol::Unit;
 use serde::{Deserialize, Serialize};
 
-use crate::{Basis, Better, Environment, Family, Level, Metric, Section, Verdict, metric::Cases};
+use crate::{Basis, Better, Environment, Family, Level, Metric, Section, Verdict};
 
 /// One run of an epidemic, which includes all its repetitions. This is the content of its `result.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -189,14 +189,14 @@ pub fn mean(values: &[f64]) -> (f64, f64) {
 pub struct Estimate {
     /// The mean.
     pub mean: f64,
-    /// Its standard error, or `None` with fewer than ten repetitions, which are too few to estimate it.
+    /// Its standard error, or `None` with fewer than three repetitions, which are too few to estimate it.
     pub standard_error: Option<f64>,
 }
 
 impl Estimate {
     fn new(mean: f64, standard_error: f64, repetitions: u64) -> Option<Self> {
         (repetitions > 0)
-            .then_some(Self { mean, standard_error: (repetitions >= 10).then_some(standard_error) })
+            .then_some(Self { mean, standard_error: (repetitions >= 3).then_some(standard_error) })
     }
 
     fn rounds(rounds: &Rounds) -> Option<Self> {
@@ -305,7 +305,6 @@ pub(crate) fn section() -> Section {
         statistic: None,
         item: None,
         field: definition.path,
-        cases: Cases::None,
         histogram: None,
         read: Arc::new(|_cluster| None),
     }))

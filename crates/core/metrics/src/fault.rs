@@ -13,7 +13,6 @@ use crate::{
     Level::Full,
     Metric, RecoveryAtLeast, Section, VariantResult,
     field::Readable,
-    metric::Cases,
     metric_spec::{ItemSpec, MetricGroup},
 };
 
@@ -101,7 +100,7 @@ impl FaultReport {
     }
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Faults, Basis::Times, Cases::None);
+const ROW: MetricGroup = MetricGroup::new(Family::Faults, Basis::Times);
 
 /// The rows of the family in the order of the tables.
 pub(crate) fn section(variants: &[VariantResult]) -> Section {

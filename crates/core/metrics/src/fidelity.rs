@@ -114,9 +114,18 @@ fn difference(
     })
 }
 
-/// Whether the variant has enough cases, and its run did not end before them.
+/// Whether a metric rests on enough independent samples, and the run didn't end before them.
 fn is_reliable(metric: &Metric, variant: &VariantResult) -> bool {
-    metric.cases(variant).is_none_or(|cases| cases >= FEW_FAILURES as f64)
+    let samples = match metric.family {
+        Family::Convergence => Some(variant.convergence.writes),
+        // Nodes that join, leave or recover together aren't independent.
+        Family::Detection if metric.statistic.is_none() => Some(1),
+        Family::Churn => Some(1),
+        Family::Detection => Some(variant.detection.failures),
+        Family::Consensus => variant.consensus.as_ref().map(|consensus| consensus.proposals),
+        _ => None,
+    };
+    samples.is_none_or(|samples| samples >= FEW_FAILURES)
         && !metric.get(variant).is_some_and(|measured| measured.is_bound)
 }
 

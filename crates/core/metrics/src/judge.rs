@@ -9,6 +9,7 @@ use rumormill_protocol::{Refusal, Unreported};
 
 use crate::{
     Drift, Leaderless, LongestStall, Problem, QueueDepths, Split, StallEffect, VariantResult, Verdict,
+    bandwidth::KERNEL_TOLERANCE,
 };
 
 pub use machine::{
@@ -27,9 +28,6 @@ const HANDSHAKES_WARNING_SHARE: f64 = 0.5;
 /// Number of messages about members that fill a packet of 1,400 B. If more wait on average, no packet has
 /// room for writes.
 const MESSAGES_PER_PACKET: f64 = 20.0;
-/// Relative difference between the kernel's byte count and the nodes' byte count above which there is a
-/// warning.
-const KERNEL_WARNING_SHARE: f64 = 0.01;
 
 /// The observations beside the metrics of a variant that decide its verdict. Unless stated otherwise, they cover the measured
 /// phase.
@@ -159,7 +157,7 @@ pub fn judge(variant: &VariantResult, conditions: &Conditions) -> Verdict {
     verdict
 }
 
-/// Decides whether the detection of crash rounds can be trusted. Their traffic and their data are no part of the result.
+/// Decides whether the crash round can be trusted. Its traffic and data are not part of the result.
 pub(crate) fn judge_crashes(rounds: &VariantResult, conditions: &Conditions) -> Verdict {
     if rounds.has_lost_host() {
         return hosts::lost_hosts(rounds);
@@ -311,7 +309,7 @@ fn judge_circumstances(verdict: &mut Verdict, variant: &VariantResult, condition
 fn judge_traffic(verdict: &mut Verdict, variant: &VariantResult, conditions: &Conditions) {
     let node_bytes = variant.bandwidth.handed_over_wire_bytes;
     if let Some(kernel_bytes) = variant.bandwidth.kernel_wire_bytes
-        && kernel_bytes.abs_diff(node_bytes) as f64 > node_bytes as f64 * KERNEL_WARNING_SHARE
+        && kernel_bytes.abs_diff(node_bytes) as f64 > node_bytes as f64 * KERNEL_TOLERANCE
     {
         verdict.add(Problem::KernelDisagrees { node_bytes, kernel_bytes });
     }

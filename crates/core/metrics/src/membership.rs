@@ -12,7 +12,6 @@ use crate::{
     Level::Full,
     MetricSpec, Section,
     field::field,
-    metric::Cases,
     metric_spec::MetricGroup,
 };
 
@@ -43,7 +42,7 @@ pub struct MembershipResult {
 /// An interrupted run does not measure the block.
 const ROW: MetricGroup = MetricGroup {
     is_measured: |variant| variant.membership.observers > 0,
-    ..MetricGroup::new(Family::Membership, Basis::Times, Cases::None)
+    ..MetricGroup::new(Family::Membership, Basis::Times)
 };
 
 /// The row of `membership.suspect_pairs`.

@@ -33,7 +33,6 @@ pub struct Metric {
     pub item: Option<Item>,
     /// The path without the statistic and the item.
     pub field: &'static str,
-    pub(crate) cases: Cases,
     /// Its row, if it is the median of a distribution that is stored beside a result.
     pub(crate) histogram: Option<Percentiles>,
     pub(crate) read: Arc<Read>,
@@ -78,23 +77,6 @@ pub enum Level {
     Compared,
     /// The charts of every sweep, and the columns of an epidemic's summary.
     Matrix,
-}
-
-/// The number of independent cases behind a metric. Statistical tests need it.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Cases {
-    /// The metric does not consist of cases.
-    None,
-    /// The run has one case, for example because all nodes recover together.
-    One,
-    /// The metric counts its cases.
-    Itself,
-    /// The function returns the number, such as that of writes or failures.
-    Counted(fn(&VariantResult) -> Option<f64>),
-    /// A false alarm can happen to each node in each second.
-    NodeSeconds,
-    /// Like `NodeSeconds`, but each observer counts.
-    PairSeconds,
 }
 
 /// Metrics under one heading.
@@ -170,29 +152,5 @@ impl Metric {
     /// Whether the metric is a cost of the machine, such as CPU time, and not of the protocol.
     pub fn is_machine_cost(&self) -> bool {
         self.family == Family::Machine
-    }
-
-    /// Whether the metric counts false suspicions or false positives.
-    pub const fn is_false_alarm(&self) -> bool {
-        matches!(self.cases, Cases::NodeSeconds | Cases::PairSeconds)
-    }
-
-    /// The number of cases behind the metric, such as writes or failures. False alarms have as many cases as the run has
-    /// node-seconds. `None` for other metrics.
-    pub fn cases(&self, variant: &VariantResult) -> Option<f64> {
-        let nodes = variant.nodes as f64;
-        match self.cases {
-            Cases::None => None,
-            Cases::One => Some(1.0),
-            Cases::Itself => self.value(variant),
-            Cases::Counted(count) => count(variant),
-            Cases::NodeSeconds => Some((nodes * variant.measured_seconds).floor()),
-            Cases::PairSeconds => Some((nodes * (nodes - 1.0) * variant.measured_seconds).floor()),
-        }
-    }
-
-    /// The standard error, as far as the run itself knows it.
-    pub fn standard_error(&self, variant: &VariantResult) -> Option<f64> {
-        variant.standard_errors.get(&self.path).copied()
     }
 }

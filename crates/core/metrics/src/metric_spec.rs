@@ -6,7 +6,7 @@ use rumormill_protocol::Unit;
 
 use crate::{
     Basis, Better, Family, Gap, Item, Level, Metric, MetricValue, Statistic, Summary, VariantResult,
-    field::Field, metric::Cases,
+    field::Field,
 };
 
 /// The properties that several rows of a family share.
@@ -14,14 +14,13 @@ use crate::{
 pub(crate) struct MetricGroup {
     pub(crate) family: Family,
     pub(crate) basis: Basis,
-    pub(crate) cases: Cases,
     /// Whether the variant has the metrics. Otherwise their fields only have defaults.
     pub(crate) is_measured: fn(&VariantResult) -> bool,
 }
 
 impl MetricGroup {
-    pub(crate) const fn new(family: Family, basis: Basis, cases: Cases) -> Self {
-        Self { family, basis, cases, is_measured: |_| true }
+    pub(crate) const fn new(family: Family, basis: Basis) -> Self {
+        Self { family, basis, is_measured: |_| true }
     }
 
     /// Begins a row. `name` is for command lines, and `label` is for tables.
@@ -100,7 +99,6 @@ impl MetricSpec {
             statistic: field.statistic,
             item: None,
             field: field.path,
-            cases: group.cases,
             histogram: None,
             read: Arc::new(move |variant| {
                 if (group.is_measured)(variant) { (field.read)(variant, field.statistic) } else { None }
@@ -116,12 +114,6 @@ impl MetricSpec {
     /// Replaces the basis of the group.
     pub(crate) const fn basis(mut self, basis: Basis) -> Self {
         self.group.basis = basis;
-        self
-    }
-
-    /// Replaces the cases of the group.
-    pub(crate) const fn cases(mut self, cases: Cases) -> Self {
-        self.group.cases = cases;
         self
     }
 }
@@ -255,7 +247,6 @@ impl ItemSpec {
             statistic: None,
             item: Some(item),
             field,
-            cases: group.cases,
             histogram: None,
             read: Arc::new(read),
         }

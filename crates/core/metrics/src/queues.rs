@@ -13,7 +13,6 @@ use crate::{
     MetricValue, Section, Statistic,
     Statistic::{Max, Mean},
     field::{Readable, field},
-    metric::Cases,
     metric_spec::MetricGroup,
 };
 
@@ -45,7 +44,7 @@ pub struct QueueDepth {
     pub max: u64,
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Queues, Basis::Times, Cases::None);
+const ROW: MetricGroup = MetricGroup::new(Family::Queues, Basis::Times);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]

@@ -141,12 +141,11 @@ impl<'a> Recorder<'a> {
     }
 
     /// A part of the measured phase, which lasted for `time`, ends with this snapshot.
-    /// The phase has [`BATCHES`](crate::statistics::BATCHES) parts.
+    /// The phase has [`PARTS`](crate::PARTS) parts.
     pub fn end_part(&mut self, time: &Range<Time>, snapshot: TimedSnapshot) {
         self.observe(snapshot.at, Observation::Counted(&snapshot.snapshot));
         if let Some(meter) = &mut self.meter {
-            let alarms = self.collectors.detection.alarms(&self.truth);
-            meter.end_part(&self.truth, time, snapshot, self.applied_writes, alarms);
+            meter.end_part(&self.truth, time, snapshot, self.applied_writes);
         }
     }
 

@@ -13,8 +13,6 @@ mod transport;
 mod verdict;
 mod zones;
 
-use std::collections::BTreeMap;
-
 use rumormill_protocol::{IpVersion, NodeKind};
 use rumormill_scenario::{BackendKind, Clock};
 use serde::{Deserialize, Serialize};
@@ -26,7 +24,7 @@ pub use self::{
 use crate::{
     Bandwidth, BootResult, Churn, Conflicts, ConsensusResult, ContentResult, Convergence, Detection,
     ElectionResult, FaultReport, Gap, MachineUsage, MembershipResult, Metric, QueueDepths, StageResult,
-    Throughput, Utilization, WorkloadResult, statistics::Interval,
+    Throughput, Utilization, WorkloadResult,
 };
 
 /// Version of the field names. It increases if a field is renamed, removed or gets another unit.
@@ -180,22 +178,6 @@ pub struct VariantResult {
     /// Load of the machine in the measured phase. The fields are part of this object.
     #[serde(flatten)]
     pub load: MachineUsage,
-    /// Standard errors of metrics, by their paths in this variant. They are estimated from the run itself.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub standard_errors: BTreeMap<String, f64>,
-    /// The 95 % confidence intervals of the mean bandwidth, and of the medians of convergence and detection,
-    /// by their paths in this variant. They are estimated from the run itself.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub intervals: BTreeMap<String, Interval>,
-    /// How much another seed can change a metric, by the path of the metric in this variant. The values are shares
-    /// of the metric, and 95 % of all seeds change it less. Missing if the run does not show it.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub seed_differences: BTreeMap<String, f64>,
-    /// The contribution of each tenth of the measured phase to the mean bytes per node and second, corrected
-    /// for the number of writes. Runs of the same scenario have the same bursts in the same tenths, so the
-    /// remaining differences are noise.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub wire_parts: Vec<f64>,
     /// Hash of all events. Only the simulator has one, because its runs are repeatable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub event_hash: Option<String>,

@@ -94,16 +94,13 @@ pub struct BootStamps {
     pub up_at: Option<Time>,
 }
 
-/// Counters of a network interface since it came up.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// The counter of a network interface since it came up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Interface {
     /// Bytes sent, IP and UDP headers included.
     pub wire_bytes: u64,
-    /// Packets sent.
-    pub packets: u64,
-    /// Other possible users of the interface since the run began. The text completes "... may have used it
-    /// too". `None` if there are no others.
-    pub others: Option<String>,
+    /// Whether other programs can use the interface too.
+    pub is_shared: bool,
 }
 
 /// Properties of a cluster that the result reports.
@@ -111,8 +108,6 @@ pub struct Interface {
 pub struct Capabilities {
     /// The clock of real nodes. `None` in a simulation.
     pub clock: Option<Clock>,
-    /// Whether the nodes run only on the thread that calls the cluster. Several clusters can then share a process.
-    pub uses_one_thread: bool,
     /// Whether the latency of a write starts when the first node has it, instead of at its scheduled time. True
     /// for programs: each write starts a command, and its start must not count.
     pub writes_count_from_origin: bool,

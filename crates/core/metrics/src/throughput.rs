@@ -14,7 +14,6 @@ use crate::{
     Level::{Compared, Full, Listed},
     MetricSpec, Section,
     field::field,
-    metric::Cases,
     metric_spec::MetricGroup,
 };
 
@@ -66,7 +65,7 @@ impl Throughput {
     }
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Throughput, Basis::Times, Cases::None);
+const ROW: MetricGroup = MetricGroup::new(Family::Throughput, Basis::Times);
 
 /// The row of `throughput.offered_per_second`.
 pub const OFFERED: MetricSpec = ROW

@@ -11,13 +11,14 @@ use rumormill_protocol::{Cause, Counter, NodeId};
 use rumormill_scenario::{FaultKind, Scenario};
 
 use crate::{
-    CounterSnapshot, FleetResult, Histogram, NodeTraffic, PartCounts, TimedSnapshot, TransportCounts,
-    WritesAt,
-    statistics::BATCHES,
+    CounterSnapshot, FleetResult, Histogram, NodeTraffic, TimedSnapshot, TransportCounts, WritesAt,
     time::micros,
     truth::{GroundTruth, ZoneMap},
 };
-pub(crate) use meter::{AlarmCounts, Meter};
+pub(crate) use meter::Meter;
+
+/// The measured phase is divided into this many equal parts, which reveal drift and the effect of faults.
+pub const PARTS: usize = 10;
 
 /// The traffic of the measured phase.
 pub(crate) struct Traffic<'a> {
@@ -35,6 +36,19 @@ pub(crate) struct Traffic<'a> {
     pub(crate) parts: Vec<PartCounts>,
     /// The bytes that one node sent in one second. Empty if the run was interrupted before the phase.
     pub(crate) sent_per_second: Histogram,
+}
+
+/// The counts of one part of the measured phase, for all nodes together. All parts have the same length.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct PartCounts {
+    /// Traffic that was sent.
+    pub(crate) traffic_counters: TrafficCounters,
+    /// The part of the traffic that was sent to other zones.
+    pub(crate) across_zones_bytes: u64,
+    /// How long the nodes were up, in seconds over all nodes.
+    pub(crate) node_seconds: f64,
+    /// Applied writes, counted once per node. The bytes for writes depend on this number.
+    pub(crate) applied_writes: u64,
 }
 
 /// Causes of messages that spread writes without carrying them.
@@ -112,7 +126,7 @@ impl<'a> Traffic<'a> {
 
     /// Adds the messages of each tenth of the phase to its writes.
     pub(crate) fn add_messages(&self, over_time: &mut [WritesAt]) {
-        let length_us = micros(self.scenario.phases.measure) / BATCHES as u64;
+        let length_us = micros(self.scenario.phases.measure) / PARTS as u64;
         for (index, part) in (0..).zip(&self.parts) {
             let tenth = index * length_us..(index + 1) * length_us;
             let is_in_tenth = |writes: &WritesAt| tenth.contains(&writes.from_us);

@@ -10,7 +10,6 @@ use crate::{
     Level::{Compared, Exported, Full, Judged},
     Percentiles, Section, Shortcut, VariantResult,
     field::field,
-    metric::Cases,
     metric_spec::MetricGroup,
 };
 
@@ -22,7 +21,7 @@ use crate::{
 pub struct MachineUsage {
     /// Duration on the wall clock.
     pub wall_seconds: f64,
-    /// CPU time of this process, user and system, over all threads.
+    /// CPU time of this run, user and system, over all its threads.
     pub cpu_seconds: f64,
     /// CPU time of the threads or programs of real nodes.
     /// The coordinator and the time at the barrier of the stepped clock do not count.
@@ -40,7 +39,7 @@ pub struct MachineUsage {
     /// Memory that this process could still allocate, at the beginning or end of the phase, whichever was
     /// less. Missing if it cannot be read.
     pub memory_available_bytes: Option<u64>,
-    /// Peak memory of this process in the phase. 0 if it cannot be read.
+    /// Peak memory of this process in the phase, including any runs in parallel. 0 if it cannot be read.
     pub peak_rss_bytes: u64,
     /// The limit of CPU time of a container. Missing without a limit, and in virtual time.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -68,7 +67,7 @@ pub struct CpuQuota {
     pub throttled_seconds: f64,
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Machine, Basis::Facts, Cases::None);
+const ROW: MetricGroup = MetricGroup::new(Family::Machine, Basis::Facts);
 
 /// The row of `scheduler_lag_us`.
 pub const SCHEDULER_LAG: Percentiles = MetricGroup { family: Family::Scheduler, ..ROW }

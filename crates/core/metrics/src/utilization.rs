@@ -7,7 +7,7 @@ use rumormill_scenario::TYPICAL_CPU_PER_PACKET;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Basis, Better::Lower, Family, Level::Full, Problem, Section, Verdict, field::field, metric::Cases,
+    Basis, Better::Lower, Family, Level::Full, Problem, Section, Verdict, field::field,
     metric_spec::MetricGroup,
 };
 
@@ -47,7 +47,7 @@ pub struct Busiest {
     pub times_mean: f64,
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Utilization, Basis::Bytes, Cases::None);
+const ROW: MetricGroup = MetricGroup::new(Family::Utilization, Basis::Bytes);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]

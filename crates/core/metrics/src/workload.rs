@@ -12,7 +12,6 @@ use crate::{
     Level::{Full, Listed},
     MetricSpec, Section,
     field::field,
-    metric::Cases,
     metric_spec::MetricGroup,
 };
 
@@ -42,7 +41,7 @@ pub struct WorkloadResult {
     pub changed_share_per_second: Option<f64>,
 }
 
-const ROW: MetricGroup = MetricGroup::new(Family::Workload, Basis::Facts, Cases::None);
+const ROW: MetricGroup = MetricGroup::new(Family::Workload, Basis::Facts);
 
 /// The row of `workload.changed_share_per_second`.
 #[rustfmt::skip]

@@ -47,7 +47,8 @@ pub struct NodeContent {
     pub lacks_last_write: bool,
 }
 
-/// Reads nodes one after the other. It hashes each write and each warm boot once, however many nodes have them.
+/// Reads nodes one after the other. It hashes each write once, however many nodes have it, and all readers
+/// share the hashes of a warm boot.
 #[derive(Debug, Default)]
 pub struct ContentReader {
     nodes: Vec<Tally>,
@@ -99,7 +100,9 @@ impl ContentReader {
         for (writer, log) in &content.logs {
             let Some(&role) = query.roles.get(writer.index()) else { continue };
             let writes = &mut self.writes[writer.index()];
-            total.add(Tally::from_log(*writer, role, view.version(*writer), log, |entry| writes.hash(entry)));
+            total.add(Tally::from_log(*writer, role, view.version(*writer), log, || {
+                values_hash(log, |entry| writes.hash(entry))
+            }));
         }
         self.nodes.push(total);
     }
@@ -155,7 +158,7 @@ impl Tally {
         role: ContentRole,
         version: u64,
         log: &[Entry],
-        mut hash: impl FnMut(&Entry) -> u64,
+        values_hash: impl FnOnce() -> u64,
     ) -> Self {
         let mut tally = Self::default();
         if role.may_be_dropped {
@@ -173,8 +176,8 @@ impl Tally {
         {
             tally.last_writes += 1;
         }
+        tally.values_hash += values_hash();
         for entry in log.iter().filter(|entry| is_content(entry)) {
-            tally.values_hash += hash(entry);
             tally.writes_hash += mix(salt ^ entry.dot.counter);
         }
         tally
@@ -219,7 +222,9 @@ impl HashedBoot {
         let mut total = Tally::default();
         let mut by_writer = Vec::new();
         for (writer, &role) in (0..).map(NodeId).zip(&query.roles) {
-            let tally = Tally::from_log(writer, role, boot.version(writer), boot.log(writer), entry_hash);
+            let tally = Tally::from_log(writer, role, boot.version(writer), boot.log(writer), || {
+                boot.log_hash(writer, |log| values_hash(log, entry_hash))
+            });
             total.add(tally);
             by_writer.push(tally);
         }
@@ -256,6 +261,10 @@ fn is_same_write(first: &Entry, second: &Entry) -> bool {
         && first.tag.deletes() == second.tag.deletes()
         && (Arc::ptr_eq(&first.key, &second.key) || first.key == second.key)
         && (Arc::ptr_eq(&first.value, &second.value) || first.value == second.value)
+}
+
+fn values_hash(log: &[Entry], hash: impl FnMut(&Entry) -> u64) -> u64 {
+    log.iter().filter(|entry| is_content(entry)).map(hash).fold(0, u64::wrapping_add)
 }
 
 fn entry_hash(entry: &Entry) -> u64 {

@@ -1,4 +1,7 @@
-use std::{net::SocketAddr, sync::Arc};
+use std::{
+    net::SocketAddr,
+    sync::{Arc, OnceLock},
+};
 
 use serde::{Deserialize, Serialize};
 
@@ -90,6 +93,7 @@ pub struct WarmBoot {
     pub is_long_running: bool,
     /// The start of each writer's entries, by the writer's number. The last value is the end of all entries.
     starts: Vec<usize>,
+    log_hashes: OnceLock<Vec<u64>>,
 }
 
 impl WarmBoot {
@@ -105,7 +109,16 @@ impl WarmBoot {
         for writer in 0..writers {
             starts[writer + 1] += starts[writer];
         }
-        Self { roster, entries, is_long_running: false, starts }
+        Self { roster, entries, is_long_running: false, starts, log_hashes: OnceLock::new() }
+    }
+
+    /// A hash of a writer's log, or 0 beyond the last writer. The first call hashes all logs for all threads, so
+    /// every caller must pass the same function.
+    pub fn log_hash(&self, writer: NodeId, hash: fn(&[Entry]) -> u64) -> u64 {
+        let hashes = self
+            .log_hashes
+            .get_or_init(|| self.starts.windows(2).map(|log| hash(&self.entries[log[0]..log[1]])).collect());
+        hashes.get(writer.index()).copied().unwrap_or(0)
     }
 
     /// The entries of one writer.

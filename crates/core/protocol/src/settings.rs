@@ -285,8 +285,6 @@ pub struct ProtocolTraits {
     pub sync: Option<SyncTraits>,
     /// How long a vote for a leader is valid. `None` without elections.
     pub election_lease: Option<Duration>,
-    /// Whether all writes take the same path through the cluster. Their times are then not independent.
-    pub shares_paths: bool,
     /// How long a new cluster has to run until its failure detector has learned the usual intervals.
     /// Zero for a detector with fixed timeouts. After a warm boot, the detector must know them
     /// from the start ([`WarmBoot::is_long_running`](crate::WarmBoot::is_long_running)).

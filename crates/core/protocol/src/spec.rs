@@ -61,6 +61,9 @@ pub struct ClusterShape {
     pub has_proposals: bool,
     /// Whether the nodes are simulated.
     pub has_virtual_time: bool,
+    /// Whether one message may stand for several that leave together. This holds if messages are never encoded, and
+    /// the network delivers them all at once.
+    pub allows_bundles: bool,
     /// The name of the backend for error messages, such as `local`.
     pub backend: String,
 }

@@ -405,13 +405,13 @@ impl ScenarioBuilder {
     }
 
     /// Removes the number of repetitions from the builder and returns it. An epidemic keeps its own
-    /// repetitions, and this returns 1.
-    pub(crate) fn take_repetitions(&mut self) -> u64 {
+    /// repetitions, and this returns `None`.
+    pub(crate) fn take_repetitions(&mut self) -> Option<u64> {
         if self.explicit.contains_key(epidemic::SPREAD_KEY) || self.axes.iter().any(Axis::makes_epidemics) {
-            return 1;
+            return None;
         }
         let repetitions = self.explicit.remove("repetitions").and_then(|value| value.as_integer());
-        repetitions.map_or(1, i64::unsigned_abs)
+        repetitions.map(i64::unsigned_abs)
     }
 }
 

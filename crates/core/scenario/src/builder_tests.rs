@@ -296,8 +296,14 @@ fn a_wrong_value_is_reported_with_the_allowed_values() {
             "workload.writes_per_second is -1, but must be a number from 0 to 100000, \
              or a rate such as \"0.1/node\", \"1/min/node\" or \"600/min\"",
         ),
-        ("phases.measure=30", "phases.measure is 30, but must be a duration from \"1ms\" to \"1day\""),
-        ("phases.measure=0s", "phases.measure is \"0s\", but must be a duration from \"1ms\" to \"1day\""),
+        (
+            "phases.measure=30",
+            "phases.measure is 30, but must be a duration from \"1ms\" to \"1day\", or \"auto\"",
+        ),
+        (
+            "phases.measure=0s",
+            "phases.measure is \"0s\", but must be a duration from \"1ms\" to \"1day\", or \"auto\"",
+        ),
         ("phases.warm_up=-1s", "phases.warm_up is \"-1s\", but must be a duration from \"0s\" to \"1day\""),
         (
             "node.protocol_period=2days",

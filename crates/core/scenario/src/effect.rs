@@ -169,7 +169,6 @@ fn has_joins(scenario: &Scenario) -> bool {
     scenario.cluster.boot == Boot::Join
         || scenario.workload.joins_per_second > 0.0
         || scenario.trace.iter().any(|step| step.joins)
-        || scenario.phases.crash_rounds > 1
         || scenario.faults.iter().any(joins)
 }
 

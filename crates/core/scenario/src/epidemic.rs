@@ -29,7 +29,8 @@ settings! {
         stop: Stop = Stop::Never, Stop::RANGE;
         /// Parameter k of the rule `stop`. A higher value means that nodes spread the rumor longer.
         k: u32 = 1, MILLION;
-        /// Number of runs, each with different random numbers.
+        /// Number of runs, each with a different seed. The default shown is that of an epidemic. A simulated or stepped
+        /// cluster with up to 300 nodes and five measured minutes runs three times, and any other cluster once.
         repetitions: u64 = 100, MILLION;
     }
 }

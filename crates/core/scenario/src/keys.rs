@@ -11,7 +11,7 @@ use crate::{
     protocols::PRESET,
     regions, seeds,
     settings::RunSettings,
-    stages, thresholds, topology, trace, values,
+    stages, thresholds, topology, trace, values, window,
     workload::{self, WorkloadKey, rate},
     writes, zones,
 };
@@ -143,6 +143,7 @@ pub(crate) fn accept(
         }
         _ if path == thresholds::KEY => (thresholds::accept(&value), thresholds::WANTED.to_owned()),
         _ if path == rate::KEY => (rate::accept(&value), rate::WANTED.to_owned()),
+        _ if path == window::KEY && window::is_auto(&value) => return Ok(value),
         _ if path == "topology" => return topology::keys(&value).map(|_| value),
         // The builder has checked the table when it read the file.
         _ if [regions::KEY, trace::KEY].contains(&path) => return Ok(value),
@@ -411,6 +412,7 @@ fn takes(path: &str, range: &Range) -> String {
     match path {
         seeds::KEY => seeds::WANTED.to_owned(),
         rate::KEY => rate::WANTED.to_owned(),
+        window::KEY => format!("{}, or \"{}\"", values::expected_text(range), window::AUTO),
         _ => values::expected_text(range),
     }
 }

@@ -1,13 +1,12 @@
 //! Creates many scenarios from one file: one for each combination of values in the matrix. Each can be
 //! repeated.
 
-use rumormill_protocol::mix;
 use toml::{Table, Value};
 
 use crate::{
     Protocols, Scenario, ScenarioBuilder, ScenarioError,
     builder::join,
-    epidemic, keys, regions, trace,
+    epidemic, keys, regions, trace, window,
     workload::{named, rate, sizes},
 };
 
@@ -21,7 +20,8 @@ const CELLS_MAX: usize = 1_000;
 const RUNS_MAX: u64 = 10_000;
 
 /// The keys whose values in a cell can follow from other keys.
-const DERIVED: [&str; 6] = [
+const DERIVED: [&str; 7] = [
+    window::KEY,
     "phases.warm_up",
     sizes::VALUE_BYTES,
     sizes::WRITE_BYTES,
@@ -42,8 +42,8 @@ pub(crate) struct Axis {
 pub struct Matrix {
     /// The cells, at least one. The last key of the matrix changes fastest.
     pub cells: Vec<MatrixCell>,
-    /// Repetitions per cell, each with a different seed.
-    pub repetitions: u64,
+    /// The runs per cell, each with a different seed, if the user has set their number.
+    pub repetitions: Option<u64>,
     matrix: Table,
     /// The values that the user has set for [`DERIVED`].
     given: [Option<Value>; DERIVED.len()],
@@ -97,27 +97,6 @@ impl MatrixCell {
     }
 }
 
-impl Scenario {
-    /// The seed of a repetition, counted from 0. All cells of a matrix use the same seed in the same repetition.
-    pub const fn seed_of_repetition(&self, number: u64) -> u64 {
-        // TOML integers end at 2⁶³ − 1.
-        if number == 0 { self.run.seed } else { mix(mix(self.run.seed) ^ number) >> 1 }
-    }
-
-    /// The scenario with the seed of another repetition. Repetition 0 is the scenario itself.
-    ///
-    /// # Errors
-    /// If this seed makes more nodes leave than are available.
-    pub fn repetition(&self, number: u64) -> Result<Self, ScenarioError> {
-        let mut scenario = self.clone();
-        if number > 0 {
-            scenario.run.seed = self.seed_of_repetition(number);
-            scenario.update_plan()?;
-        }
-        Ok(scenario)
-    }
-}
-
 impl Matrix {
     /// Records that every cell runs with each of these values, so that the saved scenario repeats all of them.
     /// This is the inverse of [`ScenarioBuilder::take_list`].
@@ -142,12 +121,12 @@ impl Matrix {
             let line = |rate: &Value| format!("\nwrites_per_second = {rate}\n");
             text = text.replacen(&line(&first.workload.writes_per_second.into()), &line(per_node), 1);
         }
-        if self.matrix.is_empty() && self.repetitions == 1 {
+        if self.matrix.is_empty() && self.repetitions.is_none() {
             return text;
         }
         let mut table: Table = toml::from_str(&text).expect("printed by to_toml");
-        if self.repetitions > 1 {
-            table.insert("repetitions".to_owned(), Value::Integer(self.repetitions as i64));
+        if let Some(repetitions) = self.repetitions {
+            table.insert("repetitions".to_owned(), Value::Integer(repetitions as i64));
         }
         if !self.matrix.is_empty() {
             self.restore_given(&mut table);
@@ -333,7 +312,9 @@ impl ScenarioBuilder {
                 fix: "give fewer values".into(),
             });
         };
-        if count as u64 * repetitions > RUNS_MAX {
+        if let Some(repetitions) = repetitions
+            && count as u64 * repetitions > RUNS_MAX
+        {
             return Err(ScenarioError::InMatrix {
                 key: "repetitions".into(),
                 problem: format!(
@@ -355,7 +336,12 @@ impl ScenarioBuilder {
     }
 
     /// The cell with this number. The last axis changes fastest.
-    fn cell(&self, axes: &[Axis], mut number: usize, repetitions: u64) -> Result<MatrixCell, ScenarioError> {
+    fn cell(
+        &self,
+        axes: &[Axis],
+        mut number: usize,
+        repetitions: Option<u64>,
+    ) -> Result<MatrixCell, ScenarioError> {
         let mut builder = self.clone();
         let mut values = Vec::with_capacity(axes.len());
         for axis in axes.iter().rev() {
@@ -378,8 +364,8 @@ impl ScenarioBuilder {
 }
 
 /// Checks all repetitions of a scenario, because another seed can make more nodes leave than are available.
-fn check_repetitions(scenario: Scenario, repetitions: u64) -> Result<Scenario, ScenarioError> {
-    for number in 1..repetitions {
+fn check_repetitions(scenario: Scenario, repetitions: Option<u64>) -> Result<Scenario, ScenarioError> {
+    for number in 1..repetitions.unwrap_or_else(|| scenario.default_repetitions()) {
         scenario.repetition(number)?;
     }
     Ok(scenario)
@@ -415,7 +401,7 @@ mod tests {
             ]
         );
         assert_eq!(series.cells[2].scenario.cluster.nodes, 20);
-        assert_eq!(series.repetitions, 2);
+        assert_eq!(series.repetitions, Some(2));
     }
 
     #[test]
@@ -485,7 +471,10 @@ mod tests {
     #[test]
     fn all_repetitions_are_checked_before_the_first_run() {
         let text = "seed = 3\n[cluster]\nnodes = 10\n[workload]\nleaves_per_second = 0.235\n";
-        assert!(series(text).is_ok(), "an eighth node leaves only with one seed in twenty");
+        assert!(
+            series(&format!("repetitions = 1\n{text}")).is_ok(),
+            "an eighth node leaves only with one seed in twenty"
+        );
         assert!(
             refusal(&format!("repetitions = 200\n{text}")).contains("workload.leaves_per_second is 0.235")
         );

@@ -12,7 +12,7 @@ use crate::{
     group,
     limits::WRITE_BYTES_MAX,
     seeds::{self, SEEDS_MAX},
-    thresholds, trace, values,
+    thresholds, trace, values, window,
     workload::{rate, writers},
     writes,
 };
@@ -266,14 +266,15 @@ settings! {
         warm_up: Duration = Duration::from_secs(5), PAUSE;
         /// How long before the measured phase faults can begin. Their times count from then. At most `warm_up`.
         head_start: Duration = Duration::ZERO, PAUSE;
-        /// Duration of the measured phase.
+        /// Duration of the measured phase. The default experiment has `"auto"`: 35 s, or longer if writes are rare or
+        /// the sync interval is long.
         measure: Duration = Duration::from_secs(30), Range::INTERVAL;
         /// Maximum time to wait until all writes and failures are known to all nodes.
         cool_down: Duration = Duration::from_secs(30), PAUSE;
-        /// Rounds of crashes after the cool-down, which measure detection without writes. A round has a tenth of the
-        /// nodes, and the rounds end after 30 crashes. `compare` without a scenario has 3. A scenario with faults,
-        /// joins or leaves has none.
-        crash_rounds: usize = 0, Range::whole(0, 3);
+        /// With 1, a crash round follows the cool-down and measures detection without writes: a tenth of the nodes
+        /// crash, at most 30. The default experiment has one, except in a parameter sweep. A scenario with faults, joins
+        /// or leaves has none. Use `repetitions` for more crashes.
+        crash_rounds: usize = 0, Range::whole(0, 1);
     }
 }
 
@@ -339,6 +340,9 @@ impl Scenario {
             scenario.seeds = listed;
         }
         scenario.read_rate(value_at(explicit, rate::KEY))?;
+        if value_at(explicit, window::KEY).is_some_and(window::is_auto) {
+            scenario.phases.measure = scenario.auto_window();
+        }
         scenario.read_stages(explicit)?;
         scenario.resolve_zones()?;
         Ok(scenario)
@@ -417,6 +421,29 @@ impl Scenario {
             let rates = [group.up.unwrap_or(self.network.rate), group.down.unwrap_or(self.network.down)];
             (nodes.into_iter().collect(), rates)
         })
+    }
+
+    /// Whether a simulation may carry several messages as one: nothing splits, queues or drops them on their way.
+    pub fn allows_bundles(&self) -> bool {
+        /// With longer round trips, the congestion window spreads the messages out enough to affect convergence.
+        const DELAY_MAX: Duration = Duration::from_millis(5);
+
+        let network = &self.network;
+        let has_queues = network.rate.bits_per_second.or(network.down.bits_per_second).is_some()
+            || self.rates().next().is_some()
+            || !self.cluster.cpu_per_packet.is_zero();
+        let has_special_paths = self
+            .between
+            .iter()
+            .flat_map(|pair| pair.set.keys())
+            .any(|key| key != "latency" && key != "jitter");
+
+        self.run.fidelity == Fidelity::Message
+            && network.loss == 0.0
+            && self.delay_max() <= DELAY_MAX
+            && !has_queues
+            && !has_special_paths
+            && self.faults.iter().all(|fault| fault.kind.stops_nodes())
     }
 
     /// The scenario as a file. It reads back as the same scenario.

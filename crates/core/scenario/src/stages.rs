@@ -8,8 +8,9 @@ use toml::{Table, Value};
 
 use crate::{
     Scenario, ScenarioError,
+    builder::value_at,
     settings::{DAY, WRITE_RATE, read_table},
-    values,
+    values, window,
 };
 
 /// The name of the list in a scenario file.
@@ -85,7 +86,7 @@ impl Scenario {
             );
             return Err(ScenarioError::conflict(KEY, problem, "use fewer or shorter stages"));
         }
-        let sets_measure = scenario.get("phases").is_some_and(|phases| phases.get("measure").is_some());
+        let sets_measure = value_at(scenario, window::KEY).is_some_and(|value| !window::is_auto(value));
         if sets_measure && self.phases.measure != total {
             let problem = format!(
                 "is {}, but the stages last {}",

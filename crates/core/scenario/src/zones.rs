@@ -164,8 +164,18 @@ impl Scenario {
         self.zone_latencies().max().unwrap_or(self.network.latency)
     }
 
+    /// The largest sum of latency and jitter between any two nodes.
+    pub(crate) fn delay_max(&self) -> Duration {
+        let zones = self.zones.len();
+        let paths = (0..zones).flat_map(|from| (0..zones).map(move |to| self.network_between(from, to)));
+        paths
+            .map(|path| path.latency + path.jitter)
+            .max()
+            .unwrap_or(self.network.latency + self.network.jitter)
+    }
+
     /// The shortest latency between any two nodes.
-    pub(crate) fn latency_min(&self) -> Duration {
+    pub fn latency_min(&self) -> Duration {
         self.zone_latencies().min().unwrap_or(self.network.latency)
     }
 

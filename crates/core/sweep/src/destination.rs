@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use blake3::Hash;
 use rumormill_harness::Error;
 use rumormill_report::{run_file_names, summary_file_names};
 
@@ -29,21 +30,34 @@ impl Destination {
     pub fn claim(plan: &Plan<'_>, requested: Option<&Path>, existing: Existing) -> Result<Self, Error> {
         let home = RunDirectory::claim(requested, existing, &plan.scenario().name)?;
         // Without a readable summary, we can't tell which files are ours.
-        summary::read(home.path()).map_err(|error| {
+        let earlier = summary::read(home.path()).map_err(|error| {
             Error::BadInput(format!(
                 "{}/summary.json is not part of an earlier result that this version can read ({error}); \
                  remove it or choose another --out",
                 home.path().display()
             ))
         })?;
+        let is_other_kind =
+            earlier.map_or_else(|| home.path().join(RESULT).exists(), |summary| summary.is_diff);
+        if existing == Existing::Resume && is_other_kind {
+            return Err(Error::BadInput(format!(
+                "--resume: {} holds a single run or a diff: give the directory of a whole result",
+                home.path().display()
+            )));
+        }
+
         inventory::refuse_foreign_files(&home, &output_paths(plan, home.path()))?;
         Ok(Self { home, existing })
     }
 
     /// Where the runs go. With `--overwrite`, that is a subdirectory until all of them have finished.
-    pub(crate) fn working_directory(&self, plan: &Plan<'_>) -> Result<RunDirectory, Error> {
+    pub(crate) fn working_directory(
+        &self,
+        plan: &Plan<'_>,
+        fingerprints: &[Hash],
+    ) -> Result<RunDirectory, Error> {
         match self.existing {
-            Existing::Resume => resume::latest_directory(plan, &self.home),
+            Existing::Resume => Ok(resume::latest_directory(&self.home, &plan.file, fingerprints)),
             Existing::Overwrite if !inventory::files(&self.home).is_empty() => self.home.aside(),
             Existing::Refuse | Existing::Overwrite => Ok(RunDirectory::existing(self.path())),
         }

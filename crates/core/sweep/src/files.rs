@@ -8,6 +8,7 @@ pub(crate) mod logs;
 mod new_directory;
 pub mod result;
 pub mod save;
+pub(crate) mod seal;
 pub mod summary;
 mod text;
 

@@ -6,6 +6,7 @@
 
 mod destination;
 pub mod files;
+mod fingerprint;
 mod plan;
 mod progress;
 mod resume;

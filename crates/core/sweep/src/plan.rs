@@ -16,16 +16,15 @@ pub type SimulateEpidemic = fn(&Scenario, &mut dyn Progress) -> EpidemicRun;
 
 /// All runs of a command. The public fields are optional.
 pub struct Plan<'a> {
-    /// How many simulations run at once. The default is one per core, or fewer if memory is short.
+    /// How many runs may share the machine. The default is one per core, or fewer if memory is short.
     pub jobs: Option<usize>,
-    /// The origin of the result. Only the same version and commit can resume it.
+    /// The origin of the result.
     pub invocation: Invocation,
     /// The rows that ratios refer to.
     pub reference: Option<Reference>,
     thresholds: Vec<Threshold>,
     /// Never empty.
     pub(crate) cells: Vec<Cell>,
-    repetitions: u64,
     /// The scenario file that repeats all runs.
     pub(crate) file: String,
     pub(crate) registry: &'a Registry,
@@ -35,6 +34,7 @@ pub struct Plan<'a> {
 pub(crate) struct Cell {
     pub(crate) point: Point,
     pub(crate) subject: Subject,
+    repetitions: u64,
 }
 
 pub(crate) enum Subject {
@@ -78,7 +78,8 @@ impl<'a> Plan<'a> {
                     other => other,
                 })?)
             };
-            cells.push(Cell { point, subject });
+            let repetitions = matrix.repetitions.unwrap_or_else(|| subject.default_repetitions());
+            cells.push(Cell { point, subject, repetitions });
         }
 
         let head = cells[0].experiment().map(Experiment::head).unwrap_or_default();
@@ -88,7 +89,6 @@ impl<'a> Plan<'a> {
             reference: None,
             thresholds: Vec::new(),
             cells,
-            repetitions: matrix.repetitions,
             file: head + &matrix.to_toml(),
             registry,
         })
@@ -121,8 +121,8 @@ impl<'a> Plan<'a> {
     /// All points with the first seed, then all with the next, so that a drifting machine affects them alike.
     pub(crate) fn runs(&self) -> Vec<Run<'_>> {
         let mut runs = Vec::new();
-        for repetition in 0..self.repetitions {
-            for cell in &self.cells {
+        for repetition in 0..self.cells.iter().map(|cell| cell.repetitions).max().unwrap_or(0) {
+            for cell in self.cells.iter().filter(|cell| repetition < cell.repetitions) {
                 for variant_index in 0..cell.experiment().map_or(1, |experiment| experiment.variants.len()) {
                     runs.push(Run { index: runs.len(), cell, variant_index, repetition });
                 }
@@ -147,6 +147,18 @@ impl<'a> Plan<'a> {
     }
 }
 
+impl Subject {
+    /// The variants of a point share their seeds, so one in real time makes all of them run once.
+    fn default_repetitions(&self) -> u64 {
+        let Self::Cluster(experiment) = self else { return 1 };
+        let of_variants = experiment
+            .variants
+            .iter()
+            .map(|variant| if variant.has_programs() { 1 } else { variant.scenario.default_repetitions() });
+        of_variants.min().unwrap_or(1)
+    }
+}
+
 impl Cell {
     pub(crate) const fn experiment(&self) -> Option<&Experiment> {
         match &self.subject {
@@ -155,7 +167,7 @@ impl Cell {
         }
     }
 
-    const fn scenario(&self) -> &Scenario {
+    pub(crate) const fn scenario(&self) -> &Scenario {
         match &self.subject {
             Subject::Cluster(Experiment { scenario, .. }) | Subject::Epidemic(scenario, _) => scenario,
         }

@@ -14,8 +14,9 @@ pub trait SweepProgress: Progress {
     /// The run of [`begin_run`](Self::begin_run) has ended.
     fn end_run(&mut self) {}
 
-    /// The share of all work that is done, from 0 to 1, while several variants run at the same time.
-    fn share(&mut self, _done: f64, _elapsed: Duration) {}
+    /// The share of all work that is done, from 0 to 1, while several runs share the machine. All other
+    /// reports are then about one of them.
+    fn batch_share(&mut self, _done: f64) {}
 
     /// No more progress follows for now. A terminal removes its progress bar.
     fn clear(&mut self) {}

@@ -1,105 +1,115 @@
-//! Finds the runs of a sweep that finished earlier.
+//! Reuses the finished runs of an earlier command.
+//!
+//! Runs are matched by their [fingerprint](crate::fingerprint), because a longer list can change their names. Finished
+//! runs that match nothing are set aside rather than deleted, so resuming with the wrong options loses no work.
 
-use std::{env, fs, io::ErrorKind, path::Path};
-
-use rumormill_harness::Error;
-use rumormill_metrics::Measurement;
-use rumormill_scenario::differences;
-
-use crate::{
-    Plan,
-    files::{
-        RunDirectory, inside,
-        result::{self, RESULT, SCENARIO},
-    },
+use std::{
+    collections::HashMap,
+    fs,
+    path::{Path, PathBuf},
 };
 
-/// The run in this directory, if it has finished and its files are intact.
-pub(crate) fn finished_run(plan: &Plan<'_>, directory: &Path) -> Result<Option<Measurement>, Error> {
-    let file = directory.join(RESULT);
-    if !file.exists() {
-        return Ok(None);
-    }
-    let mut result = result::read(&file).map_err(|error| cannot_resume(&file, &error.to_string()))?;
-    let version = env!("CARGO_PKG_VERSION");
-    let commit = plan.invocation.machine.commit.as_str();
-    let environment = result.environment();
-    if (environment.version.as_str(), environment.commit.as_str()) != (version, commit) {
-        let problem = format!(
-            "was measured by rumormill {} (commit {}), but this is {version} (commit {commit}): use --overwrite, or \
-                 another --out",
-            environment.version, environment.commit
-        );
-        return Err(cannot_resume(&file, &problem));
-    }
-    // The commit does not tell builds with local changes apart, so compare the file times.
-    if commit.ends_with("-dirty") && is_older_than_program(&file) {
-        let problem = "was measured before this program was built, and the program has uncommitted changes: use \
-                           --overwrite, or another --out";
-        return Err(cannot_resume(&file, problem));
-    }
+use blake3::Hash;
+use rumormill_harness::Error;
+use rumormill_metrics::Measurement;
+use rumormill_report::{Summary, summary_file_names};
 
-    let is_reusable = !result.verdict().unfinished && result::load_record(&mut result, directory).is_ok();
-    Ok(is_reusable.then_some(result))
-}
+use crate::{
+    files::{
+        RunDirectory,
+        inventory::{self, UNUSED},
+        read_text_inside,
+        result::{self, RESULT, SCENARIO},
+        seal, summary,
+    },
+    schedule::Task,
+};
 
-/// The directory that a resumed sweep continues: the latest one in `home` with the same scenario.
-pub(crate) fn latest_directory(plan: &Plan<'_>, home: &RunDirectory) -> Result<RunDirectory, Error> {
-    for aside in home.all_aside().into_iter().rev() {
-        if aside.path().join(SCENARIO).exists() && check_same_scenario(plan, &aside).is_ok() {
-            return Ok(aside);
-        }
-    }
-    check_same_scenario(plan, home)?;
-    Ok(RunDirectory::existing(home.path()))
-}
-
-/// Returns an error if the directory contains the runs of another scenario.
-fn check_same_scenario(plan: &Plan<'_>, directory: &RunDirectory) -> Result<(), Error> {
-    let path = directory.path();
-    let saved_scenario = match inside::path(path, SCENARIO).and_then(fs::read_to_string) {
-        Ok(saved_scenario) => saved_scenario,
-        Err(error)
-            if error.kind() == ErrorKind::NotFound && directory.is_empty().is_ok_and(|empty| empty) =>
-        {
-            return Ok(());
-        }
-        Err(error) => {
-            return Err(cannot_resume(path, &format!("cannot read its scenario.toml: {error}")));
-        }
+/// The directory to continue: the latest unfinished `--overwrite` that has a reusable run or the same scenario, or else `home`.
+pub(crate) fn latest_directory(home: &RunDirectory, scenario: &str, fingerprints: &[Hash]) -> RunDirectory {
+    let has_reusable_run = |path: &Path| {
+        let runs = summary::read(path).ok().flatten().unwrap_or_default().runs;
+        runs.iter()
+            .filter_map(|run| seal::verify(&path.join(&run.directory), &run.variant))
+            .any(|found| fingerprints.contains(&found))
     };
-    if saved_scenario == plan.file {
-        return Ok(());
-    }
-    let found = differences(&saved_scenario, &plan.file, true, ["there", "here"], plan.registry.protocols());
-    let mut differ: Vec<String> = found.into_iter().map(|difference| difference.text).collect();
-    let old = head(&saved_scenario);
-    let new = head(&plan.file);
-    if old != new {
-        differ.push(format!("it says \"{old}\" there and \"{new}\" here"));
-    }
-    if differ.is_empty() {
-        return Ok(());
-    }
-    const DIFFERENCES_SHOWN: usize = 5;
-    let more = differ.len().saturating_sub(DIFFERENCES_SHOWN);
-    differ.truncate(DIFFERENCES_SHOWN);
-    let more = if more > 0 { format!("; and {more} more") } else { String::new() };
-    Err(cannot_resume(path, &format!("holds another scenario: {}{more}", differ.join("; "))))
+    let is_continued = |aside: &RunDirectory| {
+        read_text_inside(aside.path(), SCENARIO).is_ok_and(|saved| saved == scenario)
+            || has_reusable_run(aside.path())
+    };
+    home.all_aside().into_iter().rfind(is_continued).unwrap_or_else(|| RunDirectory::existing(home.path()))
 }
 
-fn cannot_resume(path: &Path, problem: &str) -> Error {
-    Error::BadInput(format!("--resume: {}: {problem}", path.display()))
+/// Clears away all files of the `earlier` result, except `summary.json` and the runs that are planned under the same name.
+pub(crate) fn clear(
+    home: &RunDirectory,
+    earlier: &Summary,
+    tasks: &[Task<'_>],
+    fingerprints: &[Hash],
+) -> Result<(), Error> {
+    let planned: HashMap<_, _> = tasks.iter().map(|task| &task.directory).zip(fingerprints).collect();
+    for run in &earlier.runs {
+        let directory = home.path().join(&run.directory);
+        if seal::verify(&directory, &run.variant)
+            .is_some_and(|found| planned.get(&directory) == Some(&&found))
+        {
+            continue;
+        }
+
+        if result::read(&directory.join(RESULT)).is_ok_and(|result| !result.verdict().unfinished) {
+            let unused = home.within(UNUSED)?;
+            RunDirectory::existing(&directory)
+                .move_into(&RunDirectory::existing(&free_path(unused.path(), &directory)))?;
+        } else {
+            inventory::remove(&inventory::run_files(&directory, &run.variant), home.path())?;
+        }
+    }
+
+    let mut names = summary_file_names(earlier);
+    names.retain(|name| name != Summary::FILE);
+    inventory::remove(&inventory::own_files(home.path(), &names), home.path())
 }
 
-/// The comment at the start of a scenario file, on one line.
-fn head(scenario: &str) -> String {
-    scenario.lines().take_while(|line| line.starts_with('#')).collect::<Vec<_>>().join(" ")
+/// Brings back the runs that were set aside and are now planned. Returns how many others remain.
+pub(crate) fn restore(
+    home: &RunDirectory,
+    tasks: &[Task<'_>],
+    fingerprints: &[Hash],
+) -> Result<usize, Error> {
+    let directories = tasks.iter().map(|task| &task.directory);
+    let mut missing: HashMap<_, _> = fingerprints
+        .iter()
+        .zip(directories)
+        .filter(|(_, directory)| !directory.join(RESULT).exists())
+        .collect();
+
+    let mut remaining = 0;
+    for (directory, variant) in inventory::unused_runs(home.path()) {
+        match seal::verify(&directory, &variant).and_then(|found| missing.remove(&found)) {
+            Some(target) => RunDirectory::existing(&directory).move_into(&RunDirectory::existing(target))?,
+            None => remaining += 1,
+        }
+    }
+
+    // This fails unless the directory is empty, which is intended.
+    let _ = fs::remove_dir(home.path().join(UNUSED));
+    Ok(remaining)
 }
 
-/// Whether this program was built after the file was written.
-fn is_older_than_program(file: &Path) -> bool {
-    let written = fs::metadata(file).and_then(|file| file.modified());
-    let built = env::current_exe().and_then(fs::metadata).and_then(|program| program.modified());
-    matches!((written, built), (Ok(written), Ok(built)) if written < built)
+/// The result of a task, if its directory has an intact run with this fingerprint.
+pub(crate) fn finished_run(task: &Task<'_>, fingerprint: Hash) -> Option<Measurement> {
+    if seal::verify(&task.directory, task.run.variant_name()) != Some(fingerprint) {
+        return None;
+    }
+
+    let mut result = result::read(&task.directory.join(RESULT)).ok()?;
+    result::load_record(&mut result, &task.directory).ok()?;
+    Some(result)
+}
+
+/// A path in `parent` that doesn't exist yet and is named after `run`.
+fn free_path(parent: &Path, run: &Path) -> PathBuf {
+    let name = run.file_name().unwrap_or_default().display();
+    let mut paths = (1..u32::MAX).map(|number| parent.join(format!("{name}.{number}")));
+    paths.find(|path| path.symlink_metadata().is_err()).expect("a directory has fewer entries")
 }

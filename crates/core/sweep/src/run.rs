@@ -6,13 +6,15 @@ use std::{
     time::{Duration, Instant},
 };
 
+use blake3::Hash;
 use rumormill_harness::Error;
 use rumormill_metrics::{Measurement, Metric, VariantResult, differences};
 use rumormill_report::{Collector, Detail, Layout, Report, Summary};
 
 use crate::{
     Destination, SweepProgress,
-    files::{Existing, RunDirectory, logs, result::SCENARIO, save, summary},
+    files::{Existing, RunDirectory, inventory::UNUSED, logs, result::SCENARIO, save, summary},
+    fingerprint,
     plan::{Plan, Run},
     resume,
     schedule::{self, Task},
@@ -61,9 +63,11 @@ pub fn measure_and_save(
     destination: &Destination,
     progress: &mut dyn SweepProgress,
 ) -> Result<Outcome, Error> {
+    let fingerprints = fingerprint::of_runs(plan)?;
     let mut sweep = Sweep {
         plan,
-        directory: destination.working_directory(plan)?,
+        directory: destination.working_directory(plan, &fingerprints)?,
+        fingerprints,
         collector: plan.collector(),
         finished_runs: 0,
         measured_variants: BTreeSet::new(),
@@ -71,13 +75,12 @@ pub fn measure_and_save(
         backends: BTreeMap::new(),
         next_checkpoint: None,
     };
-    let waiting = sweep.waiting_tasks(destination.existing)?;
-    if sweep.finished_runs > 0 {
-        progress.say(&format!(
-            "resuming: {} of {} runs finished earlier",
-            sweep.finished_runs,
-            sweep.finished_runs + waiting.len()
-        ));
+    let mut waiting = tasks(plan, &sweep.collector, sweep.directory.path());
+    for task in &waiting {
+        logs::forget_new(&task.directory)?;
+    }
+    if destination.existing == Existing::Resume {
+        waiting = sweep.resume(waiting, progress)?;
     }
 
     let ended =
@@ -112,6 +115,8 @@ fn tasks<'a>(plan: &'a Plan<'_>, collector: &Collector, home: &Path) -> Vec<Task
 struct Sweep<'a> {
     plan: &'a Plan<'a>,
     directory: RunDirectory,
+    /// By the index of their run.
+    fingerprints: Vec<Hash>,
     collector: Collector,
     finished_runs: usize,
     measured_variants: BTreeSet<&'static str>,
@@ -125,23 +130,40 @@ struct Sweep<'a> {
 
 impl<'a> Sweep<'a> {
     /// Collects the runs that can be reused, and returns the others.
-    fn waiting_tasks(&mut self, existing: Existing) -> Result<Vec<Task<'a>>, Error> {
-        if existing == Existing::Resume
-            && let Ok(Some(earlier)) = summary::read(self.directory.path())
-        {
-            self.collector.continue_from(&earlier);
-        }
+    fn resume(
+        &mut self,
+        tasks: Vec<Task<'a>>,
+        progress: &mut dyn SweepProgress,
+    ) -> Result<Vec<Task<'a>>, Error> {
+        let Ok(Some(earlier)) = summary::read(self.directory.path()) else { return Ok(tasks) };
+        self.collector.continue_from(&earlier);
+
+        // The summary says which files are ours, so it changes between removing the old names and adding the new ones.
+        resume::clear(&self.directory, &earlier, &tasks, &self.fingerprints)?;
+        self.checkpoint(&self.collector.summary())?;
+        let unused = resume::restore(&self.directory, &tasks, &self.fingerprints)?;
 
         let mut waiting = Vec::new();
-        for task in tasks(self.plan, &self.collector, self.directory.path()) {
-            logs::forget_new(&task.directory)?;
-            if existing == Existing::Resume
-                && let Some(measurement) = resume::finished_run(self.plan, &task.directory)?
-            {
-                self.add(task.run, measurement);
-            } else {
-                waiting.push(task);
+        for task in tasks {
+            match resume::finished_run(&task, self.fingerprints[task.run.index]) {
+                Some(measurement) => self.add(task.run, measurement),
+                None => waiting.push(task),
             }
+        }
+        self.checkpoint(&self.collector.summary())?;
+
+        progress.say(&format!(
+            "resuming: {} of {} runs finished earlier",
+            self.finished_runs,
+            self.fingerprints.len()
+        ));
+        if unused > 0 {
+            let runs = if unused == 1 { "run" } else { "runs" };
+            let directory = self.directory.path().join(UNUSED);
+            progress.warn(&format!(
+                "{} holds {unused} earlier {runs} that this command can't reuse",
+                directory.display()
+            ));
         }
         Ok(waiting)
     }
@@ -167,7 +189,8 @@ impl<'a> Sweep<'a> {
             self.next_checkpoint =
                 Some(began_at + Duration::from_secs(1).max(CHECKPOINT_SPACING * began_at.elapsed()));
         }
-        save::run(&self.directory.within(&self.collector.outline().runs[run.index].directory)?, &measurement)
+        let name = &self.collector.outline().runs[run.index].directory;
+        save::run(&self.directory, name, &measurement, self.fingerprints[run.index])
     }
 
     fn add(&mut self, run: Run<'_>, measurement: Measurement) {

@@ -1,29 +1,44 @@
-//! Executes runs: simulations in parallel, and everything else one at a time.
+//! Executes runs: simulated and stepped ones in parallel, and all others alone.
+
+mod queue;
+mod tracker;
+mod worker;
 
 use std::{
     cmp::Reverse,
     collections::BTreeSet,
+    panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
     path::PathBuf,
-    sync::{
-        Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::{Duration, Instant},
+    sync::mpsc,
+    thread,
 };
 
-use rumormill_harness::{Error, Interrupted, LiveStatus, Progress, Variant, pool, room_for};
+use rumormill_harness::{ClusterError, Demand, Error, Variant};
 use rumormill_metrics::Measurement;
 use tracing::{debug, info};
 
+use self::{
+    queue::{Job, Queue},
+    tracker::Tracker,
+    worker::{Event, Worker},
+};
 use crate::{
     SweepProgress, announcement,
     plan::{Plan, Run, Subject},
 };
 
-/// A run with the directory for its programs' logs.
+/// A run with its directory.
 pub(crate) struct Task<'a> {
     pub(crate) run: Run<'a>,
     pub(crate) directory: PathBuf,
+}
+
+impl Task<'_> {
+    /// `None` if the run needs the machine to itself.
+    fn demand(&self) -> Option<Demand> {
+        let variant = self.run.variant()?;
+        variant.backend.demand(variant)
+    }
 }
 
 /// Receives the result or the error of each run. If it returns an error itself, no further run starts.
@@ -39,116 +54,195 @@ pub(crate) fn execute(
     if tasks.is_empty() {
         return Ok(());
     }
-    let jobs = jobs(plan, &tasks);
-    info!(runs = tasks.len(), jobs, "measuring");
-    if jobs == 1 {
-        // The last variant of a comparison needs the least memory. It runs first, because what the allocator
-        // retains from one run counts toward the peak of the next.
-        tasks.sort_by_key(|Task { run, .. }| (run.index - run.variant_index, Reverse(run.variant_index)));
-    }
 
-    let mut tracker = Tracker::new(&tasks, jobs);
-    progress.say(&announcement(&plan.scenario().name, tasks.len(), "run", tracker.estimated_seconds_left()));
-    tracker.update_estimate(progress);
+    // The last variant of a comparison needs the least memory. Among sequential runs it comes first, because
+    // what the allocator retains from one run counts toward the peak of the next.
+    tasks.sort_by_key(|Task { run, .. }| (run.index - run.variant_index, Reverse(run.variant_index)));
+    let mut alone = Vec::new();
+    let mut shared = Vec::new();
+    for (position, task) in tasks.iter().enumerate() {
+        match task.demand() {
+            Some(demand) if plan.jobs != Some(1) => {
+                shared.push(Job { position, demand, seconds: task.run.wall_seconds() });
+            }
+            _ => alone.push(position),
+        }
+    }
+    info!(alone = alone.len(), in_parallel = shared.len(), "measuring");
+
+    let queue = Queue::new(shared, queue::limits(plan.jobs));
+    let tracker = Tracker::new(&tasks, &queue);
+    progress.say(&announcement(&plan.scenario().name, tasks.len(), "run", tracker.time_left().as_secs_f64()));
+    progress.expect_end_in(tracker.time_left());
     if let Some(experiment) = plan.cells[0].experiment() {
         experiment.warn(plan.registry, progress);
     }
 
-    let ended = if jobs == 1 {
-        in_sequence(plan, &mut tracker, progress, on_end)
-    } else {
-        in_parallel(plan, &mut tracker, progress, on_end)
+    let mut batch = Batch {
+        plan,
+        tasks: &tasks,
+        tracker,
+        progress,
+        on_end,
+        failed_variants: BTreeSet::new(),
+        said: BTreeSet::new(),
+        is_stopped: false,
+        outcome: Ok(()),
     };
-    progress.clear();
-    ended
-}
-
-/// Stops at the first failure, because the next run would probably wait for the same host or program.
-fn in_sequence(
-    plan: &Plan<'_>,
-    tracker: &mut Tracker<'_>,
-    progress: &mut dyn SweepProgress,
-    on_end: &mut OnEnd<'_>,
-) -> Result<(), Error> {
-    let tasks = tracker.tasks;
-    for (position, task) in tasks.iter().enumerate() {
-        if progress.interrupted() {
-            break;
-        }
-
-        tracker.shares[position] = 1.0;
-        progress.plan_share(tracker.done_share());
-        progress.begin(task.run.variant_name(), position + 1, tasks.len());
-        let began_at = Instant::now();
-        let result = measure(plan, task.run, progress, |variant, progress| {
-            progress.begin_run(variant, &task.directory);
-        });
-        progress.end_run();
-
-        let is_fatal = match &result {
-            Ok(Measurement::Cluster(result, _)) => result.variants[0].has_lost_host(),
-            other => other.is_err(),
-        };
-        tracker.end(position, &result, began_at.elapsed(), progress);
-        on_end(task, result)?;
-        if is_fatal {
-            break;
-        }
+    for position in alone {
+        batch.run_alone(position);
     }
-    Ok(())
+    batch.run_in_parallel(queue);
+    batch.progress.clear();
+    batch.outcome
 }
 
-enum Event {
-    /// The fraction of a run that is done.
-    Progress(usize, f64),
-    End(usize, Box<Result<Measurement, Error>>, Duration),
+/// The runs of one command, identified by their position in `tasks`.
+struct Batch<'a> {
+    plan: &'a Plan<'a>,
+    tasks: &'a [Task<'a>],
+    tracker: Tracker,
+    progress: &'a mut dyn SweepProgress,
+    on_end: &'a mut OnEnd<'a>,
+    failed_variants: BTreeSet<&'static str>,
+    /// The notices of parallel runs so far. Each repetition would repeat them.
+    said: BTreeSet<String>,
+    is_stopped: bool,
+    outcome: Result<(), Error>,
 }
 
-/// Gives each run one thread. After a failure, only the other variants continue.
-fn in_parallel(
-    plan: &Plan<'_>,
-    tracker: &mut Tracker<'_>,
-    progress: &mut dyn SweepProgress,
-    on_end: &mut OnEnd<'_>,
-) -> Result<(), Error> {
-    let tasks = tracker.tasks;
-    let interrupted = progress.interruption();
-    let is_canceled = AtomicBool::new(false);
-    let failed_variants = Mutex::new(BTreeSet::new());
-    let failed = || failed_variants.lock().expect("no thread panics with this lock");
-
-    let work = |position: usize, send: &dyn Fn(Event)| {
-        let run = tasks[position].run;
-        if interrupted() || is_canceled.load(Ordering::Relaxed) || failed().contains(run.variant_name()) {
+impl Batch<'_> {
+    fn run_alone(&mut self, position: usize) {
+        if !self.may_start(position) {
             return;
         }
 
-        let began_at = Instant::now();
-        let mut worker = Worker { position, send, interrupted: &interrupted, time_left: None };
-        let result = measure(plan, run, &mut worker, |variant, _| *variant = variant.on_one_thread());
-        if result.is_err() {
-            failed().insert(run.variant_name());
-        }
-        send(Event::End(position, Box::new(result), began_at.elapsed()));
-    };
+        let task = &self.tasks[position];
+        self.tracker.start(position, 1);
+        self.tracker.advance(position, 1.0);
+        self.progress.plan_share(self.tracker.done_share());
+        self.announce(position);
+        let result = measure(self.plan, task.run, self.progress, |variant, progress| {
+            progress.begin_run(variant, &task.directory);
+        });
+        self.progress.end_run();
 
-    let began_at = Instant::now();
-    let mut ended = Ok(());
-    pool(tracker.jobs, tasks.len(), work, |event| {
+        // The next run would probably wait for the same host or program.
+        self.is_stopped |= match &result {
+            Ok(Measurement::Cluster(result, _)) => result.variants[0].has_lost_host(),
+            other => other.is_err() && task.demand().is_none(),
+        };
+        self.end(position, result);
+    }
+
+    /// Gives each run a thread. The live view follows the run that started first.
+    fn run_in_parallel(&mut self, mut queue: Queue) {
+        let (sender, events) = mpsc::channel();
+        let mut followed = None;
+        thread::scope(|scope| {
+            loop {
+                queue.retain(|position| self.may_start(position));
+                while let Some(job) = queue.start_next() {
+                    let worker = Worker::new(job.position, sender.clone(), self.progress.interruption());
+                    self.tracker.start(job.position, job.demand.threads);
+                    spawn(scope, self.plan, self.tasks[job.position].run, job.demand.threads, &worker);
+                }
+
+                let Some(oldest) = queue.oldest() else { return };
+                self.progress.batch_share(self.tracker.done_share());
+                if followed.replace(oldest) != Some(oldest) {
+                    self.announce(oldest);
+                }
+                let ended = events.iter().find_map(|(position, event)| self.handle(position, event, oldest));
+                queue.finish(ended.expect("this thread keeps a sender"));
+            }
+        });
+    }
+
+    /// Returns the position of the run if it has ended.
+    fn handle(&mut self, position: usize, event: Event, followed: usize) -> Option<usize> {
         match event {
-            Some(Event::Progress(position, share)) => tracker.shares[position] = share,
-            Some(Event::End(position, result, took)) => {
-                tracker.end(position, &result, took, progress);
-                if let Err(error) = on_end(&tasks[position], *result) {
-                    is_canceled.store(true, Ordering::Relaxed);
-                    ended = Err(error);
+            Event::End(result) => {
+                self.end(position, result.unwrap_or_else(|panic| resume_unwind(panic)));
+                return Some(position);
+            }
+            Event::Tick(status) => {
+                self.tracker.tick(position, &status);
+                if position == followed {
+                    self.progress.batch_share(self.tracker.done_share());
+                    self.progress.tick(&status);
                 }
             }
-            None => {}
+            Event::Phase(phase, lasts) if position == followed => self.progress.phase(phase, lasts),
+            Event::Clock(elapsed) if position == followed => self.progress.clock(elapsed),
+            Event::Notice(text) if !self.said.contains(&text) => {
+                self.progress.say(&text);
+                self.said.insert(text);
+            }
+            Event::Phase(..) | Event::Clock(_) | Event::Notice(_) => {}
         }
-        progress.share(tracker.done_share(), began_at.elapsed());
+        None
+    }
+
+    /// After a failure, only the other variants continue.
+    fn may_start(&self, position: usize) -> bool {
+        !self.is_stopped
+            && !self.progress.interrupted()
+            && !self.failed_variants.contains(self.tasks[position].run.variant_name())
+    }
+
+    fn announce(&mut self, position: usize) {
+        self.progress.begin(
+            self.tasks[position].run.variant_name(),
+            self.tracker.ended() + 1,
+            self.tasks.len(),
+        );
+    }
+
+    fn end(&mut self, position: usize, result: Result<Measurement, Error>) {
+        let task = &self.tasks[position];
+        let took = self.tracker.end(position);
+        self.progress.expect_end_in(self.tracker.time_left());
+
+        if let Ok(measurement) = &result {
+            let name = task.directory.file_name().unwrap_or_default().display();
+            self.progress.say(&format!(
+                "[{}/{}] {name}: {} after {:.1} s",
+                self.tracker.ended(),
+                self.tasks.len(),
+                measurement.verdict().status,
+                took.as_secs_f64()
+            ));
+        } else {
+            self.failed_variants.insert(task.run.variant_name());
+        }
+
+        if let Err(error) = (self.on_end)(task, result) {
+            self.is_stopped = true;
+            self.outcome = Err(error);
+        }
+    }
+}
+
+/// Measures a run on a new thread. Whatever happens, the worker's last event is [`Event::End`].
+fn spawn<'scope>(
+    scope: &'scope thread::Scope<'scope, '_>,
+    plan: &'scope Plan<'_>,
+    run: Run<'scope>,
+    threads: usize,
+    worker: &Worker,
+) {
+    let mut own = worker.clone();
+    let spawned = thread::Builder::new().spawn_scoped(scope, move || {
+        let result = catch_unwind(AssertUnwindSafe(|| {
+            measure(plan, run, &mut own, |variant, _| *variant = variant.with_threads(threads))
+        }));
+        own.send(Event::End(Box::new(result)));
     });
-    ended
+
+    if let Err(error) = spawned {
+        worker.send(Event::End(Box::new(Ok(Err(ClusterError::NoThread(error).into())))));
+    }
 }
 
 /// Measures one run. `prepare` can adjust a cluster's variant first.
@@ -174,127 +268,5 @@ fn measure(
             result.environment.commit.clone_from(commit);
             Ok(Measurement::Epidemic(Box::new(result)))
         }
-    }
-}
-
-/// The number of runs at a time.
-fn jobs(plan: &Plan<'_>, tasks: &[Task<'_>]) -> usize {
-    let mut threads_alone = 1;
-    let mut memory_bytes = 1.0f64;
-    for task in tasks {
-        let Some(variant) = task.run.variant().filter(|variant| variant.backend.on_one_thread().is_some())
-        else {
-            return 1;
-        };
-        threads_alone = threads_alone.max(variant.backend.threads_alone(&variant.scenario));
-        memory_bytes = memory_bytes.max(variant.backend.memory_needed(variant));
-    }
-    if let Some(jobs) = plan.jobs {
-        return tasks.len().min(jobs);
-    }
-
-    let jobs = tasks.len().min(room_for(memory_bytes));
-    debug!(memory_bytes, threads_alone, jobs, "estimated how many simulations fit");
-    // A few large runs are faster one after the other, each with all cores.
-    if jobs < threads_alone { 1 } else { jobs }
-}
-
-/// Logs finished runs and estimates the remaining time.
-struct Tracker<'a> {
-    tasks: &'a [Task<'a>],
-    jobs: usize,
-    /// The estimated wall time of each task.
-    seconds: Vec<f64>,
-    /// The fraction of each task that is done.
-    shares: Vec<f64>,
-    ended: usize,
-    /// The estimated and the actual time of the ended runs. Their ratio corrects the remaining estimates.
-    expected_seconds: f64,
-    actual_seconds: f64,
-}
-
-impl<'a> Tracker<'a> {
-    fn new(tasks: &'a [Task<'a>], jobs: usize) -> Self {
-        let seconds = tasks.iter().map(|task| task.run.wall_seconds()).collect();
-        // Starting both sums at one second keeps a very short first run from skewing the correction.
-        Self {
-            tasks,
-            jobs,
-            seconds,
-            shares: vec![0.0; tasks.len()],
-            ended: 0,
-            expected_seconds: 1.0,
-            actual_seconds: 1.0,
-        }
-    }
-
-    fn seconds_left(&self) -> impl Iterator<Item = f64> {
-        self.seconds.iter().zip(&self.shares).map(|(seconds, share)| seconds * (1.0 - share))
-    }
-
-    fn done_share(&self) -> f64 {
-        1.0 - self.seconds_left().sum::<f64>() / self.seconds.iter().sum::<f64>()
-    }
-
-    fn estimated_seconds_left(&self) -> f64 {
-        let per_job = self.seconds_left().sum::<f64>() / self.jobs as f64;
-        self.seconds_left().fold(per_job, f64::max) * self.actual_seconds / self.expected_seconds
-    }
-
-    fn update_estimate(&self, progress: &mut dyn SweepProgress) {
-        progress
-            .expect_end_in(Duration::try_from_secs_f64(self.estimated_seconds_left()).unwrap_or_default());
-    }
-
-    fn end(
-        &mut self,
-        position: usize,
-        result: &Result<Measurement, Error>,
-        took: Duration,
-        progress: &mut dyn SweepProgress,
-    ) {
-        self.shares[position] = 1.0;
-        self.ended += 1;
-        self.expected_seconds += self.seconds[position];
-        self.actual_seconds += took.as_secs_f64();
-        self.update_estimate(progress);
-
-        let Ok(measurement) = result else { return };
-        let name = self.tasks[position].directory.file_name().unwrap_or_default().display();
-        progress.say(&format!(
-            "[{}/{}] {name}: {} after {:.1} s",
-            self.ended,
-            self.tasks.len(),
-            measurement.verdict().status,
-            took.as_secs_f64()
-        ));
-    }
-}
-
-/// Tells the main thread how far a parallel run is.
-struct Worker<'a> {
-    position: usize,
-    send: &'a dyn Fn(Event),
-    interrupted: &'a Interrupted,
-    /// The longest remaining time when the warm-up began.
-    time_left: Option<Duration>,
-}
-
-impl SweepProgress for Worker<'_> {}
-
-impl Progress for Worker<'_> {
-    fn tick(&mut self, status: &LiveStatus) {
-        let Some(left) = status.left else { return };
-        let total = *self.time_left.get_or_insert(left);
-        let share = 1.0 - left.as_secs_f64() / total.as_secs_f64().max(f64::MIN_POSITIVE);
-        (self.send)(Event::Progress(self.position, share.clamp(0.0, 1.0)));
-    }
-
-    fn interrupted(&self) -> bool {
-        (self.interrupted)()
-    }
-
-    fn interruption(&self) -> Interrupted {
-        self.interrupted.clone()
     }
 }

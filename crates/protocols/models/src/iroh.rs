@@ -38,7 +38,6 @@ impl Settings for IrohSettings {
     fn traits(&self) -> ProtocolTraits {
         ProtocolTraits {
             gossip_interval: Config::default().broadcast.dispatch_timeout,
-            shares_paths: true,
             has_partial_view: true,
             sends_single_writes: true,
             writes_are_events: true,

@@ -61,6 +61,8 @@ pub struct Config {
     /// Data that the nodes of one process share, to save memory and time. Nothing else depends on it.
     /// Without a pool, each node has its own copy, as a real one does.
     pub pool: Option<Arc<Pool>>,
+    /// Whether one message may stand for several pages of full state. Only a simulation that never encodes them can set it.
+    pub bundles_pages: bool,
 }
 
 impl Config {

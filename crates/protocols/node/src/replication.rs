@@ -219,11 +219,7 @@ impl Replication {
             return;
         }
         // Conflicts are checked log by log. Otherwise a write that is merged but not yet checked would already count as known.
-        for (log, run) in page.changed_logs() {
-            // Nodes of one process mostly have the same log in memory.
-            if run.first().is_some_and(|first| std::ptr::eq(run, self.replica.store.log(first.dot.writer))) {
-                continue;
-            }
+        for (log, run) in page.unshared_logs(self.replica.store.state()) {
             let run = &*reject_expired(cx, from, run);
             self.replica.fill_gaps(cx, run);
             for dot in self.replica.store.merge(log, run) {

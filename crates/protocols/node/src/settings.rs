@@ -167,6 +167,7 @@ impl From<&NodeSettings> for Config {
             zones: None,
             seed_nodes: Vec::new(),
             pool: None,
+            bundles_pages: false,
         }
     }
 }
@@ -248,7 +249,6 @@ impl Settings for NodeSettings {
             probe_timeout: Some(self.probe_timeout),
             gossip_interval: self.gossip_interval,
             election_lease: (self.election == Election::Majority).then_some(self.election_lease),
-            shares_paths: definition.shares_paths,
             has_consensus: true,
             boots_with_history: true,
             shares_stores: true,

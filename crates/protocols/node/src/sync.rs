@@ -46,8 +46,6 @@ pub(crate) struct Definition {
     pub(crate) settings: &'static [SyncSetting],
     /// `Log` supports every kind of offer, while the others save its bookkeeping.
     reconciliation: Reconciliation,
-    /// Whether all writes take the same path, so that their latencies aren't independent samples.
-    pub(crate) shares_paths: bool,
     /// The time from the first write until traffic is steady, given the cluster size and the writes per second.
     warm_up: fn(&Config, usize, f64) -> Duration,
     /// A strategy that sends full state or digests must report their average bytes per `node.sync_interval` here.

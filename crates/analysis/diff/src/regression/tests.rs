@@ -1,35 +1,19 @@
-use std::time::Duration;
-
+use rand::RngExt;
 use rumormill_metrics::{
-    CensoredHistogram, Environment, FaultReport, METHOD_VERSION, SCHEMA_VERSION, Staleness, Summary, Verdict,
-    VerdictStatus,
-    bandwidth::{PACKETS, cause_path},
+    Environment, FaultReport, METHOD_VERSION, RunResult, SCHEMA_VERSION, Threshold, VariantResult, Verdict,
+    VerdictStatus, bandwidth::WIRE,
 };
+use rumormill_protocol::generator;
 use rumormill_scenario::{BackendKind, Protocols};
 
 use super::*;
-use crate::{Comparison, Conclusion, Criteria, NotValid};
+use crate::{Comparison, Conclusion, NotValid};
 
-/// A run of 10 nodes with these rates of bytes for the causes `delta` and `probe`. `error` is the standard
-/// error of all rates, and `applied` the number of applied writes.
-fn run(seed: u64, delta: f64, probe: f64, error: f64, applied: u64) -> RunResult {
-    let json = serde_json::json!({
-        "name": "delta", "protocol": "rumormill", "backend": "sim", "nodes": 10, "measured_seconds": 60.0,
-        "verdict": { "status": "valid", "reasons": [], "warnings": [] },
-    });
-    let mut variant: VariantResult = serde_json::from_value(json).expect("missing fields have defaults");
-    variant.event_hash = Some(format!("{seed}"));
-    variant.bandwidth.wire_bytes_per_node_per_second.mean = delta + probe;
-    variant.bandwidth.by_cause_bytes_per_node_per_second =
-        [("delta", delta), ("probe", probe), ("news", 1e-6)]
-            .map(|(cause, bytes)| (cause.to_owned(), bytes))
-            .into();
-    variant.bandwidth.writes_applied = applied;
-    // Runs with different seeds send different numbers of messages.
-    variant.bandwidth.messages_per_node_per_second = seed as f64;
-    for path in [WIRE.path(), PACKETS.path(), cause_path("delta"), cause_path("probe")] {
-        variant.standard_errors.insert(path, error);
-    }
+/// A run of 10 nodes with this bandwidth.
+fn run(seed: u64, bandwidth: f64) -> RunResult {
+    let mut variant =
+        VariantResult { name: "delta".into(), nodes: 10, measured_seconds: 60.0, ..VariantResult::default() };
+    variant.bandwidth.wire_bytes_per_node_per_second.mean = bandwidth;
     RunResult {
         schema_version: SCHEMA_VERSION,
         method_version: METHOD_VERSION,
@@ -43,6 +27,15 @@ fn run(seed: u64, delta: f64, probe: f64, error: f64, applied: u64) -> RunResult
         verdict: Verdict::default(),
         variants: vec![variant],
     }
+}
+
+/// Runs with consecutive seeds.
+fn runs(first_seed: u64, bandwidths: &[f64]) -> Vec<RunResult> {
+    (first_seed..).zip(bandwidths).map(|(seed, bandwidth)| run(seed, *bandwidth)).collect()
+}
+
+fn bandwidth_finding(old: Vec<RunResult>, new: Vec<RunResult>) -> Finding {
+    find(&judge(&Sides { old, new }.map(cell), &Criteria::default()), &WIRE.path()).finding
 }
 
 fn cell(runs: Vec<RunResult>) -> Vec<ComparedCell> {
@@ -71,171 +64,9 @@ fn find<'a>(diff: &'a Diff, metric: &str) -> &'a ComparedMetric {
 }
 
 #[test]
-fn a_result_equals_itself() {
-    let result = run(1, 500.0, 100.0, 5.0, 900);
-    let diff = done(vec![result.clone()], vec![result], None);
-    assert_eq!(diff.method, Method::Exact);
-    assert!(
-        diff.rows.iter().all(|row| row.finding == Finding::Same || row.metric.is_machine_cost())
-            && diff.regressions().next().is_none()
-    );
-}
-
-#[test]
-fn one_more_byte_is_a_regression_only_with_the_same_seed() {
-    let old = run(1, 500.0, 100.0, 5.0, 900);
-    let mut new = run(1, 501.0, 100.0, 5.0, 900);
-    let exact = done(vec![old.clone()], vec![new.clone()], None);
-    assert_eq!(exact.method, Method::Exact);
-    let worse: Vec<_> = exact.regressions().map(|row| row.metric.path.as_str()).collect();
-    assert_eq!(worse, [WIRE.path(), cause_path("delta")]);
-    let lenient = done(vec![old.clone()], vec![new.clone()], Some(0.01));
-    assert_eq!(find(&lenient, &cause_path("delta")).finding, Finding::Small);
-    new.seed = 2;
-    let chance = done(vec![old], vec![new], None);
-    assert_eq!(chance.method, Method::Statistical);
-    assert_eq!(find(&chance, &cause_path("delta")).finding, Finding::Chance);
-    assert_eq!(find(&chance, &cause_path("probe")).finding, Finding::Same);
-}
-
-#[test]
-fn bytes_for_writes_are_corrected_for_the_number_of_writes() {
-    // 20 % more bytes for 20 % more writes is no change. The same increase without more writes is one.
-    let old = run(1, 500.0, 100.0, 2.0, 900);
-    let busier = done(vec![old.clone()], vec![run(2, 600.0, 100.0, 2.0, 1_080)], None);
-    let row = find(&busier, &cause_path("delta"));
-    assert!(row.change.is_some_and(|change| change.abs() < 1e-9), "{row:?}");
-    assert_eq!((row.old_measured, row.new_measured), (500.0, 600.0));
-    assert_eq!(find(&busier, &WIRE.path()).old, find(&busier, &WIRE.path()).new);
-    let heavier = done(vec![old], vec![run(2, 600.0, 100.0, 2.0, 900)], None);
-    assert_eq!(find(&heavier, &cause_path("delta")).finding, Finding::Worse);
-    assert_eq!(find(&heavier, &WIRE.path()).finding, Finding::Worse);
-    let lighter = done(vec![run(1, 600.0, 100.0, 2.0, 900)], vec![run(2, 500.0, 100.0, 2.0, 900)], None);
-    assert_eq!(find(&lighter, &cause_path("delta")).finding, Finding::Better);
-}
-
-#[test]
-fn a_larger_cluster_applies_more_writes_and_needs_no_correction() {
-    let small = run(1, 500.0, 100.0, 2.0, 900);
-    let mut large = run(2, 500.0, 100.0, 2.0, 3_600);
-    large.variants[0].nodes = 40;
-    let found = judge(&cell(vec![small]), &cell(vec![large]), None);
-    assert_eq!((find(&found, &WIRE.path()).old, find(&found, &WIRE.path()).new), (600.0, 600.0));
-}
-
-#[test]
-fn bursts_at_the_same_time_in_both_runs_do_not_hide_a_change() {
-    let measured_run = |seed, factor: f64| {
-        let mut result = run(seed, 500.0 * factor, 100.0 * factor, 60.0, 900);
-        // Most bytes are sent in the third part, and the runs differ by 1 B/s there.
-        let burst = 330.0 + seed as f64;
-        let parts = [30.0, 30.0, burst, 30.0, 30.0, 30.0, 30.0, 30.0, 30.0, 30.0];
-        result.variants[0].wire_parts = parts.map(|part| part * factor).into();
-        result
-    };
-    let finding = |factor| {
-        find(&done(vec![measured_run(1, 1.0)], vec![measured_run(2, factor)], None), &WIRE.path()).finding
-    };
-    assert_eq!(finding(1.0), Finding::Same);
-    assert_eq!(finding(1.1), Finding::Worse);
-    assert_eq!(finding(1.06), Finding::Worse);
-    assert_eq!(finding(1.03), Finding::Small);
-}
-
-#[test]
-fn causes_with_a_tiny_share_are_not_compared() {
-    let old = run(1, 500.0, 100.0, 2.0, 900);
-    let mut new = run(2, 500.0, 100.0, 2.0, 900);
-    new.variants[0].bandwidth.by_cause_bytes_per_node_per_second.insert("news".into(), 1.0);
-    let diff = done(vec![old], vec![new], None);
-    assert!(diff.rows.iter().all(|row| !row.metric.path.ends_with(".news")), "it has 0.2% of the bytes");
-}
-
-#[test]
-fn without_a_known_error_only_a_large_factor_is_a_regression() {
-    let probes = |bytes| {
-        let old = run(1, 500.0, 100.0, 2.0, 900);
-        let mut new = run(2, 500.0, 100.0, 2.0, 900);
-        new.variants[0].standard_errors.clear();
-        new.variants[0].bandwidth.by_cause_bytes_per_node_per_second.insert("probe".into(), bytes);
-        find(&done(vec![old], vec![new], None), &cause_path("probe")).finding
-    };
-    assert_eq!([150.0, 300.0, 5_000.0].map(probes), [Finding::Chance, Finding::Worse, Finding::Worse]);
-}
-
-#[test]
-fn repetitions_make_up_for_few_failures_per_run() {
-    let measured_run = |seed, first_dead: u64| {
-        let mut result = run(seed, 500.0, 100.0, 2.0, 900);
-        let detection = &mut result.variants[0].detection;
-        detection.failures = 1;
-        let time = first_dead * 1_000_000 + seed * 50_000;
-        detection.first_dead_us = Summary { count: 1, p50: time, ..Summary::default() };
-        result
-    };
-    let finding = |repetitions: u64, time| {
-        let old = (0..repetitions).map(|seed| measured_run(seed, 10)).collect();
-        let new = (0..repetitions).map(|seed| measured_run(seed + 1, time)).collect();
-        find(&done(old, new, None), "detection.first_dead_us.p50").finding
-    };
-    assert_eq!(finding(4, 20), Finding::Worse);
-    assert_eq!(finding(4, 10), Finding::Chance);
-    assert_eq!(finding(2, 20), Finding::NotJudged);
-}
-
-#[test]
-fn undetected_failures_are_a_regression() {
-    let measured_run = |seed, undetected| {
-        let mut result = run(seed, 500.0, 100.0, 2.0, 900);
-        let detection = &mut result.variants[0].detection;
-        detection.failures = 10;
-        detection.undetected = undetected;
-        detection.all_dead_us = Summary { count: 10 - undetected, p50: 9, ..Summary::default() };
-        result
-    };
-    let diff = done(vec![measured_run(1, 0)], vec![measured_run(2, 9)], None);
-    let row = find(&diff, "detection.undetected");
-    assert_eq!((row.finding, row.change), (Finding::Worse, None));
-    let few = find(&diff, "detection.all_dead_us.p50");
-    assert!(few.reason.as_deref().is_some_and(|reason| reason.contains("fewer than 20")));
-    let one = done(vec![measured_run(1, 0)], vec![measured_run(2, 1)], None);
-    assert_eq!(find(&one, "detection.undetected").finding, Finding::Chance);
-    // Fewer than half of the runs have undetected failures, so the median would be 0.
-    let at_times = (20..40).map(|seed| measured_run(seed, if seed % 20 < 9 { 10 } else { 0 })).collect();
-    let diff = done((0..20).map(|seed| measured_run(seed, 0)).collect(), at_times, None);
-    let row = find(&diff, "detection.undetected");
-    assert_eq!((row.finding, row.new), (Finding::Worse, 4.5));
-}
-
-#[test]
-fn a_count_that_is_significant_only_by_itself_is_unclear() {
-    let measured_run = |seed, false_positives| {
-        let mut result = run(seed, 500.0, 100.0, 2.0, 900);
-        result.variants[0].detection.false_positives = false_positives;
-        result
-    };
-    let finding = |new| {
-        let diff = done(vec![measured_run(1, 0)], vec![measured_run(2, new)], None);
-        find(&diff, "detection.false_positives").finding
-    };
-    // By chance, 5 false alarms are all on one side in 6 % of comparisons, and 6 false alarms in 3 %.
-    assert_eq!([5, 6].map(finding), [Finding::Chance, Finding::CannotTell]);
-    // With the advised number of repetitions, the same change is significant.
-    let once = done(vec![measured_run(1, 0)], vec![measured_run(2, 6)], None);
-    let needed = find(&once, "detection.false_positives").repetitions_needed;
-    let needed = needed.expect("diff cannot tell") as u64;
-    let repeated = |first, false_positives| {
-        (first..first + needed).map(|seed| measured_run(seed, false_positives)).collect()
-    };
-    let diff = done(repeated(1, 0), repeated(100, 6), None);
-    let row = find(&diff, "detection.false_positives");
-    assert_eq!((row.finding, row.repetitions_needed), (Finding::Worse, None));
-}
-
-#[test]
 fn different_experiments_and_invalid_results_are_not_judged() {
-    let old = run(1, 500.0, 100.0, 2.0, 900);
-    let mut new = run(2, 500.0, 100.0, 2.0, 900);
+    let old = run(1, 600.0);
+    let mut new = run(2, 600.0);
     new.method_version += 1;
     new.variants[0].nodes = 20;
     let reasons = |old, new| {
@@ -263,104 +94,9 @@ fn different_experiments_and_invalid_results_are_not_judged() {
 }
 
 #[test]
-fn one_slow_write_of_thirty_is_no_regression_of_the_99th_percentile() {
-    let measured_run = |seed, writes, p99| {
-        let mut result = run(seed, 500.0, 100.0, 2.0, 900);
-        let convergence = &mut result.variants[0].convergence;
-        convergence.writes = writes;
-        convergence.t100_us = Summary { count: writes, p50: 7_000, p99, ..Summary::default() };
-        result
-    };
-    let finding = |writes| {
-        let diff = done(vec![measured_run(1, writes, 7_000)], vec![measured_run(2, writes, 1_600_000)], None);
-        ["p50", "p99"].map(|which| find(&diff, &format!("convergence.t100_us.{which}")).finding)
-    };
-    assert_eq!(finding(30), [Finding::Same, Finding::NotJudged]);
-    assert_eq!(finding(1000), [Finding::Same, Finding::Worse]);
-}
-
-#[test]
-fn stale_reads_are_judged_from_20_writes() {
-    let measured_run = |seed, writes, share| {
-        let mut result = run(seed, 500.0, 100.0, 2.0, 900);
-        result.variants[0].convergence.writes = writes;
-        result.variants[0].staleness = Some(Staleness { share });
-        result
-    };
-    let finding = |writes| {
-        let diff = done(vec![measured_run(1, writes, 0.01)], vec![measured_run(2, writes, 0.1)], None);
-        find(&diff, "staleness.share").finding
-    };
-    assert_eq!([19, 20].map(finding), [Finding::NotJudged, Finding::Worse]);
-}
-
-#[test]
-fn an_improved_run_does_not_offset_a_regression_in_another() {
-    let old = [1, 2, 3].map(|seed| run(seed, 500.0, 100.0, 5.0, 900));
-    let new = [(1, 510.0), (2, 510.0), (3, 450.0)].map(|(seed, delta)| run(seed, delta, 100.0, 5.0, 900));
-    let diff = done(old.into(), new.into(), None);
-    assert_eq!((diff.method, find(&diff, &WIRE.path()).finding), (Method::Exact, Finding::Worse));
-}
-
-#[test]
-fn growth_of_one_cause_is_no_regression_if_the_total_went_down() {
-    let old = run(1, 0.0, 1_000.0, 2.0, 900);
-    let diff = done(vec![old.clone()], vec![run(2, 300.0, 100.0, 2.0, 900)], None);
-    assert_eq!(find(&diff, &WIRE.path()).finding, Finding::Better);
-    assert_eq!(find(&diff, &cause_path("delta")).finding, Finding::Outweighed);
-    assert_eq!(diff.regressions().count(), 0);
-    let heavier = done(vec![old], vec![run(2, 300.0, 1_000.0, 2.0, 900)], None);
-    assert_eq!(find(&heavier, &cause_path("delta")).finding, Finding::Worse);
-}
-
-/// A run with one failure. All nodes declared it dead after `declared` seconds, or not within the 60 s until
-/// the end of the run.
-fn with_failure(seed: u64, declared: Option<u64>) -> RunResult {
-    let mut result = run(seed, 500.0, 100.0, 5.0, 900);
-    let mut times = CensoredHistogram::default();
-    match declared {
-        Some(after) => times.record_observed(Duration::from_secs(after)),
-        None => times.record_censored(Duration::from_secs(60)),
-    }
-    let detection = &mut result.variants[0].detection;
-    detection.failures = 1;
-    detection.undetected = u64::from(declared.is_none());
-    detection.all_dead_us = times.summary();
-    result
-}
-
-#[test]
-fn a_single_undetected_failure_is_a_regression() {
-    let diff = done(vec![with_failure(1, Some(8))], vec![with_failure(2, None)], None);
-    assert_eq!(find(&diff, "detection.undetected").finding, Finding::Worse);
-    let back = done(vec![with_failure(1, None)], vec![with_failure(2, Some(8))], None);
-    assert_eq!(find(&back, "detection.undetected").finding, Finding::Better);
-    // One run of 8 may miss a failure by chance.
-    let runs =
-        |missed: u64| (0..8).map(move |seed| with_failure(seed + 10 * missed, (seed >= missed).then_some(8)));
-    let once = done(runs(0).collect(), runs(1).collect(), None);
-    assert_eq!(find(&once, "detection.undetected").finding, Finding::Chance);
-}
-
-#[test]
-fn a_lower_bound_is_compared_only_with_shorter_times() {
-    let side =
-        |from: u64, declared| (from..from + 8).map(|seed| with_failure(seed, declared)).collect::<Vec<_>>();
-    let finding = |old, new| find(&done(old, new, None), "detection.all_dead_us.p50").finding;
-    assert_eq!(finding(side(0, Some(8)), side(10, None)), Finding::Worse);
-    assert_eq!(finding(side(0, None), side(10, Some(8))), Finding::Better);
-    assert_eq!(finding(side(0, Some(90)), side(10, None)), Finding::NotJudged);
-    assert_eq!(finding(side(0, None), side(10, None)), Finding::NotJudged);
-    // One run with a lower bound does not hide that all others became slower.
-    let mut old = side(0, Some(8));
-    old[3] = with_failure(3, None);
-    assert_eq!(finding(old, side(10, Some(40))), Finding::Worse);
-}
-
-#[test]
 fn a_fault_that_does_not_heal_is_a_regression() {
     let measured_run = |seed, healed_us| {
-        let mut result = run(seed, 500.0, 100.0, 5.0, 900);
+        let mut result = run(seed, 600.0);
         let faults = [FaultReport { until_us: Some(10_000_000), healed_us, ..FaultReport::default() }];
         let detection = &mut result.variants[0].detection;
         detection.no_false_positive_us = healed_us;
@@ -372,4 +108,89 @@ fn a_fault_that_does_not_heal_is_a_regression() {
     let row = find(&diff, "detection.no_false_positive_us");
     assert_eq!((row.finding, row.new, row.new_is_bound), (Finding::Worse, 60e6, true));
     assert!(!row.old_is_bound);
+
+    // "More than 60 s" is no improvement over 90 s.
+    let diff = done(side(0, Some(90_000_000)), side(10, None), None);
+    assert_eq!(find(&diff, "detection.no_false_positive_us").finding, Finding::NotJudged);
+}
+
+#[test]
+fn a_regression_is_both_large_and_significant() {
+    let finding = |new: [f64; 3]| bandwidth_finding(runs(1, &[999.0, 1_000.0, 1_001.0]), runs(11, &new));
+
+    assert_eq!(finding([1_059.0, 1_060.0, 1_061.0]), Finding::Worse);
+    assert_eq!(finding([899.0, 900.0, 901.0]), Finding::Better);
+    assert_eq!(finding([1_039.0, 1_040.0, 1_041.0]), Finding::Small);
+    assert_eq!(finding([900.0, 1_200.0, 1_500.0]), Finding::NotSignificant);
+}
+
+#[test]
+fn matching_seeds_cancel_their_own_effect() {
+    let old = || runs(1, &[100.0, 300.0, 900.0]);
+
+    assert_eq!(bandwidth_finding(old(), runs(1, &[120.0, 361.0, 1_079.0])), Finding::Worse);
+    assert_eq!(bandwidth_finding(old(), runs(11, &[120.0, 361.0, 1_079.0])), Finding::NotSignificant);
+    assert_eq!(bandwidth_finding(old(), runs(1, &[100.0, 300.0, 900.0, 5_000.0])), Finding::Same);
+}
+
+#[test]
+fn noise_of_any_size_fails_fewer_than_one_comparison_in_twenty() {
+    let mut random = generator(1);
+    for (noise, first_seed) in [(0.05, 11), (0.9, 11), (0.9, 1)] {
+        let mut draw =
+            |first_seed| runs(first_seed, &[(); 3].map(|()| 1.0 + random.random_range(-noise..noise)));
+        let alarms =
+            (0..1_000).filter(|_| bandwidth_finding(draw(1), draw(first_seed)) == Finding::Worse).count();
+        assert!(alarms < 50, "{alarms} with {noise}");
+    }
+}
+
+#[test]
+fn failures_in_every_run_are_a_regression_however_much_they_vary() {
+    let side = |counts: [u64; 3]| {
+        let mut side = runs(1, &[600.0; 3]);
+        for (run, count) in side.iter_mut().zip(counts) {
+            run.variants[0].detection.false_positives = count;
+        }
+        side
+    };
+    let finding = |old, new| find(&done(side(old), side(new), None), "detection.false_positives").finding;
+
+    assert_eq!(finding([0; 3], [1, 3, 900]), Finding::Worse);
+    assert_eq!(finding([1, 3, 900], [0; 3]), Finding::Better);
+    assert_eq!(finding([0; 3], [0, 0, 900]), Finding::NotSignificant);
+}
+
+#[test]
+fn two_runs_pass_only_if_they_are_identical_or_meet_a_threshold() {
+    let conclusion = |bandwidth, threshold: Option<&str>| {
+        let thresholds = Vec::from_iter(threshold.map(|text| Threshold::parse(text, true).expect("valid")));
+        let sides = Sides { old: 100.0, new: bandwidth }.map(|bandwidth| cell(runs(1, &[bandwidth; 2])));
+        let criteria = Criteria { thresholds, ..Criteria::default() };
+        Comparison::of_results(&sides, &criteria, &Protocols::default()).expect("valid").conclusion
+    };
+
+    assert_eq!(conclusion(100.0, None), Conclusion::NoRegression);
+    assert_eq!(conclusion(101.0, None), Conclusion::TooFewRuns);
+    assert_eq!(conclusion(109.0, Some("bandwidth <= +10%")), Conclusion::NoRegression);
+    assert_eq!(conclusion(111.0, Some("bandwidth <= +10%")), Conclusion::Regression);
+}
+
+#[test]
+fn a_chosen_metric_that_the_new_side_lacks_fails() {
+    let conclusion = |converged_writes| {
+        let sides = Sides { old: 10, new: converged_writes }.map(|count| {
+            let mut side = runs(1, &[600.0; 3]);
+            for run in &mut side {
+                run.variants[0].convergence.writes = 10;
+                run.variants[0].convergence.t100_us.count = count;
+            }
+            cell(side)
+        });
+        let criteria = Criteria { only: vec![convergence::T100_MEAN.metric()], ..Criteria::default() };
+        Comparison::of_results(&sides, &criteria, &Protocols::default()).expect("valid").conclusion
+    };
+
+    assert_eq!(conclusion(10), Conclusion::NoRegression);
+    assert_eq!(conclusion(0), Conclusion::Regression);
 }

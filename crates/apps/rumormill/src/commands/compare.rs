@@ -1,7 +1,5 @@
 //! The command `compare`: runs sync strategies, protocols, programs or backends side by side.
 
-mod built_in;
-
 use clap::Args;
 use rumormill_harness::{Error, Experiment, Registry};
 use rumormill_node::{NodeSettings, SyncStrategy};
@@ -11,6 +9,7 @@ use rumormill_sweep::Plan;
 use crate::{
     backends::{Backends, fleet::FleetOptions},
     clock::ClockRule,
+    default_experiment,
     exit_code::DONE,
     options::{RunOptions, refuse_epidemic},
     sweep,
@@ -46,7 +45,7 @@ Examples:
 
 Without a scenario, the workload is services: each node has 8 JSON records of 128 B, and the cluster makes 10 writes per
 second. rumormill keys workload.name describes all workloads. The first phase has writes and no faults, and --duration
-sets its length. In the second phase, up to 30 nodes crash.
+sets its length. In the second phase, a tenth of the nodes crash, at most 30. Small clusters run with three seeds.
 
 Without --sync, the rows are full, digest, delta and delta-tree, plus the scenario's own strategy if it has another.
 The four share their neighbors, workload and crashes, and each differs from the one before it in a single respect.
@@ -85,20 +84,13 @@ pub(crate) fn run(mut args: CompareArgs, registry: &Registry) -> Result<u8, Erro
 impl CompareArgs {
     /// Fills in the defaults of the command, and reads the scenario.
     fn prepare_matrix(&mut self, registry: &Registry) -> Result<Matrix, Error> {
-        self.options.source.built_in = Some(built_in::SCENARIO);
-        let is_built_in = !self.options.source.is_given();
-        // Not each recipe can pass JSON to its program.
-        if is_built_in && self.variants.programs.is_empty() {
-            self.options.scenario.workload.get_or_insert_with(|| "services".to_owned());
-        }
+        default_experiment::select("compare", &mut self.options, !self.variants.programs.is_empty());
         self.fleet.imply_backend(&mut self.options.backend);
         let mut builder = self.variants.builder(&mut self.options, ClockRule::Stepped, registry)?;
         if self.variants.is_empty() && self.options.sync.len() <= 1 {
             self.variants.adopt_protocol_list(&mut builder)?;
         }
-        if is_built_in {
-            built_in::fit_phases(&mut builder)?;
-        }
+        default_experiment::add_crash_round(&self.options, &mut builder)?;
 
         let mut matrix = builder.into_matrix()?;
         refuse_epidemic(&matrix.cells[0].scenario, "compare")?;

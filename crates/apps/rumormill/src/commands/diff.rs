@@ -36,21 +36,23 @@ Examples:
   rumormill diff runs/matrix --across node.sync=rumor,delta-tree
   rumormill diff runs/compare --across variant=full,delta
 
-diff shows any two results: the settings that differ, both values, and their change. Its page has both histograms in one
-chart. It judges other settings of the nodes, another protocol, and another version.
+diff judges bandwidth, convergence-mean, detection-mean and recovery, and the failure counts undelivered, unnoticed,
+false-positives, diverged and lost-keys. Other metrics are listed for information.
 
-Two simulated runs with the same scenario and seed are compared exactly. Any metric that became worse is a regression.
-Other runs are compared statistically. More --repetitions make smaller changes visible.
+A metric regresses if its mean is more than 5% worse and a t-test, paired by seed where the seeds match, gives p <= 0.05
+after the Benjamini-Hochberg correction. A failure count also regresses if it is zero in every old run and positive in
+every new one.
 
-With --threshold, these metrics count as well: bandwidth, the medians of convergence, detection and joins, the recovery
-from a fault, undelivered writes, undetected crashes and false positives. --only replaces this list.
+The test needs three runs per side. With fewer, diff passes identical results and checks --threshold, and otherwise exits
+with code 4.
 
 Two results of load are compared by their sustained rates. A drop of more than 15% is a regression, or of 25% with real nodes.
 
 --across compares two settings within one result. The first value is the old one. It says what changed, and only --threshold
 and --only judge the changes.
 
-Exit codes: 0 no regression, 1 a regression, 2 bad input, 3 a result is not valid, 4 another cluster, network or workload.";
+Exit codes: 0 no regression, 1 a regression, 2 bad input, 3 an invalid result, 4 too few runs, or a different
+cluster, network or workload.";
 
 #[derive(Debug, Args)]
 pub(crate) struct DiffArgs {
@@ -63,14 +65,14 @@ pub(crate) struct DiffArgs {
     /// Compares two settings within OLD, such as node.fanout=3,4 or variant=full,delta
     #[arg(long, value_name = "KEY=A,B", conflicts_with = "new")]
     pub(crate) across: Option<String>,
-    /// Smallest relative change that counts [default: 0.05, or any change if runs are compared exactly]
+    /// Tolerance: the relative change that is still accepted [default: 5%]
     #[arg(long, value_name = "SHARE", allow_negative_numbers = true)]
     pub(crate) min_effect: Option<String>,
-    /// Fails (exit code 1) unless the new result meets this threshold, such as 'bandwidth <= +10%' or 'detection-p99 <= 15s'. Of the other
-    /// metrics, only the main ones then count; may be repeated
+    /// Fails (exit code 1) unless the new result meets this threshold, such as 'bandwidth <= +10%' or 'detection-p99 <= 15s'. It replaces
+    /// the usual rule for its metric; may be repeated
     #[arg(long, value_name = "THRESHOLD")]
     pub(crate) threshold: Vec<String>,
-    /// Counts only these metrics and those of --threshold, such as bandwidth,detection
+    /// Judges only these metrics and those of --threshold, such as bandwidth,detection
     #[arg(long, value_name = "METRIC,...", value_delimiter = ',')]
     pub(crate) only: Vec<String>,
     /// Directory for the page [default: a new one in runs/, or none with --json and --markdown]
@@ -229,7 +231,7 @@ fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>) -> Result<u8, Er
 const fn exit_code(conclusion: Conclusion) -> u8 {
     match conclusion {
         Conclusion::Regression => CHECK_FAILED,
-        Conclusion::NotComparable => NOT_COMPARABLE,
+        Conclusion::NotComparable | Conclusion::TooFewRuns => NOT_COMPARABLE,
         Conclusion::NoRegression | Conclusion::NotJudged => DONE,
     }
 }

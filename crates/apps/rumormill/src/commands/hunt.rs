@@ -234,7 +234,7 @@ fn keep(
     let run = Measurement::Cluster(Box::new(result), record);
 
     let home = directory.staging.within(name)?;
-    save::run(&home, &run)?;
+    save::run_files(&home, &run)?;
     home.write(KeptFind::NAME, find.kept(&variant).json().as_bytes())?;
     let report = Report::from(run);
     home.write(HTML, html::report(&report, &Layout::new(&report, Detail::Summary)).as_bytes())?;

@@ -96,7 +96,7 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
     let mut matrix = builder.clone().into_matrix()?;
     args.options.save_sync_list(&mut matrix);
     args.variants.save_protocol_list(&mut matrix);
-    if matrix.repetitions > 1 {
+    if matrix.repetitions > Some(1) {
         let problem = "load tests each scenario once: remove repetitions, and repeat the command with --seed";
         return Err(Error::BadInput(problem.to_owned()));
     }

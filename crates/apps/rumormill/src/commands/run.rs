@@ -10,6 +10,7 @@ use super::presets;
 use crate::{
     backends::{BackendChoice, Backends, fleet::FleetOptions, programs},
     clock::{self, ClockRule},
+    default_experiment,
     exit_code::DONE,
     options::RunOptions,
     sweep,
@@ -27,7 +28,8 @@ Examples:
   rumormill run crash.toml --set network.loss=0.01
   rumormill run --preset crash --on sim --protocol memberlist --set node.preset=consul
 
-Without a scenario, the nodes make 10 writes per second, and nothing fails. --list shows the presets. --help lists all options.";
+Without a scenario, run is compare with one strategy: the services workload, followed by a crash round.
+--list shows the presets. --help lists all options.";
 
 pub(crate) const MORE_EXAMPLES: &str = "\
 Examples:
@@ -39,7 +41,7 @@ Examples:
   rumormill run crash.toml --set node.protocol_period=500ms --set node.probe_timeout=200ms
   rumormill run --preset crash --on sim --protocol memberlist --set node.preset=consul
   rumormill run --preset join --nodes 300
-  rumormill run --preset writes --nodes 1000 --clock stepped
+  rumormill run --preset writes --clock real
   rumormill run --preset epidemic --nodes 1000000 --set spread=push-pull --set repetitions=10
   rumormill run --preset writes --set network.latency=20ms --set network.loss=0.01
 
@@ -56,12 +58,6 @@ Faults are lists in a scenario file. This example cuts off 5 nodes for 20 s, and
   for = \"2s\"
 
 rumormill keys fault.kind explains all kinds of faults.";
-
-/// The scenario of `run` without a file or a preset.
-const DEFAULT_SCENARIO: &str = "\
-name = \"default\"
-phases = { measure = \"10s\", cool_down = \"1m\" }
-workload.writes_per_second = 10.0";
 
 #[derive(Debug, Args)]
 pub(crate) struct RunArgs {
@@ -89,7 +85,7 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
     if args.list {
         return output::print(&presets::list()).map(|()| DONE);
     }
-    let Prepared { matrix, chosen_clock } = args.prepare_matrix(registry)?;
+    let matrix = args.prepare_matrix(registry)?;
     if args.options.preview.print {
         return output::print(&matrix.to_toml()).map(|()| DONE);
     }
@@ -105,22 +101,12 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
     let plan = Plan::new(&matrix, registry, rumormill_epidemic::simulate, |scenario| {
         args.experiment(scenario, registry)
     })?;
-    if chosen_clock == Some(Clock::Stepped) && !args.options.output.quiet {
-        output::print_notes(clock::TOO_SMALL);
-    }
     sweep::measure_and_print(plan, &args.options)
-}
-
-/// The scenarios of a command line.
-struct Prepared {
-    matrix: Matrix,
-    /// The clock of real nodes, if the user has named none.
-    chosen_clock: Option<Clock>,
 }
 
 impl RunArgs {
     /// Fills in the defaults of the command, and reads the scenario.
-    fn prepare_matrix(&mut self, registry: &Registry) -> Result<Prepared, Error> {
+    fn prepare_matrix(&mut self, registry: &Registry) -> Result<Matrix, Error> {
         if let Some(program) = &self.program {
             self.protocol = Some(programs::protocol(program));
             self.options.backend.recipe.clone_from(&self.protocol);
@@ -131,14 +117,14 @@ impl RunArgs {
             self.options.backend.on.get_or_insert_with(|| BackendChoice::Sim.name().to_owned());
         }
         self.fleet.imply_backend(&mut self.options.backend);
-        self.options.source.built_in = Some(DEFAULT_SCENARIO);
+        default_experiment::select("run", &mut self.options, self.program.is_some());
         let mut builder = self.options.builder(self.protocol.as_slice(), registry)?;
         self.options.adopt_sync_list(&mut builder)?;
-        let clock_rule = if self.options.sync.len() > 1 { ClockRule::Stepped } else { ClockRule::ByMachine };
-        let chosen_clock = clock::choose(clock_rule, false, &mut builder, &self.options.backend, registry)?;
+        clock::choose(ClockRule::Stepped, false, &mut builder, &self.options.backend)?;
+        default_experiment::add_crash_round(&self.options, &mut builder)?;
         let mut matrix = builder.into_matrix()?;
         self.options.save_sync_list(&mut matrix);
-        Ok(Prepared { matrix, chosen_clock })
+        Ok(matrix)
     }
 
     fn experiment(&self, scenario: Scenario, registry: &Registry) -> Result<Experiment, Error> {
@@ -186,19 +172,19 @@ mod tests {
     fn experiment(options: &str) -> Result<Experiment, Error> {
         let registry = crate::standard_registry();
         let CliCommand::Run(mut args) = parse(options) else { panic!("another command") };
-        let matrix = args.prepare_matrix(&registry)?.matrix;
+        let matrix = args.prepare_matrix(&registry)?;
         args.experiment(matrix.cells[0].scenario.clone(), &registry)
     }
 
     #[test]
-    fn too_much_state_gets_the_stepped_clock_or_needs_force() {
+    fn too_much_state_for_real_time_needs_force() {
         let much = "run --preset idle --nodes 10 --set cluster.keys_per_node=1024 --set cluster.value_bytes=65536 \
                     --set node.sync_interval=1ms";
         let full = format!("{much} --set node.sync=full");
         assert_eq!(experiment(&full).expect("it fits").scenario.clock(), Some(Clock::Stepped));
         let refused = experiment(&format!("{full} --clock real")).err();
         assert!(matches!(&refused, Some(Error::BadInput(why)) if why.contains("--force")), "{refused:?}");
-        assert!(experiment(&format!("{full} --force")).is_ok());
-        assert!(experiment(much).is_ok(), "deltas are not estimated");
+        assert!(experiment(&format!("{full} --clock real --force")).is_ok());
+        assert!(experiment(&format!("{much} --clock real")).is_ok(), "deltas are not estimated");
     }
 }

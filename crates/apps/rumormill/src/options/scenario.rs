@@ -28,7 +28,7 @@ pub(crate) struct Source {
     pub(crate) preset: Option<String>,
     /// The text of the command's own scenario, which holds without a file and a preset.
     #[arg(skip)]
-    pub(crate) built_in: Option<&'static str>,
+    pub(crate) built_in: Option<String>,
 }
 
 impl Source {
@@ -42,7 +42,7 @@ impl Source {
         match (&self.file, &self.preset) {
             (Some(path), _) => apply_file(builder, path),
             (None, Some(name)) => Ok(builder.apply_preset(name)?),
-            (None, None) => Ok(self.built_in.map_or(Ok(()), |text| builder.overlay(text))?),
+            (None, None) => Ok(self.built_in.as_ref().map_or(Ok(()), |text| builder.overlay(text))?),
         }
     }
 }

@@ -117,6 +117,8 @@ impl<W: Write> Display<W> {
     pub(crate) fn begin(&mut self, variant: String) {
         self.variant = printable(&variant);
         self.total = None;
+        self.status = None;
+        self.live = LiveView::default();
         if self.bar.is_finished() {
             self.bar.reset();
         }
@@ -140,11 +142,16 @@ impl<W: Write> Display<W> {
         self.show(&line);
     }
 
-    /// Shows which share of all work is done, and the estimated remaining time.
+    /// Holds the bar at this fraction of all work, whatever the run that is shown reports.
+    pub(crate) fn hold(&mut self, done: f64) {
+        self.part = done..done;
+        self.advance(0.0);
+    }
+
+    /// Shows which fraction of all work is done.
     pub(crate) fn share(&mut self, done: f64, elapsed: Duration) {
-        self.bar.set_position((done * STEPS as f64) as u64);
-        let line = format!("{:.0}% done after {} s{}", done * 100.0, elapsed.as_secs(), self.time_left());
-        self.show(&line);
+        self.hold(done);
+        self.show(&format!("{:.0}% done after {} s", done * 100.0, elapsed.as_secs()));
     }
 
     /// Removes the progress bar, so that the next output starts a line.
@@ -215,6 +222,7 @@ impl<W: Write> Display<W> {
         if let Some(done) = self.done_share(status) {
             self.advance(done);
         }
+        self.phase = status.phase;
         self.status = Some(status.clone());
         self.live.record(status);
         self.show(&self.line(status));

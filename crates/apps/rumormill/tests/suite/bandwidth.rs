@@ -4,7 +4,7 @@ use std::{fs, path::Path, process::Command};
 
 use serde_json::Value;
 
-use crate::support::{BINARY, codes, measure, run_directory, variant};
+use crate::support::{BINARY, codes, command, measure, run_directory, variant};
 
 /// A row of `nodes.csv`.
 struct Node {
@@ -15,10 +15,7 @@ struct Node {
 
 /// Runs 12 simulated nodes. Returns the terminal's text, the variant and its nodes.
 fn run(home: &Path, options: &str) -> (String, Value, Vec<Node>) {
-    let output = Command::new(BINARY)
-        .current_dir(home)
-        .args(["run", "--on", "sim", "--nodes", "12", "--quiet", "--overwrite", "--out", "out"])
-        .args(options.split_whitespace())
+    let output = command(home, &format!("run --on sim --nodes 12 --quiet --overwrite --out out {options}"))
         .output()
         .expect("the binary runs");
     assert!(output.status.success(), "{options}: {}", String::from_utf8_lossy(&output.stderr));

@@ -4,7 +4,7 @@ use std::{fs, process::Command};
 
 use serde_json::Value;
 
-use crate::support::{BINARY, codes, command, count, measure, not_run, output, variant, words};
+use crate::support::{BINARY, codes, command, count, measure, not_run, output, variant, variants, words};
 
 const BANDWIDTH: &str = "/bandwidth/wire_bytes_per_node_per_second/mean";
 const CONVERGENCE: &str = "/convergence/t100_us/p50";
@@ -52,7 +52,9 @@ fn each_command_keeps_its_clock_in_the_scenario() {
         ("compare --processes 2", "real"),
         ("compare --hosts a,b", "real"),
         ("load", "real"),
-        ("run --nodes 3", "real"),
+        ("run --nodes 3", "stepped"),
+        ("run --preset idle --force", "stepped"),
+        ("run --clock real", "real"),
         ("run --rate 10000 --set matrix.nodes=[3,100000]", "stepped"),
     ] {
         let text = words(&mut command(home.path(), &format!("{arguments} --print")), 0);
@@ -113,7 +115,7 @@ fn on_loopback(setup: &str) -> Option<Value> {
     let home = tempfile::tempdir().expect("a temporary directory");
     let script = format!(
         "ip link set lo up && {setup} && echo ready && \
-         {BINARY} run --clock stepped --nodes 8 --duration 3s --value-size 5kB --force --quiet --out out"
+         {BINARY} run --repetitions 1 --nodes 8 --duration 3s --value-size 5kB --force --quiet --out out"
     );
     let ended =
         Command::new("unshare").current_dir(home.path()).args(["-rn", "sh", "-c", &script]).output().ok()?;
@@ -138,5 +140,23 @@ fn a_slow_kernel_changes_nothing_and_a_lossy_one_is_noticed() {
     match on_loopback(firewall) {
         Some(lossy) => assert_eq!(lossy["verdict"]["reasons"][0]["code"], "kernel-drops"),
         None => not_run("this kernel has no firewall"),
+    }
+}
+
+#[test]
+fn the_kernel_confirms_each_of_several_parallel_runs() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let script = format!(
+        "ip link set lo up && echo ready && {BINARY} compare --nodes 12 --duration 10s --jobs 4 --quiet --out out"
+    );
+    let ended = Command::new("unshare").current_dir(home.path()).args(["-rn", "sh", "-c", &script]).output();
+    if !ended.is_ok_and(|ended| ended.stdout.starts_with(b"ready")) {
+        return not_run("no network namespace can be made");
+    }
+
+    let runs = variants(&home.path().join("out"));
+    assert_eq!(runs.len(), 12);
+    for run in runs {
+        assert_eq!(run["bandwidth"]["kernel_wire_bytes"], run["bandwidth"]["handed_over_wire_bytes"]);
     }
 }

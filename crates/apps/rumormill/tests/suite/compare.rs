@@ -9,7 +9,7 @@ use rand::{
 use rumormill_protocol::generator;
 use serde_json::Value;
 
-use crate::support::{BINARY, measure, read_json, summary, variants};
+use crate::support::{BINARY, measure, read_json, summary, variants, verbatim, words};
 
 #[test]
 fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
@@ -17,7 +17,7 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
     let output = Command::new(BINARY)
         .current_dir(home.path())
         .args(["compare", "--nodes", "6", "--seconds", "3", "--json", "--quiet", "--out", "result"])
-        .args(["--set", "node.sync_interval=200ms"])
+        .args(["--set", "node.sync_interval=200ms", "--repetitions", "1"])
         .output()
         .expect("the binary runs");
     let complaint = String::from_utf8_lossy(&output.stderr);
@@ -36,7 +36,7 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
     for variant in &variants {
         assert_eq!(variant["nodes"], 6);
         assert_eq!(variant["clock"], "stepped");
-        assert_eq!(variant["detection"]["failures"], 3);
+        assert_eq!(variant["detection"]["failures"], 1);
         assert_eq!(variant["convergence"]["writes"], 30);
         let samples = &variant["bandwidth"]["sent_bytes_per_second"];
         let sampled_bytes = number(&samples["count"]) * number(&samples["mean"]);
@@ -163,15 +163,15 @@ fn the_ratio_depends_neither_on_the_seed_nor_on_a_longer_warm_up() {
 }
 
 #[test]
-fn crash_rounds_change_only_detection_and_cost_as_much_as_planned_crashes() {
+fn the_crash_round_changes_only_detection_and_costs_as_much_as_planned_crashes() {
     let run = |options: &str| simulated(&format!("--sync delta-tree {options}")).remove(0);
     let with_rounds = run("");
     let without = run("--set phases.crash_rounds=0");
     for block in ["bandwidth", "convergence", "churn", "content"] {
         assert_eq!(with_rounds[block], without[block], "{block}");
     }
-    assert_eq!(with_rounds["convergence"]["writes"], 1_000);
-    assert_eq!(with_rounds["detection"]["all_dead_us"]["count"], 30);
+    assert_eq!(with_rounds["convergence"]["writes"], 350);
+    assert_eq!(with_rounds["detection"]["all_dead_us"]["count"], 10);
     let idle = "--rate 0 --duration 13s --set phases.crash_rounds=0";
     let planned = run(&format!(r#"{idle} --set fault=[{{at="0s",kind="crash",nodes=10}}]"#));
     let expected = (bandwidth(&planned) - bandwidth(&run(idle))) * 13.0 / 10.0;
@@ -227,4 +227,43 @@ fn a_digest_after_a_warm_boot_has_the_entropy_of_an_hour_of_writes() {
     // Without compression it takes a byte.
     assert!((1_000.0 * 2.9 / 8.0..500.0).contains(&bytes), "{bytes}");
     assert!(number(&digest["bandwidth"]["zstd_saved_share"]) > 0.4);
+}
+
+#[test]
+fn the_default_window_gives_the_bandwidth_of_one_three_times_as_long() {
+    let usual = simulated("--set phases.crash_rounds=0");
+    let long = simulated("--set phases.crash_rounds=0 --duration 105s");
+    for (usual, long) in usual.iter().zip(&long) {
+        assert!(is_near(bandwidth(usual), bandwidth(long), 0.02), "{}", usual["name"]);
+    }
+}
+
+/// The rows of a simulation with the default repetitions.
+fn default_rows(line: &str) -> Vec<Value> {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    words(&mut verbatim(home.path(), &format!("{line} --on sim --quiet --out out")), 0);
+    summary(&home.path().join("out"))["rows"].as_array().expect("a list").clone()
+}
+
+#[test]
+fn a_row_is_the_same_alone_in_a_comparison_and_in_a_sweep() {
+    let alone = &default_rows("run --sync delta --nodes 12 --rate 1")[0];
+    let compared = &default_rows("compare --nodes 12 --rate 1")[2];
+    let swept = &default_rows("run --sync delta --nodes 5,12 --rate 20,1")[3];
+
+    for metric in ["bandwidth", "convergence", "convergence-max", "measured"] {
+        assert!(alone["metrics"][metric].is_number(), "{metric}");
+        assert_eq!([&compared["metrics"][metric], &swept["metrics"][metric]], [&alone["metrics"][metric]; 2]);
+    }
+    assert_eq!(compared["metrics"]["detection"], alone["metrics"]["detection"]);
+    assert_eq!([alone, compared, swept].map(|row| row["samples"]["crashes"].clone()), [3, 3, 0]);
+}
+
+#[test]
+fn only_small_and_short_scenarios_run_three_times() {
+    for options in ["--nodes 300,301 --duration 1s", "--nodes 2 --set phases.measure=5m,301s"] {
+        let rows = default_rows(&format!("run --preset idle {options}"));
+        assert_eq!([0, 1].map(|row| rows[row]["samples"]["runs"].clone()), [3, 1], "{options}");
+        assert_eq!([0, 1].map(|row| rows[row]["stddev"].is_object()), [true, false], "{options}");
+    }
 }

@@ -15,7 +15,7 @@ use rumormill_node::{Config, Message, Node, NodeSettings};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{output, read_json, run_directories, run_directory, variant};
+use crate::support::{output, read_json, run_directories, summary, verbatim};
 
 /// Our own node with deltas that are 20% larger.
 struct HeavierNode(Node);
@@ -102,7 +102,8 @@ const WRITES: &str =
     "run --preset writes --nodes 40 --seconds 15 --set workload.write_bytes=256 --on sim --quiet --overwrite";
 
 fn run(home: &Path, options: &str, out: &str) {
-    let output = output(home, &format!("{WRITES} {options} --out {out}"));
+    let output =
+        verbatim(home, &format!("{WRITES} {options} --out {out}")).output().expect("the binary runs");
     assert_eq!(output.status.code(), Some(0), "{options}: {}", String::from_utf8_lossy(&output.stderr));
 }
 
@@ -169,31 +170,13 @@ fn seeds_of_one_build_raise_no_alarm() {
     assert!(alarms.len() <= 1, "{alarms:#?}");
 }
 
-/// In some runs, the crash delays a write by seconds. Then they have several times as many stale reads as others.
-#[test]
-fn rare_stale_reads_raise_no_alarm() {
-    let directory = tempfile::tempdir().expect("a temporary directory");
-    let home = directory.path();
-    const CRASH: &str = "run --preset crash --nodes 20 --set workload.writes_per_second=1 --on sim --quiet";
-    for seed in 1..=21 {
-        let output = output(home, &format!("{CRASH} --seed {seed} --out crash-{seed}"));
-        assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
-    }
-    let alarms: Vec<_> = (1..=20)
-        .map(|seed| diff(home, &format!("crash-{seed} crash-{}", seed + 1)))
-        .filter(|(code, _)| *code != 0)
-        .collect();
-    assert!(alarms.len() <= 1, "{alarms:#?}");
-}
-
-/// The seeds have different numbers of writes, for which `diff` corrects changes but not values.
 #[test]
 fn thresholds_apply_to_measured_values() {
     let directory = with_seeds(4);
     let home = directory.path();
     for seed in [2, 3, 4] {
-        let variant = variant(&home.join(format!("seed-{seed}")));
-        let wire = &variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"];
+        let summary = summary(&home.join(format!("seed-{seed}")));
+        let wire = &summary["rows"][0]["metrics"]["bandwidth"];
         let thresholds = format!("--threshold bandwidth<={wire}B/s --threshold bandwidth>={wire}B/s");
         let (code, text) = diff(home, &format!("seed-1 seed-{seed} {thresholds}"));
         assert_eq!(code, 0, "{text}");
@@ -205,7 +188,7 @@ fn thresholds_apply_to_measured_values() {
 fn a_threshold_applies_to_each_variant() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let home = directory.path();
-    run(home, "--sync delta-tree,delta", "two");
+    run(home, "--sync delta-tree,delta --repetitions 1", "two");
     let file = home.join("two/delta-r1/result.json");
     let mut result = read_json(&file);
     result["variants"][0]["unsupported"] = vec!["convergence"].into();
@@ -231,11 +214,7 @@ fn larger_deltas_are_a_bandwidth_regression() {
     for seed in [1, 2, 3] {
         let found = diff_json(home, &format!("seed-{seed} heavier"), 1);
         let worse = metrics_with(&found, "worse");
-        assert!(
-            worse.contains(&BANDWIDTH) && worse.iter().any(|metric| metric.ends_with(".delta")),
-            "{worse:?}"
-        );
-        assert!(worse.iter().all(|metric| metric.starts_with("bandwidth.")), "{worse:?}");
+        assert_eq!(worse, [BANDWIDTH]);
         let (code, text) = diff(home, &format!("heavier seed-{seed}"));
         assert!(code == 0 && text.contains("better"), "{text}");
     }
@@ -244,13 +223,12 @@ fn larger_deltas_are_a_bandwidth_regression() {
 }
 
 #[test]
-fn repeatable_runs_are_compared_exactly() {
+fn the_same_seeds_show_the_exact_change() {
     let directory = with_seeds(1);
     let home = directory.path();
     run(home, "--seed 1 --threads 2", "again");
-    for same in ["seed-1/summary.json", "seed-1/delta-tree-r1/result.json", "again"] {
+    for same in ["seed-1/summary.json", "again"] {
         let found = diff_json(home, &format!("seed-1 {same}"), 0);
-        assert_eq!(found["diff"]["method"], "exact");
         assert!(metrics_with(&found, "same").contains(&BANDWIDTH), "{found}");
         assert!(
             ["better", "worse"].iter().all(|finding| metrics_with(&found, finding).is_empty()),
@@ -260,10 +238,7 @@ fn repeatable_runs_are_compared_exactly() {
     run_heavier(home, "--seed 1", "heavier-1");
     let (code, text) = diff(home, "seed-1 heavier-1 --json");
     let found: Value = serde_json::from_str(&text).expect("JSON and nothing else");
-    assert_eq!(
-        (code, &found["verdict"], &found["diff"]["method"]),
-        (1, &"regression".into(), &"exact".into())
-    );
+    assert_eq!((code, &found["verdict"]), (1, &"regression".into()));
     let rows = found["diff"]["rows"].as_array().expect("a list");
     let worse = metrics_with(&found, "worse");
     assert!(worse.iter().all(|metric| metric.starts_with("bandwidth.")), "{worse:?}");
@@ -284,6 +259,9 @@ fn each_exit_code_has_its_cause() {
     run(home, "--seed 1 --set node.gossip_fanout=2", "other");
     let (code, text) = diff(home, "seed-1 other");
     assert!(code == 0 && text.contains("node.gossip_fanout is 3 in OLD and 2 in NEW"), "{text}");
+    let (code, text) = diff(home, "seed-1/delta-tree-r1 seed-2");
+    assert!(code == 4 && text.contains("bandwidth") && text.contains("--repetitions 3"), "{text}");
+
     // Only the sizes of the zones differ.
     for (out, [a, b]) in [("even", [20, 20]), ("uneven", [21, 19])] {
         let zones = format!(r#"zones=[{{name="a",nodes={a}}},{{name="b",nodes={b}}}]"#);
@@ -292,15 +270,14 @@ fn each_exit_code_has_its_cause() {
     let (code, text) = diff(home, "even uneven");
     assert!(code == 4 && text.contains("zones 1.nodes is 20 in OLD and 21 in NEW"), "{text}");
 
-    let result =
-        fs::read_to_string(run_directory(&home.join("seed-1")).join("result.json")).expect("it is there");
+    let result = fs::read_to_string(home.join("seed-1/delta-tree-r1/result.json")).expect("it is there");
     // A program with another default for a setting that the user did not change.
     fs::write(
         home.join("default.json"),
         result.replace("\\ngossip_fanout = 3\\n", "\\ngossip_fanout = 5\\n"),
     )
     .expect("written");
-    let (code, text) = diff(home, "seed-1 default.json");
+    let (code, text) = diff(home, "seed-1/delta-tree-r1 default.json");
     assert!(code == 0 && text.contains("node.gossip_fanout is 3 in OLD and 5 in NEW"), "{text}");
     let mut result: Value = serde_json::from_str(&result).expect("JSON");
     result["verdict"]["status"] = "saturated".into();
@@ -326,7 +303,6 @@ fn two_settings_of_one_result_are_compared() {
     run(home, &format!("--seed 1 --set node.sync=digest --values json --rate 1 {matrix}"), "cells");
     for (values, sign) in [("node.compression=zstd,none", 1.0), ("compression=none,zstd", -1.0)] {
         let found = diff_json(home, &format!("cells --across {values}"), 0);
-        assert_eq!(found["diff"]["method"], "exact");
         let bandwidths: Vec<_> = rows(&found).filter(|row| row["metric"] == BANDWIDTH).collect();
         assert_eq!(bandwidths.len(), 2, "{found}");
         for (row, point) in bandwidths.iter().zip(["gossip_fanout=2", "gossip_fanout=3"]) {
@@ -348,29 +324,4 @@ fn two_settings_of_one_result_are_compared() {
     ] {
         assert_eq!(diff(home, line).0, 2, "{line}");
     }
-}
-
-#[test]
-fn ranks_decide_if_there_are_enough_repetitions() {
-    let directory = tempfile::tempdir().expect("a temporary directory");
-    let home = directory.path();
-    let short = "--set cluster.nodes=20 --set phases.measure=15s --repetitions 9";
-    run(home, &format!("{short} --seed 1"), "many");
-    run(home, &format!("{short} --seed 2"), "others");
-    run_heavier(home, &format!("{short} --seed 3"), "heavy");
-    let (code, text) = diff(home, "many others");
-    assert_eq!(code, 0, "{text}");
-    let (code, text) = diff(home, "many heavy --json");
-    let found: Value = serde_json::from_str(&text).expect("JSON and nothing else");
-    assert_eq!((code, &found["diff"]["repetitions"]), (1, &vec![9, 9].into()), "{text}");
-    let rows = found["diff"]["rows"].as_array().expect("a list");
-    let delta =
-        rows.iter().find(|row| row["metric"].as_str().is_some_and(|metric| metric.ends_with(".delta")));
-    let delta = delta.expect("deltas are sent");
-    assert_eq!((&delta["finding"], &delta["probability"]), (&"worse".into(), &delta["rank_probability"]));
-    // All nine new values exceed all nine old ones: 2 of 48,620 arrangements. The normal approximation, which
-    // ties require, gives 1 in 2,442. There are ties because runs with the same number of writes send the
-    // same bytes along a tree.
-    let chance = delta["rank_probability"].as_f64().expect("a probability");
-    assert!((2.0 / 48_620.0 - 1e-9..=1.0 / 2_442.0).contains(&chance), "{chance}");
 }

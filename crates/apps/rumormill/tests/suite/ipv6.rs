@@ -86,7 +86,7 @@ fn alone(home: &Path, options: &str) -> Option<String> {
     };
     unshared("ip link set lo up").filter(|output| output.status.success())?;
     let script = format!(
-        "ip link set lo up; {BINARY} run --preset idle --nodes 10 --seconds 5 --quiet --out result {options} >&2; \
+        "ip link set lo up; {BINARY} run --repetitions 1 --preset idle --nodes 10 --seconds 5 --quiet --out result {options} >&2; \
          code=$?; cat /proc/net/snmp6 /proc/net/snmp; exit $code"
     );
     let output = unshared(&script)?;

@@ -64,7 +64,7 @@ fn bandwidth_grows_as_theory_predicts() {
 fn the_summary_has_base_units_and_the_saved_scenario_repeats_it() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let home = home.path();
-    sweep(home, "run -n 2 --set network.latency=20ms,50ms --value-size 100B,1kB", 0);
+    sweep(home, "run -n 2 --set network.latency=20ms,50ms --values random --value-size 100B,1kB", 0);
     assert_eq!(column(home, "cluster.value_bytes"), [100.0, 100.0, 1_000.0, 1_000.0]);
     assert_eq!(column(home, "network.latency"), [0.02, 0.05, 0.02, 0.05]);
     assert!(
@@ -135,7 +135,10 @@ fn diff_judges_other_nodes_and_only_shows_another_workload() {
         ("busy", "--rate 40"),
         ("other", "--protocol all-to-all"),
     ] {
-        words(&mut command(home, &format!("run --on sim -q -n 20 --out {name} {options}")), 0);
+        words(
+            &mut command(home, &format!("run --on sim -q -n 20 --repetitions 3 --out {name} {options}")),
+            0,
+        );
     }
     for (name, code, setting) in [
         ("full", 1, "node.sync is"),

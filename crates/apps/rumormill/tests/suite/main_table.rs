@@ -1,20 +1,17 @@
 //! The text of a result, as a new reader sees it.
 
-use std::{fs, path::Path, process::Command};
+use std::{fs, path::Path};
 
 use rumormill_metrics::Bandwidth;
 use rumormill_protocol::units::percent;
 use serde_json::Value;
 
-use crate::support::{BINARY, codes, command, simulate, summary, variants, warning_codes, words};
+use crate::support::{codes, command, simulate, summary, variants, warning_codes, words};
 
 /// Runs a preset in virtual time. Returns the text and the variant of the first run.
 fn run(home: &Path, options: &str) -> (String, Value) {
     let out = home.join("out");
-    let run = Command::new(BINARY)
-        .args(["run", "--on", "sim", "--quiet", "--overwrite", "--out"])
-        .arg(&out)
-        .args(options.split(' '))
+    let run = command(home, &format!("run --on sim --quiet --overwrite --out out {options}"))
         .output()
         .expect("the binary runs");
     assert!(run.status.success(), "{options}: {}", String::from_utf8_lossy(&run.stderr));

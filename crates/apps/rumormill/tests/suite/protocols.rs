@@ -34,7 +34,7 @@ fn variants(arguments: &[&str]) -> Vec<Value> {
     let path = out.path().join("run");
     let run = Command::new(BINARY)
         .args(arguments)
-        .args(["--on", "sim", "--quiet", "--out"])
+        .args(["--on", "sim", "--repetitions", "1", "--quiet", "--out"])
         .arg(&path)
         .output()
         .expect("the program runs");
@@ -229,7 +229,7 @@ fn each_preset_and_many_faults_fit_each_protocol() {
                 .arg("run")
                 .args(&scenario)
                 .args(["--protocol", protocol, "--nodes", "12", "--on", "sim"])
-                .args(["--quiet", "--overwrite", "--out"])
+                .args(["--repetitions", "1", "--quiet", "--overwrite", "--out"])
                 .arg(out.path().join("run"))
                 .output()
                 .expect("the program runs");

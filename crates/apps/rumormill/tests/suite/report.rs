@@ -182,7 +182,8 @@ fn report_regenerates_the_files_of_a_run() {
     let first = files(&home.path().join("r"));
     let histograms = ["rumor.bandwidth.hgrm", "rumor.convergence.hgrm", "rumor.delivery.hgrm", "rumor.hlog"];
     let rendered = ["report.html", "runs.csv", "summary.csv", "summary.md"];
-    let exports = ["convergence.csv", "events.csv", "metrics.prom", "nodes.csv", "series.csv", "writes.csv"];
+    let exports =
+        [".seal", "convergence.csv", "events.csv", "metrics.prom", "nodes.csv", "series.csv", "writes.csv"];
     for (directory, json, others) in
         [("r", "summary.json", &rendered[..]), ("r/rumor-r1", "result.json", &exports)]
     {

@@ -12,7 +12,7 @@ use expect_test::expect_file;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{command, output};
+use crate::support::{command, output, verbatim};
 
 const TINY: &str = "--on sim --nodes 5 --duration 5s";
 
@@ -123,16 +123,11 @@ fn a_load_test_matches_its_snapshot() {
 #[test]
 fn a_diff_matches_its_snapshot() {
     let home = home();
-    run(&home, &format!("run {TINY} --out old"), 0);
-    run(&home, &format!("run {TINY} --set node.protocol_period=200ms --out new"), 0);
+    run(&home, &format!("run {TINY} --repetitions 3 --out old"), 0);
+    run(&home, &format!("run {TINY} --repetitions 3 --set node.protocol_period=200ms --out new"), 0);
     let text = run(&home, "diff old new --out out", 1);
     assert_fits(&text);
-
-    // CPU time and memory depend on the machine, and so do the widths of their columns.
-    let lines = text.lines().filter(|line| !line.contains("  cpu") && !line.contains("  memory"));
-    let masked: String =
-        lines.map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ") + "\n").collect();
-    assert_snapshot("diff", &masked);
+    assert_snapshot("diff", &text);
 }
 
 #[test]
@@ -261,7 +256,7 @@ fn the_summary_records_its_origin_but_no_outside_paths() {
     let [scenario, values, out] = ["mine.toml", "values.txt", "out"].map(|name| outside.path().join(name));
     fs::write(&scenario, "workload.writes_per_second = 5").expect("writable");
     fs::write(&values, "one value\nanother value\n").expect("writable");
-    let mut command = command(home.path(), &format!("run {TINY}"));
+    let mut command = verbatim(home.path(), &format!("run {TINY}"));
     command.arg(scenario).arg("--values").arg(values).arg("--out").arg(out);
     stdout(&command.output().expect("the binary runs"), 0);
 

@@ -21,10 +21,27 @@ pub(crate) fn not_run(why: &str) {
 }
 
 /// The program in the directory `home`. Spaces separate the arguments.
-pub(crate) fn command(home: &Path, arguments: &str) -> Command {
+pub(crate) fn verbatim(home: &Path, arguments: &str) -> Command {
     let mut command = Command::new(BINARY);
     command.current_dir(home).args(arguments.split_whitespace());
     command
+}
+
+/// Like [`verbatim`], but `run` and `compare` use a single seed, which is enough for most tests. Arguments and scenario
+/// files that set their own repetitions keep them.
+pub(crate) fn command(home: &Path, arguments: &str) -> Command {
+    let files =
+        arguments.split_whitespace().filter(|word| word.contains(".toml") && home.join(word).is_file());
+    let text = arguments.to_owned()
+        + &files.filter_map(|file| fs::read_to_string(home.join(file)).ok()).collect::<String>();
+    let is_repeated = ["repetitions", "--runs", "epidemic", "spread"].iter().any(|word| text.contains(word));
+
+    match arguments.split_once(' ') {
+        Some((name @ ("run" | "compare"), rest)) if !is_repeated => {
+            verbatim(home, &format!("{name} --repetitions 1 {rest}"))
+        }
+        _ => verbatim(home, arguments),
+    }
 }
 
 /// Runs the program until it ends.
@@ -37,8 +54,7 @@ pub(crate) fn run(home: &Path, scenario: &str, options: &[&str]) -> Value {
     let file = home.join("scenario.toml");
     fs::write(&file, scenario).expect("writable");
     let out = home.join("out");
-    let run = Command::new(BINARY)
-        .args(["run", file.to_str().expect("a plain path"), "--on", "sim", "--quiet", "--overwrite", "--out"])
+    let run = command(home, "run scenario.toml --on sim --quiet --overwrite --out")
         .arg(&out)
         .args(options)
         .output()

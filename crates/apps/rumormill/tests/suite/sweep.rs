@@ -6,12 +6,12 @@ use std::{
     path::Path,
     process::{Command, Stdio},
     thread,
-    time::{Duration, Instant, SystemTime},
+    time::{Duration, Instant},
 };
 
 use serde_json::Value;
 
-use crate::support::{BINARY, command, output, summary};
+use crate::support::{BINARY, command, output, summary, verbatim};
 
 const FILE: &str = r#"
 name = "many"
@@ -145,17 +145,6 @@ fn a_killed_matrix_keeps_finished_runs_and_resumes() {
         assert_eq!(result["verdict"]["status"], "valid");
     }
 
-    let other = output(
-        home,
-        "run many.toml --on sim --out out --resume --set node.gossip_fanout=2 --set cluster.seeds=2",
-    );
-    assert_eq!(other.status.code(), Some(2));
-    let sentence = String::from_utf8_lossy(&other.stderr).into_owned();
-    assert!(sentence.contains("node.gossip_fanout is 3 there and 2 here"), "{sentence}");
-    assert!(sentence.contains("cluster.seeds is 3 there and 2 here"), "{sentence}");
-    let other = output(home, "run many.toml --on sim --fidelity quic --out out --resume");
-    assert_eq!(other.status.code(), Some(2));
-    assert!(String::from_utf8_lossy(&other.stderr).contains("fidelity is \"message\" there"));
     let refused = output(home, "run many.toml --on sim --out out");
     assert_eq!(refused.status.code(), Some(2));
     assert!(String::from_utf8_lossy(&refused.stderr).contains("--resume"));
@@ -170,16 +159,72 @@ fn a_killed_matrix_keeps_finished_runs_and_resumes() {
     let metrics = fs::read_to_string(home.join("out/runs.csv")).expect("it is there");
     assert_eq!(metrics.lines().count(), 1 + 8, "{metrics}");
     assert!(finished.iter().all(|(directory, result)| all[directory] == *result), "what was finished stays");
+}
 
-    // Builds with uncommitted changes have the same commit, so only the time tells that another one made a result.
-    let (directory, result) = all.first_key_value().expect("there are eight");
-    let file = home.join("out").join(directory).join("result.json");
-    let file = fs::File::options().write(true).open(file).expect("it is there");
-    file.set_modified(SystemTime::UNIX_EPOCH).expect("writable");
-    let result: Value = serde_json::from_slice(result).expect("it is whole");
-    let is_dirty = result["environment"]["commit"].as_str().expect("a text").ends_with("-dirty");
-    let again = output(home, "run many.toml --on sim --out out --resume");
-    assert_eq!(again.status.code(), Some(if is_dirty { 2 } else { 0 }));
+/// Resumes a small simulation in `out`, and returns the number of runs that it measured.
+fn resume(home: &Path, options: &str) -> usize {
+    let line = format!("run --preset writes --on sim --duration 3s --resume --out out {options}");
+    measured_runs(&mut verbatim(home, &line))
+}
+
+fn measured_runs(command: &mut Command) -> usize {
+    let ended = command.output().expect("the binary runs");
+    let log = String::from_utf8_lossy(&ended.stderr);
+    assert!(ended.status.success(), "{log}");
+    log.lines().filter(|line| line.starts_with('[')).count()
+}
+
+#[test]
+fn resuming_measures_only_what_an_extension_adds() {
+    let [home, fresh] = [(); 2].map(|()| tempfile::tempdir().expect("a temporary directory"));
+    let whole = "--nodes 4,6 --sync delta,delta-tree --repetitions 4";
+
+    assert_eq!(resume(home.path(), "--nodes 6"), 3);
+    assert_eq!(resume(home.path(), "--nodes 4,6 --threshold convergence<1s"), 3);
+    assert_eq!(resume(home.path(), whole), 10);
+    assert_eq!(resume(fresh.path(), whole), 16);
+
+    let [resumed, fresh] = [&home, &fresh].map(|home| home.path().join("out"));
+    assert_eq!(metrics(&resumed), metrics(&fresh));
+    for folder in ["", "histograms"] {
+        let entries = |out: &Path| fs::read_dir(out.join(folder)).expect("it exists").count();
+        assert_eq!(entries(&resumed), entries(&fresh), "nothing stale is left");
+    }
+}
+
+#[test]
+fn other_inputs_are_measured_again_without_losing_the_earlier_runs() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let home = home.path();
+    fs::write(home.join("values"), "a\nb\n").expect("writable");
+
+    for options in ["", "--seed 2", "--set network.loss=1%", "--fidelity quic", "--values values"] {
+        assert_eq!(resume(home, &format!("--nodes 4 {options}")), 3, "{options}");
+    }
+    fs::write(home.join("values"), "c\nd\n").expect("writable");
+    assert_eq!(resume(home, "--nodes 4 --values values"), 3);
+    assert_eq!(resume(home, "--nodes 4"), 0);
+
+    let other_build =
+        format!("cp {BINARY} other && echo >> other && ./other run out/scenario.toml --resume --out out");
+    if cfg!(target_os = "linux") {
+        assert_eq!(measured_runs(Command::new("sh").current_dir(home).args(["-c", &other_build])), 3);
+    }
+}
+
+#[test]
+fn a_run_with_a_missing_or_truncated_file_is_measured_again() {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let home = home.path();
+    assert_eq!(resume(home, "--nodes 4"), 3);
+
+    for name in ["result.json", "series.csv", "histograms/delta-tree.hlog"] {
+        let [first, second] = ["r1", "r2"].map(|run| home.join(format!("out/delta-tree-{run}/{name}")));
+        fs::remove_file(first).expect("it exists");
+        let content = fs::read(&second).expect("it exists");
+        fs::write(second, &content[..content.len() / 2]).expect("writable");
+        assert_eq!(resume(home, "--nodes 4"), 2, "{name}");
+    }
 }
 
 #[test]

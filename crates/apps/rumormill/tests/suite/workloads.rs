@@ -151,11 +151,11 @@ fn a_named_workload_suits_protocols_without_a_state_and_keeps_other_options() {
 }
 
 #[test]
-fn run_has_no_faults_without_a_scenario() {
+fn a_bare_run_has_one_crash_after_a_phase_without_faults() {
     let home = tempfile::tempdir().expect("a directory");
     let variant = &measure(home.path(), "run --on sim --nodes 10 --rate 17")[0];
     assert!(variant["faults"][0].is_null(), "{}", variant["faults"]);
-    assert_eq!(variant["detection"]["failures"], 0);
+    assert_eq!(variant["detection"]["failures"], 1);
 }
 
 #[test]

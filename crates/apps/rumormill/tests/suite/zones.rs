@@ -71,7 +71,15 @@ phases.measure = "10s"
     fs::write(home.path().join("there/scenario.toml"), SCENARIO).expect("writable");
     let run = |scenario: &str, out: &str| -> Value {
         let mut command = Command::new(BINARY);
-        command.current_dir(home.path()).args(["run", scenario, "--quiet", "--out", out]);
+        command.current_dir(home.path()).args([
+            "run",
+            scenario,
+            "--repetitions",
+            "1",
+            "--quiet",
+            "--out",
+            out,
+        ]);
         let output = command.output().expect("the binary runs");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         variant(&home.path().join(out))

@@ -127,8 +127,7 @@ mod tests {
             snapshot.lag.record(Duration::from_micros(77 * second));
             snapshot.kernel_drops = second;
             snapshot.stalls.push(Stall { began: Time(second), lasted: Duration::from_secs(second) });
-            let others = Some("2 sockets".to_owned());
-            snapshot.interface = Some(Interface { wire_bytes: 5 * second, packets: second, others });
+            snapshot.interface = Some(Interface { wire_bytes: 5 * second, is_shared: true });
             let bytes = postcard::to_stdvec(&writer.write(snapshot.clone())).expect("plain data");
             assert!(bytes.len() < 100 * 30, "{}", bytes.len());
             assert!(reader.apply(postcard::from_bytes(&bytes).expect("written above")));

@@ -50,7 +50,6 @@ fn parse_address(text: &str) -> Option<u32> {
 pub(super) struct Device {
     /// Without link-layer headers.
     pub(super) sent_bytes: u64,
-    pub(super) sent_packets: u64,
     /// Packets dropped on arrival because of a full queue. They reached no socket.
     pub(super) dropped: u64,
 }
@@ -58,11 +57,7 @@ pub(super) struct Device {
 impl Device {
     /// The sum of both counters.
     pub(super) const fn plus(self, other: &Self) -> Self {
-        Self {
-            sent_bytes: self.sent_bytes + other.sent_bytes,
-            sent_packets: self.sent_packets + other.sent_packets,
-            dropped: self.dropped + other.dropped,
-        }
+        Self { sent_bytes: self.sent_bytes + other.sent_bytes, dropped: self.dropped + other.dropped }
     }
 
     /// Parses the kernel's table of interfaces.
@@ -73,7 +68,7 @@ impl Device {
         let sent_packets = columns[9];
         let header = if name == LOOPBACK { 0 } else { ETHERNET_HEADER_BYTES };
         let sent_bytes = sent_bytes.saturating_sub(header * sent_packets);
-        Some(Self { sent_bytes, sent_packets, dropped })
+        Some(Self { sent_bytes, dropped })
     }
 }
 
@@ -94,12 +89,6 @@ pub(super) fn counter_in_list(table: &str, name: &str) -> u64 {
     number.and_then(|number| number.parse().ok()).unwrap_or(0)
 }
 
-/// The number of open sockets of a protocol. Its line in `table` looks like `UDP: inuse 3 mem 2`. 0 if the line is missing.
-pub(super) fn sockets_in_use(table: &str, protocol: &str) -> u64 {
-    let line = table.lines().find_map(|line| line.strip_prefix(protocol));
-    counter_in_list(line.unwrap_or_default(), "inuse")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -112,9 +101,9 @@ Inter-|   Receive                                                |  Transmit
   eth0: 9 9 9 9 9 9 9 9 900 9 9 9 9 9 9 9
     lo:5431349459 5509908    0    7    0     0          0         0 5431349460 5509909    0    0    0     0       0          0
 ";
-        let expected = Device { sent_bytes: 5_431_349_460, sent_packets: 5_509_909, dropped: 7 };
+        let expected = Device { sent_bytes: 5_431_349_460, dropped: 7 };
         assert_eq!(Device::parse("lo", dev), Some(expected));
-        let expected = Device { sent_bytes: 900 - 9 * 14, sent_packets: 9, dropped: 9 };
+        let expected = Device { sent_bytes: 900 - 9 * 14, dropped: 9 };
         assert_eq!(Device::parse("eth0", dev), Some(expected));
         assert_eq!([Device::parse("eth", dev), Device::parse("lo", "lo: 1 2 3")], [None, None]);
     }

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Action, Pulse};
+use rumormill_harness::{Action, Pulse, thread_cpu_time};
 use rumormill_metrics::INITIAL_WRITE;
 use rumormill_protocol::{Command, Time};
 use tokio::{
@@ -23,7 +23,7 @@ use crate::{
     node::LocalNode,
     port::Reader,
     shard_state::ShardState,
-    shards::{ClusterContext, ShardCounters, ShardRequest, thread_cpu_time},
+    shards::{ClusterContext, ShardCounters, ShardRequest},
     survey::Survey,
     wakeups::Wakeups,
 };
@@ -208,8 +208,7 @@ impl Shard {
                     lag,
                     stalls,
                     cpu_time: thread_cpu_time(),
-                    missing_packets: 0,
-                    under_way_wire_bytes: 0,
+                    ..ShardCounters::default()
                 });
             }
             ShardRequest::Survey(survey) => self.surveys.push_back(survey),

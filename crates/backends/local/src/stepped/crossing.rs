@@ -62,6 +62,8 @@ pub(super) struct Crossing {
     pub(super) receipts: Vec<(NodeId, Departure)>,
     /// Packets that the kernel took and did not deliver, or that found no room at a paused node.
     pub(super) missing_packets: u64,
+    /// The bytes that the kernel has accepted, as it counts them: a GSO batch has only one header.
+    pub(super) sent_wire_bytes: u64,
 }
 
 impl Crossing {
@@ -76,6 +78,7 @@ impl Crossing {
             arrivals: Vec::new(),
             receipts: Vec::new(),
             missing_packets: 0,
+            sent_wire_bytes: 0,
         }
     }
 
@@ -104,12 +107,14 @@ impl Crossing {
         if self.unread.len() + packets > self.room {
             self.await_unread();
         }
+        let wire_bytes = self.train.payload_bytes() as u64 + self.context.network.ip.header_bytes();
         let Some(departure) = self.train.depart(self.context.socket(way.from)) else { return };
         let is_accepted = matches!(departure, Departure::Accepted { .. });
         if packets > 1 || !is_accepted {
             self.receipts.push((way.from, departure));
         }
         if is_accepted {
+            self.sent_wire_bytes += wire_bytes;
             self.unread.extend(std::iter::repeat_n(way, packets));
             self.read(way);
         }

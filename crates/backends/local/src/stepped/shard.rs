@@ -6,8 +6,8 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::Action;
-use rumormill_protocol::{IpVersion, NodeId, Time};
+use rumormill_harness::{Action, thread_cpu_time};
+use rumormill_protocol::{NodeId, Time};
 
 use super::{
     NEVER,
@@ -15,10 +15,11 @@ use super::{
 };
 use crate::{
     batch::Departure,
+    kernel::ledger,
     node::LocalNode,
     port::Reader,
     shard_state::ShardState,
-    shards::{ClusterContext, ShardCounters, ShardRequest, thread_cpu_time},
+    shards::{ClusterContext, ShardCounters, ShardRequest},
     wakeups::Wakeups,
 };
 
@@ -110,6 +111,7 @@ impl SteppedShard {
                     cpu_time: self.cpu_time,
                     missing_packets,
                     under_way_wire_bytes: self.under_way_wire_bytes(),
+                    ledger_bytes: self.crossing.sent_wire_bytes,
                     ..ShardCounters::default()
                 });
             }
@@ -129,8 +131,7 @@ impl SteppedShard {
     fn under_way_wire_bytes(&self) -> u64 {
         let mail = lock(&self.mail[self.number]);
         let packets = mail.iter().map(|(_, packet)| packet).chain(self.under_way.values().flatten());
-        let ip = if self.context.socket(NodeId(0)).address.is_ipv6() { IpVersion::V6 } else { IpVersion::V4 };
-        packets.map(|packet| packet.len() as u64 + ip.header_bytes()).sum()
+        packets.map(|packet| packet.len() as u64 + self.context.network.ip.header_bytes()).sum()
     }
 
     fn count_cpu_time(&mut self, work: impl FnOnce(&mut Self)) {
@@ -141,10 +142,14 @@ impl SteppedShard {
 
     /// Passes the packets that arrive before `end` through the kernel.
     fn cross_kernel(&mut self, end: Time) -> Vec<Arrival> {
+        let entry = ledger::begin_sending();
+        let sent_before = self.crossing.sent_wire_bytes;
         while let Some(due) = self.under_way.first_entry().filter(|first| first.key().arrives_at < end) {
             let (way, packets) = due.remove_entry();
             self.crossing.send(way, packets.iter().map(AsRef::as_ref));
         }
+        entry.finish(self.crossing.sent_wire_bytes - sent_before);
+
         self.crossing.finish()
     }
 

@@ -72,9 +72,7 @@ fn a_restarted_node_has_no_state_but_keeps_its_traffic_counters() {
                 (1..=FRIENDS).all(|friend| greetings(&inputs, friend, 0, generation) > 2)
             });
             let after = traffic_counters(&mut cluster, ZERO);
-            assert!(after.packets > before.packets && after.quic_bytes > before.quic_bytes);
             assert!(after.dials >= before.dials + u64::from(FRIENDS));
-            assert!(after.packets_received > before.packets_received);
             before = after;
             for friend in 1..=FRIENDS {
                 assert_eq!(turns(&inputs, friend, generation), (1, 1), "friend {friend}, life {generation}");
@@ -279,10 +277,8 @@ fn the_interface_carries_at_least_what_the_nodes_sent() {
         let now = snapshot(&mut cluster);
         let after = now.interface.expect("the counters were readable before");
         let sent: u64 = now.nodes.iter().map(|node| node.traffic_counters.kernel_bytes(ip)).sum();
-        let packets: u64 = now.nodes.iter().map(|node| node.traffic_counters.packets).sum();
         let offloaded: u64 = now.nodes.iter().map(|node| node.traffic_counters.offloaded_packets).sum();
         let counted = after.wire_bytes - before.wire_bytes + offloaded * ip.header_bytes();
         assert!(counted >= sent, "{sent} bytes on {ip}");
-        assert!(after.packets - before.packets + offloaded >= packets);
     }
 }

@@ -42,22 +42,6 @@ fn all_protocols_spread_the_writes_of_one_node() {
     }
 }
 
-/// The file has all writes, so another seed changes only who makes them.
-#[test]
-fn fixed_writes_do_not_make_the_bytes_random() {
-    let variant = measure(
-        r#"
-        protocol = "all-to-all"
-        write = [{ at = "0s" }, { at = "12s" }, { at = "24s" }, { at = "36s" }, { at = "48s" }, { at = "60s" }]
-        cluster = { nodes = 60 }
-        workload = { write_bytes = 60000 }
-        phases = { measure = "72s" }
-        "#,
-    );
-    let difference = variant.seed_differences["bandwidth.wire_bytes_per_node_per_second.mean"];
-    assert!(difference < 0.2, "{difference}");
-}
-
 /// After a partition, nodes send the waiting writes in one burst. It must not count as traffic without faults.
 #[test]
 fn the_repair_after_a_partition_is_no_traffic_without_faults() {

@@ -1,25 +1,21 @@
 //! Limits and clocks of the operating system.
 
+use std::time::Duration;
+
 use rustix::{
     param::clock_ticks_per_second,
     process::{Resource, Rlimit, getrlimit, setrlimit},
     time::{ClockId, clock_gettime},
 };
 
-/// A clock that counts CPU time: that of the process, or that of the calling thread.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum CpuClock {
-    Process,
-    Thread,
+/// The CPU time of this process since its start.
+pub(super) fn process_cpu_time() -> Duration {
+    clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or_default()
 }
 
-/// The CPU time of this process or thread since its start.
-pub(super) fn cpu_seconds(clock: CpuClock) -> f64 {
-    let time = clock_gettime(match clock {
-        CpuClock::Process => ClockId::ProcessCPUTime,
-        CpuClock::Thread => ClockId::ThreadCPUTime,
-    });
-    time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
+/// The CPU time of the calling thread since its start.
+pub fn thread_cpu_time() -> Duration {
+    clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default()
 }
 
 /// The resolution of the kernel's counters of CPU time.

@@ -6,7 +6,7 @@ use std::{
 use rumormill_metrics::MachineUsage;
 
 use super::{
-    kernel::{CpuClock, cpu_seconds, ticks_per_second},
+    kernel::{process_cpu_time, thread_cpu_time, ticks_per_second},
     proc::{self, CpuTicks},
     quota::{QuotaReading, usable_cores},
     resources::memory_available_bytes,
@@ -15,35 +15,35 @@ use super::{
 /// The time for which [`busy_share`] measures.
 const BUSY_SAMPLE_TIME: Duration = Duration::from_millis(250);
 
-/// Measures the resources that a phase uses. Run only one at a time, because the start resets the peak memory
-/// of the process.
+/// Measures the resources that a phase uses. The peak memory is that of the process since any meter last started.
 #[derive(Debug)]
 pub struct UsageMeter {
     began_at: Instant,
-    clock: CpuClock,
+    /// The CPU time of the measured thread at the start, or `None` if the whole process is measured.
+    thread_cpu_time: Option<Duration>,
     at_start: Reading,
 }
 
 impl UsageMeter {
     /// Starts the measurement of this process.
     pub fn start() -> Self {
-        Self::with_clock(CpuClock::Process)
+        // "5" resets the peak memory (proc(5)). If the kernel refuses, the peak is that of the whole process.
+        let _ = fs::write("/proc/self/clear_refs", "5");
+        Self { began_at: Instant::now(), thread_cpu_time: None, at_start: Reading::take() }
     }
 
     /// Starts the measurement of this thread. Only the CPU time is that of the thread.
     pub(crate) fn for_thread() -> Self {
-        Self::with_clock(CpuClock::Thread)
-    }
-
-    fn with_clock(clock: CpuClock) -> Self {
-        // "5" resets the peak memory (proc(5)). If the kernel refuses, the peak is that of the whole process.
-        let _ = fs::write("/proc/self/clear_refs", "5");
-        Self { began_at: Instant::now(), clock, at_start: Reading::take(clock) }
+        Self { thread_cpu_time: Some(thread_cpu_time()), ..Self::start() }
     }
 
     /// Ends the measurement, and returns the resources used since [`UsageMeter::start`].
     pub fn stop(self) -> MachineUsage {
-        self.at_start.usage_until(&Reading::take(self.clock), self.began_at.elapsed())
+        let mut usage = self.at_start.usage_until(&Reading::take(), self.began_at.elapsed());
+        if let Some(before) = self.thread_cpu_time {
+            usage.cpu_seconds = thread_cpu_time().saturating_sub(before).as_secs_f64();
+        }
+        usage
     }
 }
 
@@ -65,7 +65,7 @@ pub struct Gauge {
 impl Gauge {
     /// Starts the measurement.
     pub fn start() -> Self {
-        Self { at: Instant::now(), last: Reading::take(CpuClock::Process) }
+        Self { at: Instant::now(), last: Reading::take() }
     }
 
     /// Resources used since the last update. The memory peak is that of the current phase.
@@ -91,9 +91,9 @@ struct Reading {
 }
 
 impl Reading {
-    fn take(clock: CpuClock) -> Self {
+    fn take() -> Self {
         Self {
-            cpu_seconds: cpu_seconds(clock),
+            cpu_seconds: process_cpu_time().as_secs_f64(),
             machine: read("/proc/stat")
                 .zip(read("/proc/self/status"))
                 .and_then(|(stat, status)| CpuTicks::parse(&stat, &proc::allowed_cores(&status)?)),

@@ -1,17 +1,13 @@
-//! The second phase of a run: nodes crash in rounds, without writes. They restart between the rounds.
+//! The second phase of a run: some nodes crash at once, without writes.
 
 use std::time::Duration;
 
-use rumormill_metrics::{CrashCost, Record, Recorder, TrafficWindow, VariantResult};
+use rumormill_metrics::{Record, Recorder, TrafficWindow, VariantResult};
 use rumormill_protocol::{NodeId, Unreported};
 use rumormill_scenario::Scenario;
 
 use super::{BootedCluster, COLLECT_INTERVAL, Run, was_interrupted};
-use crate::{
-    Action, ClusterError, Phase,
-    dispatch::{Dispatcher, Transition},
-    stop::Abort,
-};
+use crate::{ClusterError, Phase, dispatch::Dispatcher, stop::Abort};
 
 /// The length of a window of idle traffic, in protocol periods.
 const IDLE_PERIODS: u32 = 4;
@@ -24,16 +20,16 @@ const AFTERMATH_PERIODS: u32 = 2;
 const WINDOW_MIN: Duration = Duration::from_secs(1);
 
 impl BootedCluster<'_> {
-    /// Runs the crash rounds of the scenario that was just [measured](Self::measure), and adds their detection
-    /// to its result. Nodes that report no deaths have no rounds. No measurement can follow.
+    /// Runs the crash round of the scenario that was just [measured](Self::measure), and adds its detection
+    /// to the result. Nodes that report no deaths skip it. No measurement can follow.
     pub(crate) fn measure_crashes(
         &mut self,
         scenario: &Scenario,
         variant: &mut VariantResult,
         record: &mut Record,
     ) -> Result<(), ClusterError> {
-        let rounds = scenario.crash_rounds();
-        if rounds.is_empty() || self.is_interrupted || variant.lacks(Unreported::Deaths) {
+        let victims = scenario.crash_round_victims();
+        if victims.is_empty() || self.is_interrupted || variant.lacks(Unreported::Deaths) {
             return Ok(());
         }
         let quiet = without_workload(scenario);
@@ -50,45 +46,45 @@ impl BootedCluster<'_> {
         } else {
             run.begin_usage();
         }
-        let mut cost = CrashCost::default();
-        let is_interrupted = was_interrupted(run.run_rounds(&rounds, &mut cost))?;
+        let outcome = run.run_round(&victims);
+        let bytes_per_crash = outcome.as_ref().ok().copied().flatten();
+        let is_interrupted = was_interrupted(outcome.map(drop))?;
         let mut ending = run.end(is_interrupted)?;
         // The age of the failure detector counts from the warm-up.
         ending.timeline.insert(0, (Phase::WarmUp, warm_up_at));
-        run.recorder.finish_crashes(&ending, &cost, variant, record);
+        run.recorder.finish_crashes(&ending, bytes_per_crash, variant, record);
         Ok(())
     }
 }
 
-/// The scenario without writes and proposals. Its measured phase lasts until the end of the rounds.
+/// The scenario without writes and proposals. Its measured phase lasts until the end of the round.
 fn without_workload(scenario: &Scenario) -> Scenario {
     let mut quiet = Scenario { writes: Vec::new(), stages: Vec::new(), ..scenario.clone() };
     quiet.workload.writes_per_second = 0.0;
     quiet.workload.proposals_per_second = 0.0;
-    quiet.phases.measure += scenario.phases.cool_down + scenario.crash_rounds_duration_max();
+    quiet.phases.measure += scenario.phases.cool_down + scenario.crash_round_duration_max();
     quiet
 }
 
 impl Run<'_, '_> {
-    /// Runs the rounds. They end early if a node misses a crash.
-    fn run_rounds(&mut self, rounds: &[Vec<NodeId>], cost: &mut CrashCost) -> Result<(), Abort> {
-        let idle = self.idle_until(|_, window| Ok(!window.has_values()))?;
-        for (index, victims) in rounds.iter().enumerate() {
-            self.catch_up()?;
-            let window =
-                self.traffic_during(self.cluster.nodes() - victims.len(), |run| run.crash(victims))?;
-            cost.add_round(victims.len(), &window, &idle);
-            if index + 1 == rounds.len() || !self.recorder.are_crashes_known() {
-                break;
-            }
-            self.restart(victims, &idle)?;
-        }
-        self.inspect_members()
+    /// Runs the round, and returns the bytes that one crash costs each live node.
+    fn run_round(&mut self, victims: &[NodeId]) -> Result<Option<u64>, Abort> {
+        let idle = self.idle_traffic()?;
+        self.catch_up()?;
+        let window = self.traffic_during(self.cluster.nodes() - victims.len(), |run| run.crash(victims))?;
+        self.inspect_members()?;
+        Ok(window.bytes_per_crash(victims.len(), &idle))
     }
 
     /// Crashes nodes, and waits until all others know it.
     fn crash(&mut self, victims: &[NodeId]) -> Result<(), Abort> {
-        self.apply_transitions(victims.iter().map(|&node| Dispatcher::crash(node)).collect())?;
+        let at = self.cluster.earliest_action();
+        for &node in victims {
+            let (actions, transition) = Dispatcher::crash(node);
+            self.sent_transitions.push_back((at, transition));
+            self.act_on_all(at, actions)?;
+        }
+
         let deadline = self.cluster.now() + self.scenario.phases.cool_down;
         while self.cluster.now() < deadline
             && !(self.sent_transitions.is_empty() && self.recorder.are_crashes_known())
@@ -98,24 +94,13 @@ impl Run<'_, '_> {
         self.advance_periods(AFTERMATH_PERIODS)
     }
 
-    /// Restarts nodes, and waits until their traffic has ended and all nodes know each other again.
-    fn restart(&mut self, victims: &[NodeId], idle: &TrafficWindow) -> Result<(), Abort> {
-        self.catch_up()?;
-        self.apply_transitions(victims.iter().map(|&node| self.dispatcher.restart(node)).collect())?;
-        self.advance_periods(AFTERMATH_PERIODS)?;
-        self.idle_until(|run, window| Ok(window.is_like(idle) && run.check_agreement()?)).map(drop)
-    }
-
-    /// Runs the whole cluster until a window of its traffic `is_last`, for at most `phases.cool_down`. Returns the last window.
-    fn idle_until(
-        &mut self,
-        is_last: impl Fn(&mut Self, &TrafficWindow) -> Result<bool, ClusterError>,
-    ) -> Result<TrafficWindow, Abort> {
+    /// Runs the cluster until a window of its traffic has no values, for at most `phases.cool_down`. Returns that window.
+    fn idle_traffic(&mut self) -> Result<TrafficWindow, Abort> {
         let deadline = self.cluster.now() + self.scenario.phases.cool_down;
         loop {
             let window =
                 self.traffic_during(self.cluster.nodes(), |run| run.advance_periods(IDLE_PERIODS))?;
-            if is_last(self, &window)? || self.cluster.now() >= deadline {
+            if !window.has_values() || self.cluster.now() >= deadline {
                 return Ok(window);
             }
         }
@@ -145,15 +130,5 @@ impl Run<'_, '_> {
             nodes,
             seconds,
         ))
-    }
-
-    /// Carries out steps at the earliest time. The recorder gets each one between the earlier and the later events.
-    fn apply_transitions(&mut self, steps: Vec<(Vec<(NodeId, Action)>, Transition)>) -> Result<(), Abort> {
-        let at = self.cluster.earliest_action();
-        for (actions, transition) in steps {
-            self.sent_transitions.push_back((at, transition));
-            self.act_on_all(at, actions)?;
-        }
-        Ok(())
     }
 }

@@ -11,8 +11,6 @@ use crate::{
 
 /// Tracks joins, leaves and restarts until all nodes know about them.
 /// Stores one bit for each pair of a leaving node and another node.
-///
-/// The times have no standard errors, because nodes that join at the same time are not independent.
 #[derive(Debug, Default)]
 pub(crate) struct ChurnCollector {
     leaves: BTreeMap<NodeId, PendingLeave>,

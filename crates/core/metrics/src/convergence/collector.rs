@@ -1,6 +1,6 @@
 use std::{cmp::Reverse, ops::Range, time::Duration};
 
-use rumormill_protocol::{Cause, Dot, NodeId, Time};
+use rumormill_protocol::{Dot, NodeId, Time};
 
 use super::{Convergence, spread::WriteSpread};
 use crate::{
@@ -83,10 +83,6 @@ impl Collector for ConvergenceCollector {
         details.anomalies.extend(totals.missing.into_iter().map(|(_, anomaly)| anomaly));
         details.anomalies.extend(totals.slowest.map(|slowest| slowest.anomaly));
         details.anomalies.extend(disappeared.anomaly(measured.start, writes));
-        // If all writes of the run share the same tree paths, the spread between writes underestimates the error.
-        if !(end.scenario.node.traits.shares_paths && end.traffic.has_cause(Cause::Announce)) {
-            totals.spread.add_errors(totals.writes, &mut details.standard_errors);
-        }
         let has_new_nodes =
             receivers.all().iter().any(|receiver| receiver.is_new() && !receiver.up.is_empty());
         let reports_losses = end.capabilities.reports_losses;

@@ -1,5 +1,3 @@
-use std::collections::BTreeMap;
-
 use rumormill_protocol::Time;
 
 use super::{
@@ -8,7 +6,7 @@ use super::{
     over_time::OverTime,
 };
 use crate::{
-    CensoredHistogram, Histograms, time_errors,
+    CensoredHistogram, Histograms,
     truth::{GroundTruth, Reach},
     zone_times::ZoneTimes,
 };
@@ -98,15 +96,6 @@ impl WriteSpread {
                 None if rank > 0 => share.record_censored(waited),
                 None => {}
             }
-        }
-    }
-
-    /// Adds the standard errors of the times of this number of writes.
-    pub(super) fn add_errors(&self, writes: u64, errors: &mut BTreeMap<String, f64>) {
-        errors.extend(time_errors(DELIVERY, &self.pairs.at_least(), writes));
-        for (row, share) in [(T99, &self.shares.t99), (T100, &self.shares.t100)] {
-            let times = share.at_least();
-            errors.extend(time_errors(row, &times, times.count()));
         }
     }
 

@@ -2,11 +2,9 @@ use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use rumormill_protocol::{Dot, NodeId, Time};
 
-use super::STALE_READS;
 use crate::{
     Staleness,
     collector::{Collector, Details, End, Observation},
-    statistics::{BATCHES, error_of_sum},
     truth::{GroundTruth, Reach, Receiver},
 };
 
@@ -19,8 +17,8 @@ use crate::{
 pub(crate) struct StalenessCollector {
     measured: Range<Time>,
     has_writes: bool,
-    /// The time in which reads are stale, by the tenth of the measured phase in which the gap begins.
-    parts: [Duration; BATCHES],
+    /// The time in which reads are stale, summed over all pairs of a reader and a writer.
+    stale_time: Duration,
     /// The write added last. It counts only after the next call, which can add the previous write of the same writer.
     waiting: Option<StaleWrite>,
     /// The latest write of the present writer, if a later one will need it.
@@ -55,7 +53,7 @@ impl Collector for StalenessCollector {
         }
     }
 
-    fn finish(&self, end: &End<'_>, details: &mut Details) -> Option<Staleness> {
+    fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<Staleness> {
         let GroundTruth { writes, generations, measured, .. } = end.truth;
         if !writes.are_ordered() {
             return None;
@@ -74,10 +72,7 @@ impl Collector for StalenessCollector {
         }
         let seconds: f64 =
             receivers.all().iter().map(|receiver| all.read_seconds(receiver, generations.residents())).sum();
-        let shares = all.parts.map(|part| if seconds > 0.0 { part.as_secs_f64() / seconds } else { 0.0 });
-        let error = error_of_sum(&shares).expect("there are several parts");
-        details.standard_errors.insert(STALE_READS.path(), error);
-        Some(Staleness { share: shares.iter().sum() })
+        Some(Staleness { share: if seconds > 0.0 { all.stale_time.as_secs_f64() / seconds } else { 0.0 } })
     }
 }
 
@@ -86,7 +81,7 @@ impl StalenessCollector {
         Self {
             measured,
             has_writes: false,
-            parts: [Duration::ZERO; BATCHES],
+            stale_time: Duration::ZERO,
             waiting: None,
             latest: None,
             predecessors: BTreeMap::new(),
@@ -132,16 +127,9 @@ impl StalenessCollector {
             let from = predecessor.map_or(since, |predecessor| predecessor.until[node].max(since));
             let until = until.min(self.measured.end);
             if from < until {
-                self.parts[self.part_index(from)] += until - from;
+                self.stale_time += until - from;
             }
         }
-    }
-
-    /// The number of the part of the measured phase that contains this time.
-    fn part_index(&self, at: Time) -> usize {
-        let share = (at - self.measured.start).as_secs_f64()
-            / (self.measured.end - self.measured.start).as_secs_f64();
-        ((share * BATCHES as f64) as usize).min(BATCHES - 1)
     }
 
     /// For how long reads at this receiver count, in seconds summed over the other ones of the first `writers` nodes.

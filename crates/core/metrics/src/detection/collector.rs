@@ -8,10 +8,9 @@ use super::{
     sightings::Sightings,
 };
 use crate::{
-    AnomalyKind, FaultReport, alarm_errors,
+    AnomalyKind, FaultReport,
     collector::{Collector, Departure, DepartureKind, Details, End, Observation},
     time::micros,
-    traffic::AlarmCounts,
     truth::{GroundTruth, Pair},
 };
 
@@ -71,7 +70,6 @@ impl Collector for DetectionCollector {
     fn finish(&self, end: &End<'_>, details: &mut Details) -> Detection {
         let GroundTruth { generations, zones, measured, .. } = end.truth;
         details.anomalies.extend(self.sightings.anomalies(measured.start));
-        details.standard_errors.extend(alarm_errors(&end.traffic.parts));
         if end.truth.has_partial_views {
             return Detection { failures: self.failures.count(), ..Detection::default() };
         }
@@ -79,12 +77,7 @@ impl Collector for DetectionCollector {
         let mut detection = Detection {
             false_suspicions: end.truth.false_suspicions.counted(),
             by_zone: self.failures.by_zone(end.at, &observers, zones).detection(),
-            ..self.failures.detection(
-                end.at,
-                &observers,
-                &mut details.histograms,
-                &mut details.standard_errors,
-            )
+            ..self.failures.detection(end.at, &observers, &mut details.histograms)
         };
         self.pairs.fill_in(zones, &mut detection);
         self.false_positives.fill_in(measured.start, end.at, &mut detection);
@@ -93,15 +86,6 @@ impl Collector for DetectionCollector {
 }
 
 impl DetectionCollector {
-    /// The false alarms so far.
-    pub(crate) fn alarms(&self, truth: &GroundTruth) -> AlarmCounts {
-        AlarmCounts {
-            false_suspicions: truth.false_suspicions.counted(),
-            false_positives: self.false_positives.count(),
-            false_positives_of_healthy: self.pairs.of_healthy(),
-        }
-    }
-
     /// The time of the first crash.
     pub(crate) fn first_crash(&self) -> Option<Time> {
         self.failures.first_crash_at()

@@ -3,9 +3,6 @@
 use rumormill_net::TrafficCounters;
 use rumormill_protocol::{Cause, IpVersion};
 
-/// Traffic counts as idle up to this multiple of the idle rate.
-const IDLE_FACTOR_MAX: f64 = 1.5;
-
 /// The traffic of all live nodes in some time.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct TrafficWindow {
@@ -37,9 +34,11 @@ impl TrafficWindow {
         self.value_bytes > 0
     }
 
-    /// Whether nodes sent about as much as in the window `idle`.
-    pub fn is_like(&self, idle: &Self) -> bool {
-        self.wire_bytes <= IDLE_FACTOR_MAX * idle.wire_bytes * self.time_ratio(idle)
+    /// The bytes per live node that each of the crashes in this window added to the `idle` traffic. `None` if the
+    /// nodes sent no more than before, as on saturated links.
+    pub fn bytes_per_crash(&self, crashes: usize, idle: &Self) -> Option<u64> {
+        let bytes_per_node = self.added_bytes(idle) / self.nodes;
+        (bytes_per_node > 0.0).then(|| (bytes_per_node / crashes as f64).round() as u64)
     }
 
     fn time_ratio(&self, other: &Self) -> f64 {
@@ -55,31 +54,5 @@ impl TrafficWindow {
             self.time_ratio(idle)
         };
         self.wire_bytes - ratio * idle.wire_bytes
-    }
-}
-
-/// The sum over the rounds of crashes.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct CrashCost {
-    rounds: u64,
-    crashes: usize,
-    bytes_per_node: f64,
-}
-
-impl CrashCost {
-    /// Adds a round. `window` lasts from its crashes until all nodes know of them, and contains no restart.
-    pub fn add_round(&mut self, crashes: usize, window: &TrafficWindow, idle: &TrafficWindow) {
-        self.rounds += 1;
-        self.crashes += crashes;
-        self.bytes_per_node += window.added_bytes(idle) / window.nodes;
-    }
-
-    pub(crate) const fn rounds(&self) -> u64 {
-        self.rounds
-    }
-
-    /// `None` if the nodes sent no more than before, as on full links.
-    pub(crate) fn wire_bytes_per_node_per_crash(&self) -> Option<u64> {
-        (self.bytes_per_node > 0.0).then(|| (self.bytes_per_node / self.crashes as f64).round() as u64)
     }
 }

@@ -4,8 +4,7 @@ use rumormill_protocol::{NodeId, Time};
 
 use super::{ALL_DEAD, Detection, FIRST_DEAD, FIRST_SUSPECT, FailureTimes, PAIRS};
 use crate::{
-    CensoredHistogram, FEW_FAILURES, Histograms, time::micros, time_errors, truth::ZoneMap,
-    zone_times::ZoneTimes,
+    CensoredHistogram, FEW_FAILURES, Histograms, time::micros, truth::ZoneMap, zone_times::ZoneTimes,
 };
 
 const NEVER: Time = Time(u64::MAX);
@@ -109,15 +108,8 @@ impl Failures {
         times
     }
 
-    /// Computes the metrics about real failures in a run that ended at `end`. Stores histograms in `histograms` and
-    /// standard errors in `errors`.
-    pub(super) fn detection(
-        &self,
-        end: Time,
-        live: &[bool],
-        histograms: &mut Histograms,
-        errors: &mut BTreeMap<String, f64>,
-    ) -> Detection {
+    /// Computes the metrics about real failures in a run that ended at `end`. Stores histograms in `histograms`.
+    pub(super) fn detection(&self, end: Time, live: &[bool], histograms: &mut Histograms) -> Detection {
         let observer_count = live.iter().filter(|&&live| live).count();
         let mut first_suspect = CensoredHistogram::default();
         let mut first_dead = CensoredHistogram::default();
@@ -180,13 +172,6 @@ impl Failures {
         }
 
         let failures = self.count();
-        errors.extend(time_errors(PAIRS, &pairs.at_least(), failures));
-        for (row, times) in
-            [(FIRST_SUSPECT, &first_suspect), (FIRST_DEAD, &first_dead), (ALL_DEAD, &all_dead)]
-        {
-            let times = times.at_least();
-            errors.extend(time_errors(row, &times, times.count()));
-        }
         Detection {
             failures,
             first_suspect_us: histograms.keep(FIRST_SUSPECT, first_suspect),

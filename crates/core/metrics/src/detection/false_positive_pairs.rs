@@ -65,11 +65,6 @@ impl FalsePositivePairs {
         }
     }
 
-    /// Declarations so far about members that no fault hits.
-    pub(super) fn of_healthy(&self) -> u64 {
-        self.of_healthy
-    }
-
     /// Fills in the metrics about members without faults, and the pairs of each zone.
     pub(super) fn fill_in(&self, zones: &ZoneMap, detection: &mut Detection) {
         detection.false_positives_of_healthy = self.of_healthy;

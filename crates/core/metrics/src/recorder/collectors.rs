@@ -129,8 +129,6 @@ impl Collectors {
             stages: self.stages.finish(end, details),
             bandwidth: bandwidth::finish(end, &faults, convergence.writes, write_bytes, details),
             workload,
-            wire_parts: bandwidth::wire_parts(end),
-            seed_differences: bandwidth::seed_differences(traffic, detection.false_suspicions),
             transport,
             shortcuts: end.capabilities.shortcuts.iter().copied().chain(offload).collect(),
             utilization: utilization::finish(end),

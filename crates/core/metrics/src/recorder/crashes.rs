@@ -1,13 +1,12 @@
-//! Records the crash rounds after a run, and adds their detection to its result.
+//! Records the crash round after a run, and adds its detection to the result.
 //!
-//! The rounds have their own recorder, so their crashes and restarts change no other metric.
-//! Its times count from the same measured phase.
+//! The round has its own recorder, so its crashes change no other metric. Its times count from the same measured phase.
 
 use rumormill_protocol::{NodeId, Time};
 
 use super::{Ending, Recorder};
 use crate::{
-    AnomalyKind, CrashCost, Detection, Family, Record, VariantResult,
+    AnomalyKind, Detection, Family, Record, VariantResult,
     collector::{Collector, DepartureKind, Details},
     judge::judge_crashes,
     metrics,
@@ -19,56 +18,46 @@ impl Recorder<'_> {
         self.record_node_down(node, at, DepartureKind::Crash);
     }
 
-    /// A node that has [crashed](Self::crashed) starts again now.
-    pub fn started_again(&mut self, node: NodeId, at: Time) {
-        self.record_node_up(node, at);
-    }
-
     /// Whether all nodes that never went down know of all crashes.
     pub fn are_crashes_known(&self) -> bool {
         self.collectors.detection.is_settled(&self.truth)
     }
 
-    /// Ends the crash rounds, and adds them to the result and the record of the run before them.
+    /// Ends the crash round, and adds it to the result and the record of the preceding run.
     pub fn finish_crashes(
         mut self,
         ending: &Ending,
-        cost: &CrashCost,
+        wire_bytes_per_node_per_crash: Option<u64>,
         variant: &mut VariantResult,
         record: &mut Record,
     ) {
         let traffic = self.end_traffic(&ending.snapshot);
         let mut details = Details::default();
-        let mut rounds = self.variant(ending, &traffic, &mut details);
-        variant.verdict.merge(judge_crashes(&rounds, &self.conditions(&rounds, &traffic, ending)));
+        let mut round = self.variant(ending, &traffic, &mut details);
+        variant.verdict.merge(judge_crashes(&round, &self.conditions(&round, &traffic, ending)));
         let agents = variant.fleet.iter_mut().flat_map(|fleet| &mut fleet.agents);
-        for (agent, later) in agents.zip(rounds.fleet.take().into_iter().flat_map(|fleet| fleet.agents)) {
+        for (agent, later) in agents.zip(round.fleet.take().into_iter().flat_map(|fleet| fleet.agents)) {
             agent.lost = later.lost;
             agent.lost_at_us = later.lost_at_us;
             agent.lost_because = later.lost_because;
         }
         for metric in metrics().iter().filter(|metric| metric.family == Family::Detection) {
-            variant.standard_errors.extend(rounds.standard_errors.remove_entry(&metric.path));
-            variant.intervals.extend(rounds.intervals.remove_entry(&metric.path));
             if let Some(row) = metric.histogram
                 && let Some(histogram) = details.histograms.get(row)
             {
                 record.histograms.keep(row, histogram.clone());
             }
         }
-        rounds.anomalies.retain(|anomaly| {
-            use AnomalyKind::{CrashUnnoticed, FalsePositive, RestartUnknown, Split};
-            matches!(anomaly.kind, RestartUnknown | Split | FalsePositive | CrashUnnoticed)
+        round.anomalies.retain(|anomaly| {
+            use AnomalyKind::{CrashUnnoticed, FalsePositive, Split};
+            matches!(anomaly.kind, Split | FalsePositive | CrashUnnoticed)
         });
-        rounds.anomalies.append(&mut variant.anomalies);
-        variant.anomalies = self.worst_anomalies(rounds.anomalies);
-        variant.detection = Detection {
-            crash_rounds: Some(cost.rounds()),
-            wire_bytes_per_node_per_crash: cost.wire_bytes_per_node_per_crash(),
-            ..rounds.detection.with_alarms_of(&variant.detection)
-        };
-        variant.event_hash = rounds.event_hash;
-        variant.packet_hash = rounds.packet_hash;
+        round.anomalies.append(&mut variant.anomalies);
+        variant.anomalies = self.worst_anomalies(round.anomalies);
+        variant.detection =
+            Detection { wire_bytes_per_node_per_crash, ..round.detection.with_alarms_of(&variant.detection) };
+        variant.event_hash = round.event_hash;
+        variant.packet_hash = round.packet_hash;
         let opinions = record.opinions.get_or_insert_default();
         opinions.left_out += self.collectors.opinions.left_out;
         for opinion in self.collectors.opinions.changes {

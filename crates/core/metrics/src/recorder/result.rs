@@ -7,7 +7,7 @@ use crate::{
     Anomaly, AnomalyKind, BootResult, Capabilities, FleetResult, Gap, MachineUsage, Phase, Recording,
     TimeSeries, TimedSnapshot, VariantResult,
     collector::{Details, End, Observation},
-    headline, judge,
+    judge,
     time::micros,
     traffic::Traffic,
 };
@@ -108,13 +108,6 @@ impl<'a> Recorder<'a> {
             cpu_us_per_node_per_second: ending
                 .usage
                 .cpu_us_per_node_second(traffic.live_seconds.iter().sum()),
-            standard_errors: std::mem::take(&mut details.standard_errors),
-            intervals: headline::intervals(
-                &blocks,
-                traffic,
-                &self.collectors.convergence.completions(&self.truth),
-                &details.histograms,
-            ),
             event_hash: ending.snapshot.snapshot.event_hash.clone(),
             packet_hash: ending.snapshot.snapshot.packet_hash.clone(),
             unsupported,

@@ -4,10 +4,9 @@ use rumormill_net::TrafficCounters;
 use rumormill_protocol::{NodeId, Time};
 use rumormill_scenario::Scenario;
 
-use super::{Traffic, samples::BandwidthSamples};
+use super::{PARTS, PartCounts, Traffic, samples::BandwidthSamples};
 use crate::{
-    CounterSnapshot, PartCounts, TimedSnapshot,
-    statistics::BATCHES,
+    CounterSnapshot, TimedSnapshot,
     truth::{GroundTruth, ZoneMap},
 };
 
@@ -30,15 +29,6 @@ struct Totals {
     traffic_counters: TrafficCounters,
     across_zones_bytes: u64,
     applied_writes: u64,
-    alarms: AlarmCounts,
-}
-
-/// The false alarms of a run so far. [`PartCounts`] explains the fields.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct AlarmCounts {
-    pub(crate) false_suspicions: u64,
-    pub(crate) false_positives: u64,
-    pub(crate) false_positives_of_healthy: u64,
 }
 
 impl Meter {
@@ -52,8 +42,7 @@ impl Meter {
                 truth.measured.start,
                 before.snapshot.sent_wire_bytes(scenario.network.ip),
             ),
-            // Alarms that exist when the phase begins belong to its first part.
-            totals: Totals::new(&before.snapshot, &truth.zones, applied, AlarmCounts::default()),
+            totals: Totals::new(&before.snapshot, &truth.zones, applied),
             before,
         }
     }
@@ -73,31 +62,26 @@ impl Meter {
         self.samples.end_second(sent_wire_bytes, &truth.generations.seconds(&self.samples.current_second()));
     }
 
-    /// Ends a part that lasted for `time`. `applied` and `alarms` count since the run began.
+    /// Ends a part that lasted for `time`. `applied` counts since the run began.
     pub(crate) fn end_part(
         &mut self,
         truth: &GroundTruth,
         time: &Range<Time>,
         reading: TimedSnapshot,
         applied: u64,
-        alarms: AlarmCounts,
     ) {
-        let now = Totals::new(&reading.snapshot, &truth.zones, applied, alarms);
+        let now = Totals::new(&reading.snapshot, &truth.zones, applied);
         let before = &self.totals;
         self.parts.push(PartCounts {
             traffic_counters: now.traffic_counters.since(&before.traffic_counters),
             across_zones_bytes: now.across_zones_bytes - before.across_zones_bytes,
             node_seconds: truth.generations.seconds(time).iter().sum(),
             applied_writes: applied - before.applied_writes,
-            false_suspicions: alarms.false_suspicions - before.alarms.false_suspicions,
-            false_positives: alarms.false_positives - before.alarms.false_positives,
-            false_positives_of_healthy: alarms.false_positives_of_healthy
-                - before.alarms.false_positives_of_healthy,
         });
         self.totals = now;
-        if self.parts.len() == BATCHES / 2 {
+        if self.parts.len() == PARTS / 2 {
             self.midpoint = Some(reading.snapshot);
-        } else if self.parts.len() == BATCHES {
+        } else if self.parts.len() == PARTS {
             self.after = Some(reading);
         }
     }
@@ -124,7 +108,7 @@ impl Meter {
 }
 
 impl Totals {
-    fn new(snapshot: &CounterSnapshot, zones: &ZoneMap, applied: u64, alarms: AlarmCounts) -> Self {
+    fn new(snapshot: &CounterSnapshot, zones: &ZoneMap, applied: u64) -> Self {
         let mut across_zones_bytes = 0;
         for (id, node) in (0..).zip(&snapshot.nodes) {
             let node_zone = zones.zone_index(NodeId(id)).map(usize::from);
@@ -136,6 +120,6 @@ impl Totals {
                 .filter(|(zone, _)| Some(*zone) != node_zone);
             across_zones_bytes += to_others.map(|(_, bytes)| bytes).sum::<u64>();
         }
-        Self { traffic_counters: snapshot.total(), across_zones_bytes, applied_writes: applied, alarms }
+        Self { traffic_counters: snapshot.total(), across_zones_bytes, applied_writes: applied }
     }
 }

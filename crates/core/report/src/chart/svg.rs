@@ -10,7 +10,7 @@ const CHARACTER_PX: f64 = 7.4;
 /// Smallest distance between two labels of an axis.
 const GAP: f64 = 2.0;
 
-/// Half the length of the cross lines of a confidence interval.
+/// Half the length of the cross lines of an error bar.
 const CROSS: f64 = 4.0;
 
 /// The corners of each variant's marker, relative to its centre. The first one is a circle.
@@ -67,7 +67,7 @@ impl Svg {
         self.put(&format!(r#"<line class="{class}" x1="{x1}" y1="{y1}" x2="{x2}" y2="{y2}"/>"#));
     }
 
-    /// A confidence interval, which is a horizontal or vertical line with a short cross line at each end.
+    /// An error bar, which is a horizontal or vertical line with a short cross line at each end.
     pub(super) fn interval(&mut self, class: &str, low: (f64, f64), high: (f64, f64)) {
         self.line(class, low, high);
         let (across, along) = if low.0 == high.0 { (CROSS, 0.0) } else { (0.0, CROSS) };

@@ -78,7 +78,10 @@ fn details(run: &VariantResult) -> Vec<Fact> {
         ));
     }
     lines.extend(
-        bandwidth.kernel_wire_bytes_reason.as_ref().map(|reason| format!("no kernel check: {reason}")),
+        bandwidth
+            .kernel_wire_bytes_reason
+            .as_ref()
+            .map(|reason| format!("kernel check: not checked, because {reason}")),
     );
     lines.extend(run.content.not_checked.map(|reason| format!("no consistency check: {reason}")));
     lines.extend(run.congestion_control.as_ref().map(|name| format!("TCP congestion control: {name}")));

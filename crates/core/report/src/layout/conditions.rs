@@ -194,7 +194,7 @@ fn runs(summary: &Summary) -> Option<String> {
     if rows.len() > 1 {
         text += " per row";
     }
-    if !summary.is_diff && rows.iter().any(|row| row.samples.runs > 1) {
+    if rows.iter().any(|row| row.samples.runs > 1) {
         text += ", mean ± σ";
     }
     Some(text)

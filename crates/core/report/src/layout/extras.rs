@@ -1,9 +1,8 @@
 //! The fixed rules by which metrics join bandwidth, convergence and detection in a summary.
 
 use rumormill_metrics::Metric;
-use rumormill_protocol::Unit;
 
-use crate::summary::Row;
+use crate::summary::{Row, Value};
 
 /// When a metric is shown.
 #[derive(Clone, Copy)]
@@ -71,20 +70,12 @@ pub(super) fn named(name: &str) -> Metric {
     Metric::find(name).expect("layouts name only metrics of the catalog")
 }
 
-/// A row's value with its standard deviation. `None` if it is missing, or a percentile with too few samples.
-pub(super) fn cell(row: &Row, metric: &Metric) -> Option<String> {
-    if row.samples.too_few_for(metric).is_some() {
-        return None;
-    }
-    let value = row.values.get(metric)?;
-    let shown = value.show(metric.unit);
+/// `None` if the value is missing, or a percentile with too few samples.
+pub(super) fn shown_value(row: &Row, metric: &Metric) -> Option<Value> {
+    row.values.get(metric).filter(|_| row.samples.too_few_for(metric).is_none())
+}
 
-    // A relative deviation after a percentage would read as percentage points.
-    match value.stddev {
-        Some(stddev) if value.number > 0.0 && !value.is_lower_bound && metric.unit != Unit::Share => {
-            let percent = 100.0 * stddev / value.number;
-            Some(format!("{shown} ±{percent:.*}%", usize::from((0.05..0.95).contains(&percent))))
-        }
-        _ => Some(shown),
-    }
+/// A row's value with its standard deviation.
+pub(super) fn cell(row: &Row, metric: &Metric) -> Option<String> {
+    Some(shown_value(row, metric)?.show_with_spread(metric.unit))
 }

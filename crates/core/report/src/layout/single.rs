@@ -4,7 +4,7 @@ use rumormill_metrics::{Histograms, content, detection::FALSE_POSITIVES, through
 
 use super::{
     Block, Fact, Table,
-    extras::{cell, extras, named},
+    extras::{cell, extras, named, shown_value},
     marked,
 };
 use crate::{
@@ -26,8 +26,12 @@ pub(super) fn blocks(row: &Row, warnings: &[Warning], histograms: Option<&Histog
     let mut table = Table::new(&marked(&row.variant, &[row.name()], warnings), STATISTICS);
     for (label, prefix, mean) in LINES {
         let cells = STATISTICS.map(|statistic| {
-            let name = if statistic == "mean" { mean.to_owned() } else { format!("{prefix}-{statistic}") };
-            cell(row, &named(&name))
+            // Only the mean has room for its standard deviation.
+            if statistic == "mean" {
+                return cell(row, &named(mean));
+            }
+            let metric = named(&format!("{prefix}-{statistic}"));
+            Some(shown_value(row, &metric)?.show(metric.unit))
         });
         if cells.iter().any(Option::is_some) {
             table.row(label, cells.map(|cell| cell.unwrap_or_else(|| NO_VALUE.to_owned())).into());

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use rumormill_metrics::{
-    Family, Histogram, Histograms, Metric, Percentiles, Statistic, VariantResult, mean, metrics,
+    Family, Histogram, Histograms, Metric, Percentiles, Statistic, VariantResult, metrics,
 };
 
 use super::{Value, Values};
@@ -93,20 +93,16 @@ fn combine(metric: &Metric, runs: &[&Values], histogram: Option<&Histogram>) -> 
 
     let numbers: Vec<f64> = values.iter().map(|value| value.number).collect();
     let tail = metric.statistic.and_then(Statistic::quantile).filter(|quantile| *quantile > 0.5);
-    let (number, stddev) = match (tail, histogram) {
-        _ if metric.is_error_count() => (numbers.iter().sum(), None),
-        (Some(quantile), Some(histogram)) => (histogram.quantile(quantile) as f64, None),
-        (Some(_), None) => (numbers.iter().copied().fold(0.0, f64::max), None),
-        (None, _) => {
-            let (mean, standard_error) = mean(&numbers);
-            (mean, (numbers.len() > 1).then(|| standard_error * (numbers.len() as f64).sqrt()))
-        }
+    let combined = match (tail, histogram) {
+        _ if metric.is_error_count() => Value::exact(numbers.iter().sum()),
+        (Some(quantile), Some(histogram)) => Value::exact(histogram.quantile(quantile) as f64),
+        (Some(_), None) => Value::exact(numbers.iter().copied().fold(0.0, f64::max)),
+        (None, _) => Value::mean(&numbers),
     };
 
     Value {
-        number,
-        stddev,
         is_lower_bound: is_partly_checked || values.iter().any(|value| value.is_lower_bound),
         is_invalid: values.iter().any(|value| value.is_invalid),
+        ..combined
     }
 }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use rumormill_metrics::{
-    Family, Measurement, Metric, Statistic, VariantResult, bandwidth, metrics, sections,
+    Family, Measurement, Metric, Statistic, VariantResult, bandwidth, mean, metrics, sections,
 };
 use rumormill_protocol::Unit;
 use serde::{Deserialize, Serialize};
@@ -35,6 +35,13 @@ impl Value {
         Self { number, ..Self::default() }
     }
 
+    /// The mean of one number per run, with the sample standard deviation if there are several.
+    pub fn mean(numbers: &[f64]) -> Self {
+        let (number, standard_error) = mean(numbers);
+        let stddev = (numbers.len() > 1).then(|| standard_error * (numbers.len() as f64).sqrt());
+        Self { stddev, ..Self::exact(number) }
+    }
+
     /// Reads a metric from a single run.
     pub fn read(metric: &Metric, run: &VariantResult) -> Option<Self> {
         let measured = metric.get(run)?;
@@ -57,6 +64,19 @@ impl Value {
         let bound = if self.is_lower_bound { "> " } else { "" };
         let mark = if self.is_invalid { " !" } else { "" };
         format!("{bound}{}{mark}", unit.show(self.number))
+    }
+
+    /// Like [`show`](Self::show), followed by the standard deviation as a percentage of the number.
+    pub fn show_with_spread(&self, unit: Unit) -> String {
+        let shown = self.show(unit);
+        // A relative deviation after a percentage would read as percentage points.
+        match self.stddev {
+            Some(stddev) if self.number > 0.0 && !self.is_lower_bound && unit != Unit::Share => {
+                let percent = 100.0 * stddev / self.number;
+                format!("{shown} ±{percent:.*}%", usize::from((0.05..0.95).contains(&percent)))
+            }
+            _ => shown,
+        }
     }
 }
 

@@ -122,7 +122,8 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
             }
             let is_in_diff = found.diff.rows.iter().any(|row| row.metric == *metric)
                 && table.contains(&format!("| {name} |"));
-            assert_eq!(is_in_diff, metric.is_compared(), "{path} in diff");
+            let is_listed = metric.is_compared() && !metric.is_machine_cost() && !name.ends_with("-p99");
+            assert!(is_in_diff || !is_listed, "{path} in diff");
         }
     }
 }

@@ -12,6 +12,7 @@ use rumormill_report::Export;
 use super::{
     failure::{failed, unusable},
     inside,
+    result::RESULT,
 };
 
 /// The treatment of an earlier result in the directory.
@@ -162,13 +163,19 @@ impl RunDirectory {
         numbers
     }
 
-    /// Moves all files into another directory and replaces files of the same name.
+    /// Moves all files into another directory and replaces files of the same name. If that directory doesn't
+    /// exist yet, the move is atomic.
     ///
     /// # Errors
     /// If a file cannot be moved.
     pub fn move_into(&self, other: &Self) -> Result<(), Error> {
         let what = format!("cannot move {} into {}", self.path.display(), other.path.display());
-        move_all(&self.path, &other.path).map_err(|error| failed(&what, &error))
+        let moved = if other.path.exists() {
+            merge(&self.path, &other.path)
+        } else {
+            fs::rename(&self.path, &other.path)
+        };
+        moved.map_err(|error| failed(&what, &error))
     }
 
     fn try_writing(&self) -> io::Result<()> {
@@ -241,18 +248,21 @@ fn cannot_make(path: &Path, error: &io::Error) -> Error {
     unusable(&format!("{} cannot be made", path.display()), error)
 }
 
+/// Renames a file or a directory. If the target is a directory with files, both are merged instead, and
+/// `result.json` moves last, so that it implies the other files of its run.
 fn move_all(from: &Path, to: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        let source = entry.path();
-        let target = to.join(entry.file_name());
-        // Renaming does not replace a directory that contains files.
-        match fs::rename(&source, &target) {
-            Err(_) if [&source, &target].iter().all(|path| path.is_dir() && !path.is_symlink()) => {
-                move_all(&source, &target)?;
-            }
-            moved => moved?,
-        }
+    match fs::rename(from, to) {
+        Err(_) if [from, to].iter().all(|path| path.is_dir() && !path.is_symlink()) => merge(from, to),
+        moved => moved,
+    }
+}
+
+fn merge(from: &Path, to: &Path) -> io::Result<()> {
+    let mut names =
+        fs::read_dir(from)?.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>()?;
+    names.sort_by_key(|name| name == RESULT);
+    for name in names {
+        move_all(&from.join(&name), &to.join(&name))?;
     }
     fs::remove_dir(from)
 }

@@ -13,8 +13,12 @@ use rumormill_report::{is_export, run_file_names, summary_file_names};
 use super::{
     RunDirectory, failed, logs,
     result::{self, RESULT, SCENARIO},
+    seal::SEAL,
     summary,
 };
+
+/// The subdirectory for finished runs that a resumed command no longer includes.
+pub(crate) const UNUSED: &str = "unused";
 
 /// The part of a file that shows whether this program has written it.
 const BEGINNING_BYTES: u64 = 1_024;
@@ -37,19 +41,35 @@ pub fn files(directory: &RunDirectory) -> BTreeSet<PathBuf> {
         }
 
         files.extend(own_files(path, &names));
+        for (directory, variant) in unused_runs(path) {
+            files.extend(run_files(&directory, &variant));
+        }
     }
     files
 }
 
+/// The directories and variants of the runs below [`UNUSED`].
+pub(crate) fn unused_runs(home: &Path) -> Vec<(PathBuf, String)> {
+    let entries = super::inside::path(home, UNUSED).and_then(fs::read_dir).into_iter().flatten().flatten();
+    let directories = entries.map(|entry| entry.path()).filter(|path| !path.is_symlink());
+    directories
+        .filter_map(|path| {
+            let variant = result::read(&path.join(RESULT)).ok()?.variant().to_owned();
+            Some((path, variant))
+        })
+        .collect()
+}
+
 /// The existing files of one run. They count even without a `result.json`, which is written last.
-pub(super) fn run_files(directory: &Path, variant: &str) -> BTreeSet<PathBuf> {
+pub(crate) fn run_files(directory: &Path, variant: &str) -> BTreeSet<PathBuf> {
     let mut names = run_file_names(variant);
-    names.extend([RESULT, SCENARIO].map(str::to_owned));
+    names.extend([RESULT, SCENARIO, SEAL].map(str::to_owned));
     names.extend(logs::log_names(variant, directory));
+
     own_files(directory, &names)
 }
 
-fn own_files(directory: &Path, names: &[String]) -> BTreeSet<PathBuf> {
+pub(crate) fn own_files(directory: &Path, names: &[String]) -> BTreeSet<PathBuf> {
     names
         .iter()
         .filter_map(|name| super::inside::path(directory, name).ok())
@@ -65,7 +85,8 @@ fn is_own(path: &Path) -> bool {
     let mut beginning = Vec::new();
     let read = File::open(path).and_then(|file| file.take(BEGINNING_BYTES).read_to_end(&mut beginning));
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-    read.is_ok() && is_export(name, &beginning)
+    // A crash of the machine can leave a file empty.
+    read.is_ok() && (beginning.is_empty() || is_export(name, &beginning))
 }
 
 /// Returns an error if a command would replace a file that is no part of an earlier result in the directory. `written`

@@ -26,7 +26,13 @@ impl ProtocolSpec for Node {
         // A scenario that stops each node at some time has no fixed seed nodes.
         let seed_nodes =
             if cluster.seed_nodes.is_empty() { vec![NodeId(0)] } else { cluster.seed_nodes.clone() };
-        let mut config = Config { pool: Some(Arc::default()), zones, seed_nodes, ..Config::from(node) };
+        let mut config = Config {
+            pool: Some(Arc::default()),
+            zones,
+            seed_nodes,
+            bundles_pages: cluster.allows_bundles,
+            ..Config::from(node)
+        };
         // Agreement runs in gossip rounds under any strategy.
         if cluster.has_proposals {
             config.gossip_interval = node.gossip_interval;

@@ -115,8 +115,8 @@ impl Replica {
         let first = NodeId(theirs.first);
         let end = NodeId(theirs.end);
         if let Some(state) = theirs.versions.began_as(mine) {
-            // All writers without a change since the start have equal versions.
-            let changed = mine.changed_logs(first, end).iter().chain(state.changed_logs(first, end));
+            // Versions can differ only where the two nodes don't share a log.
+            let changed = mine.unshared_logs(state, first, end).chain(state.unshared_logs(mine, first, end));
             let mut writers: Vec<NodeId> = changed.map(|(writer, _)| *writer).collect();
             // Both halves are sorted, and the stable sort only merges them.
             writers.sort();

@@ -108,6 +108,13 @@ impl Replica {
         ask_for_receipt(cx, peer, &mut self.outbox(peer).window);
     }
 
+    /// The bytes that leave for a peer without a request for a receipt between them.
+    pub(crate) fn burst_bytes(&self, peer: NodeId) -> usize {
+        self.outboxes
+            .get(peer)
+            .map_or(0, |outbox| outbox.window.receipt_bytes().min(outbox.window.message_bytes()))
+    }
+
     /// Queues the whole state.
     pub(crate) fn queue_pages(&mut self, cx: &mut Context, to: NodeId, pages: Vec<StatePage>) {
         self.outbox(to).pages = pages.into();

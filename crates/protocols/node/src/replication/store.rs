@@ -517,7 +517,7 @@ mod tests {
                     continue;
                 }
                 for part in source.state().pages(0) {
-                    let new: Vec<Dot> = part.changed_logs().flat_map(|(log, run)| merged.merge(log, run)).collect();
+                    let new: Vec<Dot> = part.unshared_logs(merged.state()).into_iter().flat_map(|(log, run)| merged.merge(log, run)).collect();
                     let mut expected = Vec::new();
                     for entry in part.entries() {
                         if applied.apply(std::slice::from_ref(entry)) == [true] {

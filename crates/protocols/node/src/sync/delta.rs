@@ -21,7 +21,6 @@ pub(super) const DEFINITION: Definition = Definition {
     is_periodic: true,
     settings: periodic::SETTINGS,
     reconciliation: Reconciliation::Log,
-    shares_paths: false,
     warm_up: periodic::push_pull_warm_up,
     cost,
     start: periodic::start::<ChangedVersions>,

@@ -38,7 +38,6 @@ pub(super) const DEFINITION: Definition = Definition {
         SyncSetting::Children,
     ],
     reconciliation: Reconciliation::Log,
-    shares_paths: true,
     warm_up: first_write_warm_up,
     cost,
     start: || Box::<DeltaTree>::default(),

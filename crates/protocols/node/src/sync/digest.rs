@@ -22,7 +22,6 @@ pub(super) const DEFINITION: Definition = Definition {
     is_periodic: true,
     settings: periodic::SETTINGS,
     reconciliation: Reconciliation::Versions,
-    shares_paths: false,
     warm_up: periodic::push_pull_warm_up,
     cost,
     start: periodic::start::<AllVersions>,

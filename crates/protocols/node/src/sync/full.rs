@@ -20,7 +20,6 @@ pub(super) const DEFINITION: Definition = Definition {
     is_periodic: true,
     settings: periodic::SETTINGS,
     reconciliation: Reconciliation::FullState,
-    shares_paths: false,
     warm_up: periodic::push_pull_warm_up,
     cost,
     start: periodic::start::<FullState>,
@@ -35,7 +34,13 @@ pub(super) struct FullState;
 impl Offer for FullState {
     fn send(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
         let estimate_seed = mix2(cx.now.nanos(), u64::from(peer.0));
-        replica.queue_pages(cx, peer, replica.store().state().pages(estimate_seed));
+        let state = replica.store().state();
+        let pages = if cx.config.bundles_pages {
+            state.bundles(estimate_seed, replica.burst_bytes(peer))
+        } else {
+            state.pages(estimate_seed)
+        };
+        replica.queue_pages(cx, peer, pages);
     }
 }
 

@@ -20,7 +20,6 @@ pub(super) const DEFINITION: Definition = Definition {
     is_periodic: false,
     settings: &[SyncSetting::GossipInterval, SyncSetting::GossipFanout, SyncSetting::RetransmitMult],
     reconciliation: Reconciliation::Log,
-    shares_paths: false,
     warm_up: first_write_warm_up,
     cost,
     start: || Box::<Rumor>::default(),

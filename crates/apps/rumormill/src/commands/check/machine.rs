@@ -36,7 +36,7 @@ pub(super) fn check(
     let capacity = backends::capacity(&options.backend);
     let available = Resources::here();
     let mut builder = options.builder(protocols, registry)?;
-    clock::choose(ClockRule::ByMachine, true, &mut builder, &options.backend, registry)?;
+    clock::choose(ClockRule::Stepped, true, &mut builder, &options.backend)?;
     let mut matrix = builder.into_matrix()?;
     let mut findings = Vec::new();
     for cell in &mut matrix.cells {
@@ -44,7 +44,7 @@ pub(super) fn check(
         refuse_epidemic(&cell.scenario, "check")?;
         let factory = registry.named("protocol", &cell.scenario.protocol)?;
         check_processes(capacity.processes, cell.scenario.cluster.nodes)?;
-        factory.check(&cell.scenario, Local { force: false }.name())?;
+        factory.check(&cell.scenario, Local::default().name())?;
         findings.push(MachineCheck::new(cell, factory, &capacity, &available, PacketCost::here()));
     }
     let hardest = findings.into_iter().max_by(MachineCheck::compare_needs);

@@ -18,15 +18,10 @@ fn a_read_is_stale_until_the_write_arrives() {
             (5_000, 2, Event::Applied(dot(0, 2))),
         ],
     );
-    let errors = result(&recorder).standard_errors;
     let stale = result(&recorder).staleness.expect("there were writes");
     // Node 1 lacked each write for 0.5 s, node 2 lacked one for 3 s. There are 6 pairs of a reader and a
     // writer, for 10 s.
     assert!((stale.share - 4.0 / 60.0).abs() < 1e-12, "{stale:?}");
-    // In the ten seconds of the phase, gaps of 3.5 s, 0.5 s and 0 s began. The variance of these values is
-    // 10.9/9, and that of their sum is ten times as large.
-    let error = (10.0_f64 * 10.9 / 9.0).sqrt() / 60.0;
-    assert!((errors["staleness.share"] - error).abs() < 1e-9, "{errors:?}");
 }
 
 /// A write of the warm-up reaches node 2 only at 3 s.

@@ -10,7 +10,7 @@ use rumormill_protocol::{Dot, generator};
 use super::{Snapshot, StatePage};
 
 /// A page with more changed logs has too many variants in a cluster to compress each of them.
-const FEW_CHANGED_LOGS: usize = 4;
+pub(super) const FEW_CHANGED_LOGS: usize = 4;
 
 /// The writes of a page.
 pub(super) struct PageRange {
@@ -19,14 +19,14 @@ pub(super) struct PageRange {
     pub(super) to: Dot,
     /// The greatest length on the wire without the names of the writers.
     pub(super) bytes_max: usize,
-    pub(super) changed_logs: usize,
+    pub(super) needs_estimate: bool,
     /// The length of the changed logs plus that of the logs they replaced. `None` if the warm boot has no page with this range.
     pub(super) changed_bytes: Option<usize>,
 }
 
 impl PageRange {
-    pub(super) const fn needs_estimate(&self) -> bool {
-        self.changed_logs > FEW_CHANGED_LOGS
+    pub(super) const fn is_boot_page(&self) -> bool {
+        self.changed_bytes.is_some()
     }
 }
 
@@ -44,7 +44,7 @@ pub(crate) enum PageEstimate {
 impl PageEstimate {
     /// Draws the estimate for all `ranges` that need one. The less of them has changed, the fewer transfers have a sample.
     pub(super) fn draw(state: &Snapshot, ranges: &[PageRange], seed: u64) -> Option<Self> {
-        let mut estimated = ranges.iter().filter(|range| range.needs_estimate());
+        let mut estimated = ranges.iter().filter(|range| range.needs_estimate);
         let bytes: usize = estimated.clone().map(|range| range.bytes_max).sum();
         if bytes == 0 {
             return None;

@@ -91,6 +91,28 @@ impl Snapshot {
         &later[..later.partition_point(|(writer, _)| *writer < end)]
     }
 
+    /// Those [changed logs](Self::changed_logs) that aren't the same in memory as `other`'s. Nodes of one process
+    /// share most of them.
+    pub(crate) fn unshared_logs<'a>(
+        &'a self,
+        other: &Self,
+        first: NodeId,
+        end: NodeId,
+    ) -> impl Iterator<Item = &'a (NodeId, Arc<WriterLog>)> {
+        let mut others = other.changed_logs(first, end);
+        self.changed_logs(first, end).iter().filter(move |(writer, log)| {
+            while let [(other_writer, other_log), rest @ ..] = others
+                && other_writer <= writer
+            {
+                others = rest;
+                if other_writer == writer {
+                    return !Arc::ptr_eq(log, other_log);
+                }
+            }
+            true
+        })
+    }
+
     /// All writers with any writes from `first` to before `end`, ascending, and their logs.
     pub(crate) fn logs(&self, first: NodeId, end: NodeId) -> impl Iterator<Item = (NodeId, &[Entry])> + '_ {
         let changed = self.changed_logs(first, end).iter().map(|(writer, log)| (*writer, &log[..]));

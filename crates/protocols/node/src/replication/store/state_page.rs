@@ -8,11 +8,11 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use rumormill_protocol::{Dot, Entry, NodeId, WarmBoot};
+use rumormill_protocol::{Dot, Entry, NodeId, Sizes, WarmBoot};
 
 use super::{
     Snapshot, WriterLog,
-    page_estimate::{PageEstimate, PageRange},
+    page_estimate::{FEW_CHANGED_LOGS, PageEstimate, PageRange},
     writer_log::{fingerprint, mentioned_bytes, run_bytes, run_bytes_max},
 };
 use crate::{
@@ -22,6 +22,9 @@ use crate::{
 
 /// The greatest length of a page before it is divided again. It is far below the longest message.
 const PAGE_BYTES_MAX: usize = 2 * CHUNK_BYTES;
+
+/// A state with fewer pages is cheap enough to simulate page by page.
+const BUNDLED_PAGES_MIN: usize = 8;
 
 /// A part of the whole state.
 ///
@@ -50,10 +53,37 @@ impl Snapshot {
     ///
     /// `estimate_seed` chooses the [`PageEstimate`], and should differ between transfers. It does not change the bytes of a page.
     pub(crate) fn pages(&self, estimate_seed: u64) -> Vec<StatePage> {
-        let ranges = self.page_ranges();
+        self.pages_of(&self.page_ranges(), estimate_seed)
+    }
+
+    /// Like [`pages`](Self::pages), but each message stands for about `bundle_bytes` of them, and has the sum of
+    /// their lengths. With one message per page, the cost of a simulated round would grow with the square of the cluster size.
+    pub(crate) fn bundles(&self, estimate_seed: u64, bundle_bytes: usize) -> Vec<StatePage> {
+        let mut ranges = self.page_ranges();
+        let count = bundle_bytes.div_ceil(CHUNK_BYTES);
+        if count < 2 || ranges.len() < BUNDLED_PAGES_MIN || !ranges.iter().all(PageRange::is_boot_page) {
+            return self.pages_of(&ranges, estimate_seed);
+        }
+
+        for range in &mut ranges {
+            range.needs_estimate = true;
+        }
         let estimate = PageEstimate::draw(self, &ranges, estimate_seed).map(Arc::new);
+        let bundles = ranges.chunks(count).map(|pages| {
+            let bytes_max = pages.iter().map(|page| page.bytes_max).sum();
+            StatePage::new(
+                self,
+                &PageRange { to: pages[pages.len() - 1].to, bytes_max, ..pages[0] },
+                estimate.clone(),
+            )
+        });
+        bundles.collect()
+    }
+
+    fn pages_of(&self, ranges: &[PageRange], estimate_seed: u64) -> Vec<StatePage> {
+        let estimate = PageEstimate::draw(self, ranges, estimate_seed).map(Arc::new);
         let pages = ranges.iter().map(|range| {
-            let estimate = if range.needs_estimate() { estimate.clone() } else { None };
+            let estimate = if range.needs_estimate { estimate.clone() } else { None };
             StatePage::new(self, range, estimate)
         });
         pages.collect()
@@ -63,8 +93,12 @@ impl Snapshot {
         let alone = [BootPage::without_boot()];
         let boot = self.boot().map_or(&alone[..], |boot| boot.pages());
         let mut ranges = Vec::with_capacity(boot.len());
+        let mut later = self.changed_logs(NodeId(0), NodeId(u32::MAX));
         for page in boot {
-            let changed = self.changed_logs(page.first, page.end);
+            let (changed, rest) =
+                later.split_at(later.iter().take_while(|(writer, _)| *writer < page.end).count());
+            later = rest;
+
             let (grown, shrunk) = changed.iter().fold((0, 0), |(grown, shrunk), (writer, log)| {
                 (grown + log.bytes_max(), shrunk + self.boot().map_or(0, |boot| boot.log_bytes_max(*writer)))
             });
@@ -77,7 +111,7 @@ impl Snapshot {
                     from,
                     to,
                     bytes_max,
-                    changed_logs: changed.len(),
+                    needs_estimate: changed.len() > FEW_CHANGED_LOGS,
                     changed_bytes: Some(grown + shrunk),
                 }),
                 _ => self.divide(from, to, &mut ranges),
@@ -101,7 +135,13 @@ impl Snapshot {
 
     fn divided_range(&self, from: Dot, to: Dot, bytes_max: usize) -> PageRange {
         let changed_logs = self.changed_logs(from.writer, end_of(to)).len();
-        PageRange { from, to, bytes_max, changed_logs, changed_bytes: None }
+        PageRange {
+            from,
+            to,
+            bytes_max,
+            needs_estimate: changed_logs > FEW_CHANGED_LOGS,
+            changed_bytes: None,
+        }
     }
 }
 
@@ -124,13 +164,13 @@ impl StatePage {
         }
     }
 
-    /// Cuts a page after `first_bytes`, if it is twice as long. Both parts have exact lengths in a simulation.
+    /// Cuts a page after `first_bytes`, if it is twice as long and no bundle. Both parts have exact lengths in a simulation.
     pub(crate) fn split(self, first_bytes: usize) -> (Self, Option<Self>) {
         let Source::Shared { ref state, from, to, bytes_max, .. } = self.0 else { return (self, None) };
         let part = |from, to, bytes_max| {
             Self(Source::Shared { state: state.clone(), from, to, bytes_max, estimate: None })
         };
-        if bytes_max >= 2 * first_bytes {
+        if bytes_max >= 2 * first_bytes && self.boot_pages().is_none_or(|pages| pages.len() == 1) {
             let mut bytes = 0;
             for entry in self.entries() {
                 if bytes >= first_bytes {
@@ -168,31 +208,40 @@ impl StatePage {
         matches!(&self.0, Source::Shared { state: theirs, .. } if theirs.has_boot_of(state))
     }
 
-    /// The logs that changed since the warm boot, each with its entries in this message.
-    pub(crate) fn changed_logs(&self) -> impl Iterator<Item = (&Arc<WriterLog>, &[Entry])> {
-        let changed = match &self.0 {
-            Source::Shared { state, from, to, .. } => {
-                Some((state.changed_logs(from.writer, end_of(*to)), *from, *to))
-            }
-            Source::Read(_) => None,
-        };
-        changed
-            .into_iter()
-            .flat_map(|(changed, from, to)| changed.iter().map(move |(_, log)| (log, clipped(log, from, to))))
+    /// The logs that changed since the warm boot and that the `receiver` doesn't hold, each with its entries in this message.
+    pub(crate) fn unshared_logs(&self, receiver: &Snapshot) -> Vec<(&Arc<WriterLog>, &[Entry])> {
+        let Source::Shared { state, from, to, .. } = &self.0 else { return Vec::new() };
+        let logs = state.unshared_logs(receiver, from.writer, end_of(*to));
+        logs.map(|(_, log)| (log, clipped(log, *from, *to))).collect()
     }
 
     /// The length on the wire. The cost depends on the number of changed logs.
     pub(crate) fn bytes(&self, names: Names) -> usize {
-        let Some(unchanged) = self.boot_page() else { return self.bytes_one_by_one(names) };
-        let Some(named) = unchanged.name_bytes(names) else { return self.bytes_one_by_one(names) };
-        let Source::Shared { state, .. } = &self.0 else { return self.bytes_one_by_one(names) };
-        let mut bytes = unchanged.bytes + named;
-        for (writer, new) in state.changed_logs(unchanged.first, unchanged.end) {
-            let old = state.boot_log(*writer);
-            bytes += writer_bytes(names, new) + new.mentioned_bytes(names) + new.bytes();
-            bytes -= writer_bytes(names, old) + mentioned_bytes(names, old) + run_bytes(old);
+        self.bytes_from_changes(names).unwrap_or_else(|| self.bytes_one_by_one(names))
+    }
+
+    fn bytes_from_changes(&self, names: Names) -> Option<usize> {
+        let Source::Shared { state, from, to, .. } = &self.0 else { return None };
+        let boot = state.boot()?;
+        let pages = self.boot_pages()?;
+        let has_contexts = pages.iter().any(|page| page.bytes != page.bytes_max);
+
+        let mut bytes =
+            pages.iter().map(|page| Some(page.bytes + page.name_bytes(names)?)).sum::<Option<usize>>()?;
+        for (writer, new) in state.changed_logs(from.writer, to.writer) {
+            bytes += new.mentioned_bytes(names) + new.bytes();
+
+            // Usually both logs name only their writer, and the old one needn't be read.
+            let old_bytes = boot.log_bytes_max(*writer);
+            if has_contexts || old_bytes == 0 || new.is_empty() {
+                let old = state.boot_log(*writer);
+                bytes += writer_bytes(names, new);
+                bytes -= writer_bytes(names, old) + mentioned_bytes(names, old) + run_bytes(old);
+            } else {
+                bytes -= old_bytes;
+            }
         }
-        bytes
+        Some(bytes)
     }
 
     fn bytes_one_by_one(&self, names: Names) -> usize {
@@ -202,13 +251,36 @@ impl StatePage {
         bytes.sum()
     }
 
-    /// The same page of the warm boot, if it was not divided again.
-    fn boot_page(&self) -> Option<&BootPage> {
+    /// The pages of the warm boot that have the same range: several for a bundle, and `None` if a page was divided again.
+    fn boot_pages(&self) -> Option<&[BootPage]> {
         let Source::Shared { state, from, to, .. } = &self.0 else { return None };
-        let pages = state.boot()?.pages();
-        let index = pages.binary_search_by_key(&from.writer, |page| page.first).ok()?;
-        let page = &pages[index];
-        ((start_of(page.first), start_of(page.end)) == (*from, *to)).then_some(page)
+        let all = state.boot()?.pages();
+        let pages = &all[all.binary_search_by_key(from, |page| start_of(page.first)).ok()?..];
+        let last = pages.iter().position(|page| page.end >= to.writer)?;
+        (start_of(pages[last].end) == *to).then(|| &pages[..=last])
+    }
+
+    /// The lengths of the same range in the warm boot. `measure` compresses one page.
+    pub(crate) fn sizes_at_boot(&self, names: Names, measure: impl Fn(&Self) -> Sizes) -> Sizes {
+        let Source::Shared { state, from, to, .. } = &self.0 else { return measure(self) };
+        let at_boot = |from, to| {
+            let state = state.boot().cloned().map(Snapshot::from_boot).unwrap_or_default();
+            measure(&Self(Source::Shared { state, from, to, bytes_max: 0, estimate: None }))
+        };
+        let Some(pages) = self.boot_pages() else { return at_boot(*from, *to) };
+
+        let mut sum = Sizes { payload: 0, compressed: 0 };
+        for page in pages {
+            let compress = || at_boot(start_of(page.first), start_of(page.end));
+            let sizes = if names == Names::Roster(page.roster) {
+                *page.sizes.get_or_init(compress)
+            } else {
+                compress()
+            };
+            sum.payload += sizes.payload;
+            sum.compressed += sizes.compressed;
+        }
+        sum
     }
 
     /// The estimate for the compressed length. Returns `None` if the page needs none.
@@ -217,13 +289,6 @@ impl StatePage {
             Source::Shared { estimate, .. } => estimate.as_deref(),
             Source::Read(_) => None,
         }
-    }
-
-    /// The same range of the warm boot.
-    pub(crate) fn at_boot(&self) -> Self {
-        let Source::Shared { state, from, to, bytes_max, .. } = &self.0 else { return self.clone() };
-        let state = state.boot().cloned().map(Snapshot::from_boot).unwrap_or_default();
-        Self(Source::Shared { state, from: *from, to: *to, bytes_max: *bytes_max, estimate: None })
     }
 
     /// A hash that determines all writes of the page. The cost depends on the number of changed logs.
@@ -260,6 +325,8 @@ pub(crate) struct BootPage {
     /// Whether the page names a member outside the roster.
     has_outsiders: bool,
     fingerprint: OnceLock<u64>,
+    /// The lengths with the names of the roster.
+    sizes: OnceLock<Sizes>,
 }
 
 impl BootPage {
@@ -298,6 +365,7 @@ impl BootPage {
             roster: 0,
             has_outsiders: false,
             fingerprint: OnceLock::new(),
+            sizes: OnceLock::new(),
         }
     }
 

@@ -111,9 +111,13 @@ impl VersionList {
         if names != Names::Roster(start.roster) || !start.in_roster {
             return None;
         }
-        let mut changes = Vec::new();
-        for (writer, log) in state.changed_logs(NodeId(0), NodeId(u32::MAX)) {
-            let change = VersionChange { before: boot.warm.version(*writer), now: log.version() };
+        let logs = state.changed_logs(NodeId(0), NodeId(u32::MAX));
+        let mut changes = Vec::with_capacity(logs.len());
+        for (writer, log) in logs {
+            let change = VersionChange {
+                before: start.by_writer.get(writer.index()).copied().unwrap_or(0),
+                now: log.version(),
+            };
             if change.before == 0 || change.now < change.before {
                 return None;
             }
@@ -162,6 +166,8 @@ impl fmt::Debug for VersionList {
 #[derive(Debug)]
 pub(crate) struct BootVersions {
     versions: Vec<(NodeId, u64)>,
+    /// The same by writer number. Unlike the entries of the warm boot, this table fits in the CPU cache.
+    by_writer: Vec<u64>,
     lowest_version: u64,
     /// The number of writers whose version differs from that of the previous writer.
     unequal_neighbours: usize,
@@ -185,6 +191,7 @@ impl BootVersions {
         let lowest_version = versions.iter().map(|(_, version)| *version).min().unwrap_or(0);
         let unequal_neighbours = versions.windows(2).filter(|pair| pair[0].1 != pair[1].1).count();
         Self {
+            by_writer: (0..roster).map(|writer| warm.version(NodeId(writer))).collect(),
             unequal_neighbours,
             in_roster: versions.last().is_none_or(|(writer, _)| writer.0 < roster),
             versions,

@@ -7,7 +7,7 @@ use rumormill_protocol::{Contact, Dot, Entry, NodeId, Random, Tag, WarmBoot, Wir
 
 use super::{squeeze::compressed, write::Writer};
 use crate::{
-    VersionList,
+    StatePage, VersionList,
     config::Compression,
     replication::store::{BootState, NodeStore},
     wire::{Body, Digest, Message, Names},
@@ -142,6 +142,35 @@ fn the_estimates_of_a_state_add_up_to_its_compressed_length_after_few_and_many_w
                 assert!(error_percent.abs() <= 2.0, "{kind}, {writes} more writes: {error_percent}%");
             }
         }
+    }
+}
+
+#[test]
+fn bundles_have_the_writes_and_the_length_of_their_pages() {
+    const TRANSFERS: u64 = 20_000;
+    let message = |page| Message {
+        names: Names::Roster(2_000),
+        compression: Compression::Zstd,
+        body: Body::FullState(page),
+    };
+    for (kind, values) in KINDS {
+        let random = &mut generator(4);
+        let mut store = state(2_000, 8, json, random);
+        for _ in 0..400 {
+            change(&mut store, 2_010, 9, values, random);
+        }
+
+        let pages = store.state().pages(0);
+        let bundles = store.state().bundles(0, 1 << 19);
+        assert_eq!(bundles.len(), pages.len().div_ceil(8));
+        assert!(pages.iter().flat_map(StatePage::entries).eq(bundles.iter().flat_map(StatePage::entries)));
+
+        let encoded: usize =
+            pages.into_iter().map(|page| message(page).encode(&mut Vec::new()).compressed).sum();
+        let sent = (0..TRANSFERS).flat_map(|seed| store.state().bundles(seed, 1 << 19));
+        let estimated = sent.map(|bundle| message(bundle).sizes().compressed).sum();
+        let error_percent = Sums { estimated, encoded: encoded * TRANSFERS as usize }.error_percent();
+        assert!(error_percent.abs() <= 1.0, "{kind}: {error_percent}%");
     }
 }
 

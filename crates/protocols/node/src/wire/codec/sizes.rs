@@ -5,7 +5,7 @@
 //! Their compressed length is an estimate:
 //!
 //! - A message with one write saves the same number of bytes as that write alone. The error is about a byte.
-//! - A state page with many changed logs has the compression ratio of a sample or of the warm boot
+//! - A state page with many changed logs, or a bundle of pages, has the compression ratio of a sample or of the warm boot
 //!   ([`PageEstimate`]). The errors cancel out in a sum.
 //! - The length of a large digest with few changes is the mean of similar states. The error is at most a fifth for each message.
 //!
@@ -109,10 +109,10 @@ fn estimated_ratio(page: &StatePage, names: Names) -> f64 {
     match page.estimate() {
         None => ratio(page, names),
         Some(PageEstimate::Sample(sample)) => ratio(sample, names),
-        Some(PageEstimate::Boot) => ratio(&page.at_boot(), names),
+        Some(PageEstimate::Boot) => boot_ratio(page, names),
         Some(PageEstimate::CorrectedBoot { sample, probability }) => {
-            let change = ratio(sample, names) - ratio(&sample.at_boot(), names);
-            ratio(&page.at_boot(), names) + change / probability
+            let change = ratio(sample, names) - boot_ratio(sample, names);
+            boot_ratio(page, names) + change / probability
         }
     }
 }
@@ -120,6 +120,11 @@ fn estimated_ratio(page: &StatePage, names: Names) -> f64 {
 /// The compressed length of a page, divided by its length.
 fn ratio(page: &StatePage, names: Names) -> f64 {
     let sizes = page_sizes(page, names);
+    sizes.compressed as f64 / sizes.payload as f64
+}
+
+fn boot_ratio(page: &StatePage, names: Names) -> f64 {
+    let sizes = page.sizes_at_boot(names, |page| page_sizes(page, names));
     sizes.compressed as f64 / sizes.payload as f64
 }
 

@@ -1,45 +1,42 @@
-use serde::{Deserialize, Serialize};
+//! The interval of a mean over repetitions.
 
-use super::{TAIL_95, student_quantile};
+use rumormill_metrics::statistics::student_quantile;
 
 /// An estimate of the mean over all seeds, with its 95 % confidence interval.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Interval {
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Interval {
     /// The estimate.
-    pub mean: f64,
+    pub(crate) mean: f64,
     /// Lower end of the interval. At least 0, because a metric with an interval cannot be negative.
-    pub low: f64,
+    pub(crate) low: f64,
     /// Upper end of the interval.
-    pub high: f64,
+    pub(crate) high: f64,
 }
+
+/// The two-sided tail probability of the interval.
+const TAIL_95: f64 = 0.05;
 
 /// Quantile 97.5 % of the normal distribution.
 const NORMAL_95: f64 = 1.96;
 
 impl Interval {
     /// The interval of a mean with a known standard error.
-    pub fn with_error(mean: f64, error: f64) -> Self {
+    pub(crate) fn with_error(mean: f64, error: f64) -> Self {
         Self::around(mean, NORMAL_95 * error)
     }
 
     /// The standard error for which [`with_error`](Self::with_error) gives this interval.
-    pub fn error(&self) -> f64 {
+    pub(crate) fn error(&self) -> f64 {
         (self.high - self.mean) / NORMAL_95
     }
 
     /// The interval that reaches `half` to both sides.
-    pub(crate) fn around(mean: f64, half: f64) -> Self {
+    fn around(mean: f64, half: f64) -> Self {
         Self { mean, low: (mean - half).max(0.0), high: mean + half }
     }
 
-    /// The distance from the estimate to the upper end, as a share of the estimate.
-    pub fn margin(&self) -> f64 {
-        if self.mean > 0.0 { self.high / self.mean - 1.0 } else { 0.0 }
-    }
-
     /// This estimate as a multiple of another one, whose error is independent. `None` if that is 0.
-    pub fn relative_to(&self, base: &Self) -> Option<Self> {
+    pub(crate) fn relative_to(&self, base: &Self) -> Option<Self> {
         let mean = self.mean / base.mean;
         let half = (self.high - self.mean).hypot((base.high - base.mean) * mean) / base.mean;
         (base.mean > 0.0).then(|| Self::around(mean, half))
@@ -47,7 +44,7 @@ impl Interval {
 
     /// Student's interval: mean ± t · s / √n, with n − 1 degrees of freedom. A single value is its own interval.
     /// `None` without values.
-    pub fn from_values(values: &[f64]) -> Option<Self> {
+    pub(crate) fn from_values(values: &[f64]) -> Option<Self> {
         let runs = values.len() as f64;
         if values.is_empty() {
             return None;

@@ -1,0 +1,41 @@
+//! What `run` and `compare` measure without a file or a preset: steady writes, and then one crash round.
+
+use rumormill_harness::Error;
+use rumormill_load::LoadThresholds;
+use rumormill_metrics::Family;
+use rumormill_scenario::ScenarioBuilder;
+
+use crate::options::RunOptions;
+
+const SCENARIO: &str = "\
+phases = { measure = \"auto\", cool_down = \"1m\" }
+workload.writes_per_second = 10.0";
+
+/// Makes the experiment the base for all other options, unless the user has named a scenario.
+pub(crate) fn select(command: &str, options: &mut RunOptions, has_programs: bool) {
+    options.source.built_in = Some(format!("name = \"{command}\"\n{SCENARIO}"));
+
+    // Not every recipe can pass JSON to its program.
+    if !options.source.is_given() && !has_programs {
+        options.scenario.workload.get_or_insert_with(|| "services".to_owned());
+    }
+}
+
+/// Adds the crash round, unless the user set `phases.crash_rounds` or injects other faults. A parameter sweep gets it
+/// only if a threshold needs it. Call this after lists of strategies have become variants.
+pub(crate) fn add_crash_round(options: &RunOptions, builder: &mut ScenarioBuilder) -> Result<(), Error> {
+    const KEY: &str = "phases.crash_rounds";
+    if options.source.is_given() || builder.get(KEY).is_some() {
+        return Ok(());
+    }
+
+    let cells = builder.clone().into_matrix()?.cells;
+    let thresholds = LoadThresholds::parse(&builder.thresholds())?.step;
+    let is_swept = cells[0].values.iter().any(|(key, _)| key == KEY);
+    let is_needed =
+        cells.len() == 1 || thresholds.iter().any(|threshold| threshold.metric().family == Family::Detection);
+    if is_needed && !is_swept && cells.iter().any(|cell| cell.scenario.is_calm()) {
+        builder.set(&format!("{KEY}=1"))?;
+    }
+    Ok(())
+}

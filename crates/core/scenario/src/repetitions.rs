@@ -1,0 +1,44 @@
+//! How often a scenario runs, and with which seeds.
+
+use std::time::Duration;
+
+use rumormill_protocol::mix;
+
+use crate::{Clock, Scenario, ScenarioError};
+
+/// The fewest runs that give a useful standard deviation.
+const REPETITIONS: u64 = 3;
+
+/// Larger clusters and longer phases are expensive, and average over more samples within one run.
+const REPEATED_NODES_MAX: usize = 300;
+const REPEATED_DURATION_MAX: Duration = Duration::from_secs(300);
+
+impl Scenario {
+    /// The number of runs unless the user sets one: three for a small simulated or stepped cluster, and otherwise one.
+    pub fn default_repetitions(&self) -> u64 {
+        let is_cheap = self.epidemic.is_none()
+            && self.clock() != Some(Clock::Real)
+            && self.cluster.nodes <= REPEATED_NODES_MAX
+            && self.phases.measure <= REPEATED_DURATION_MAX;
+        if is_cheap { REPETITIONS } else { 1 }
+    }
+
+    /// The seed of a repetition, counted from 0. All cells of a matrix use the same seed in the same repetition.
+    pub const fn seed_of_repetition(&self, number: u64) -> u64 {
+        // TOML integers end at 2⁶³ − 1.
+        if number == 0 { self.run.seed } else { mix(mix(self.run.seed) ^ number) >> 1 }
+    }
+
+    /// The scenario with the seed of another repetition. Repetition 0 is the scenario itself.
+    ///
+    /// # Errors
+    /// If this seed makes more nodes leave than are available.
+    pub fn repetition(&self, number: u64) -> Result<Self, ScenarioError> {
+        let mut scenario = self.clone();
+        if number > 0 {
+            scenario.run.seed = self.seed_of_repetition(number);
+            scenario.update_plan()?;
+        }
+        Ok(scenario)
+    }
+}

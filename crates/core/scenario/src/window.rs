@@ -1,0 +1,79 @@
+//! `phases.measure = "auto"`: a measured phase that covers a whole protocol cycle, whatever the cluster size.
+
+use std::time::Duration;
+
+use toml::Value;
+
+use crate::Scenario;
+
+pub(crate) const KEY: &str = "phases.measure";
+
+/// The value that asks for a derived length.
+pub(crate) const AUTO: &str = "auto";
+
+/// The longest cycle of the default node is the rebuilding of its tree, once 30 s and 64 writes have passed. Both
+/// limits are a little higher, so that the window contains the traffic of a rebuild and not just its start. At
+/// 10 writes/s, three such runs are enough for a p99.
+const DURATION_MIN: Duration = Duration::from_secs(35);
+const WRITES_MIN: f64 = 70.0;
+
+/// How long a phase may become while waiting for rare writes.
+const WAIT_FOR_WRITES_SECONDS_MAX: f64 = 100.0;
+
+const DURATION_MAX: Duration = Duration::from_secs(300);
+
+pub(crate) fn is_auto(value: &Value) -> bool {
+    value.as_str() == Some(AUTO)
+}
+
+impl Scenario {
+    /// The derived length. It doesn't depend on the sync strategy, so that all rows of a comparison share it.
+    pub(crate) fn auto_window(&self) -> Duration {
+        let mut window = DURATION_MIN;
+
+        let rate = self.workload.writes_per_second;
+        if rate > 0.0 {
+            window = window
+                .max(Duration::from_secs_f64((WRITES_MIN / rate).min(WAIT_FOR_WRITES_SECONDS_MAX).ceil()));
+        }
+
+        let sync_interval = self
+            .node
+            .value("sync_interval")
+            .and_then(|value| humantime::parse_duration(value.as_str()?).ok());
+        window = window.max(sync_interval.unwrap_or_default());
+
+        let burst_interval = self.workload.burst_interval;
+        if !burst_interval.is_zero() {
+            window = burst_interval.mul_f64(window.div_duration_f64(burst_interval).ceil());
+        }
+        window.min(DURATION_MAX)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::testing;
+
+    #[test]
+    fn each_point_derives_its_own_window_also_from_the_saved_scenario() {
+        for (list, expected) in [
+            ("nodes = [10, 10000]", &[35, 35][..]),
+            ("\"workload.writes_per_second\" = [0, 0.01, 1, 1000]", &[35, 100, 70, 35]),
+            ("sync_interval = [\"1500ms\", \"1m\", \"1h\"]", &[35, 60, 300]),
+            ("burst_interval = [\"5s\", \"20s\"]", &[35, 40]),
+        ] {
+            let mut text =
+                format!("phases.measure = \"auto\"\nworkload.writes_per_second = 10\n[matrix]\n{list}");
+            for _ in 0..2 {
+                let mut builder = testing::builder();
+                builder.overlay(&text).expect("valid keys");
+                let matrix = builder.into_matrix().expect("a valid scenario");
+                let seconds: Vec<_> =
+                    matrix.cells.iter().map(|cell| cell.scenario.phases.measure.as_secs()).collect();
+                assert_eq!(seconds, expected, "{text}");
+                text = matrix.to_toml();
+            }
+        }
+    }
+}

@@ -1,0 +1,29 @@
+//! The file that marks a run as finished. Its two lines are hashes of the run's inputs and of its files.
+
+use std::{io, path::Path};
+
+use blake3::{Hash, Hasher};
+use rumormill_report::{HTML, run_file_names};
+
+use super::{inside, result::RESULT};
+
+pub(crate) const SEAL: &str = ".seal";
+
+/// The content of the seal for the files that are now in a run's directory.
+pub(crate) fn text(directory: &Path, variant: &str, fingerprint: Hash) -> io::Result<String> {
+    let mut files = Hasher::new();
+    // `rumormill report` can add the HTML report later.
+    for name in
+        run_file_names(variant).iter().map(String::as_str).filter(|name| *name != HTML).chain([RESULT])
+    {
+        files.update(&inside::read_if_present(directory, name)?.unwrap_or_default());
+    }
+    Ok(format!("{fingerprint}\n{}\n", files.finalize()))
+}
+
+/// The fingerprint of the run in a directory, if it has finished and its files are intact.
+pub(crate) fn verify(directory: &Path, variant: &str) -> Option<Hash> {
+    let saved = String::from_utf8(inside::read_if_present(directory, SEAL).ok()??).ok()?;
+    let fingerprint = Hash::from_hex(saved.lines().next()?).ok()?;
+    (text(directory, variant, fingerprint).ok()? == saved).then_some(fingerprint)
+}

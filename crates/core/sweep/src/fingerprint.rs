@@ -1,0 +1,63 @@
+//! A hash of everything that determines the result of a run.
+
+use std::{
+    collections::BTreeMap,
+    env,
+    fs::File,
+    io,
+    path::{Path, PathBuf},
+};
+
+use blake3::{Hash, Hasher};
+use rumormill_harness::Error;
+use rumormill_scenario::Scenario;
+
+use crate::{
+    files::failed,
+    plan::{Plan, Run},
+};
+
+/// The fingerprint of each run: a hash of its resolved scenario, seed, backend and executable.
+pub(crate) fn of_runs(plan: &Plan<'_>) -> Result<Vec<Hash>, Error> {
+    // On Linux, this is the running executable even after a rebuild has replaced its file.
+    let executable = hash_file(Path::new("/proc/self/exe")).or_else(|_| hash_file(&env::current_exe()?));
+    let executable = executable.map_err(|error| failed("cannot read this executable", &error))?;
+
+    let mut files = BTreeMap::new();
+    let mut fingerprints = Vec::new();
+    for run in plan.runs() {
+        let mut hasher = Hasher::new();
+        hasher.update(executable.as_bytes()).update(describe(run).as_bytes());
+        for path in code_files(run) {
+            if let Some(hash) = files.entry(path).or_insert_with_key(|path| hash_file(path).ok()) {
+                hasher.update(hash.as_bytes());
+            }
+        }
+        fingerprints.push(hasher.finalize());
+    }
+    Ok(fingerprints)
+}
+
+/// The inputs of a run as text. Neither thresholds nor the scenario's name affect its measurements.
+fn describe(run: Run<'_>) -> String {
+    let mut scenario = run.variant().map_or_else(|| run.cell.scenario(), |variant| &variant.scenario).clone();
+    scenario.run.seed = scenario.seed_of_repetition(run.repetition);
+    let mut text = Scenario { name: String::new(), thresholds: Vec::new(), ..scenario }.to_toml();
+
+    if let Some(variant) = run.variant() {
+        text += &format!("{}\n{}\n{}", variant.name, variant.backend, variant.command().unwrap_or_default());
+    }
+    text
+}
+
+/// The recipe of a program, or the files that a library's command names. What those load in turn is unknown.
+fn code_files(run: Run<'_>) -> Vec<PathBuf> {
+    let Some(variant) = run.variant() else { return Vec::new() };
+    let mut words = variant.command().and_then(shlex::split).unwrap_or_default();
+    words.extend(variant.has_programs().then(|| variant.scenario.protocol.clone()));
+    words.into_iter().map(PathBuf::from).filter(|path| path.is_file()).collect()
+}
+
+fn hash_file(path: &Path) -> io::Result<Hash> {
+    Ok(Hasher::new().update_reader(File::open(path)?)?.finalize())
+}

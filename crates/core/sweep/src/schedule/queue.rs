@@ -1,0 +1,158 @@
+//! Decides which runs share the machine, and how many threads each gets.
+
+use rumormill_harness::{Demand, MEMORY_SHARE, Resources, SPARE_DESCRIPTORS, cores};
+
+/// The fraction of their time in which the threads of one run work rather than wait for each other.
+const THREAD_EFFICIENCY: f64 = 0.8;
+
+/// A run that can share the machine.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Job {
+    pub(super) position: usize,
+    /// Once the job has started, `threads` is the number that it got.
+    pub(super) demand: Demand,
+    /// The estimated wall time with one thread, above 0.
+    pub(super) seconds: f64,
+}
+
+/// What all runs together may use of this machine. `jobs` replaces the number of cores.
+pub(super) fn limits(jobs: Option<usize>) -> Demand {
+    let machine = Resources::here();
+    let descriptors = machine.descriptors.unwrap_or(u64::MAX).saturating_sub(SPARE_DESCRIPTORS);
+    Demand {
+        threads: jobs.unwrap_or_else(cores),
+        memory_bytes: machine.memory_available_bytes.unwrap_or(u64::MAX) as f64 * MEMORY_SHARE,
+        sockets: descriptors.min(machine.ports.unwrap_or(u64::MAX)),
+    }
+}
+
+/// Starts the longest job that fits, which keeps the last one short (Graham 1969, "Bounds on multiprocessing timing anomalies").
+pub(super) struct Queue {
+    limits: Demand,
+    /// The longest first.
+    waiting: Vec<Job>,
+    /// The oldest first.
+    running: Vec<Job>,
+}
+
+impl Queue {
+    pub(super) fn new(mut waiting: Vec<Job>, limits: Demand) -> Self {
+        waiting.sort_by(|left, right| right.seconds.total_cmp(&left.seconds));
+        Self { limits, waiting, running: Vec::new() }
+    }
+
+    /// Starts a job if one fits. On an idle machine any job does, because its backend has already accepted it.
+    pub(super) fn start_next(&mut self) -> Option<Job> {
+        let free = self.free();
+        if free.threads == 0 {
+            return None;
+        }
+
+        let fits =
+            |job: &Job| job.demand.memory_bytes <= free.memory_bytes && job.demand.sockets <= free.sockets;
+        let index = self.waiting.iter().position(|job| self.running.is_empty() || fits(job))?;
+        let threads = self.threads_for(&self.waiting[index]).min(free.threads);
+
+        let mut job = self.waiting.remove(index);
+        job.demand.threads = threads;
+        self.running.push(job);
+        Some(job)
+    }
+
+    pub(super) fn finish(&mut self, position: usize) {
+        self.running.retain(|job| job.position != position);
+    }
+
+    /// Drops the waiting jobs that must no longer start.
+    pub(super) fn retain(&mut self, may_start: impl Fn(usize) -> bool) {
+        self.waiting.retain(|job| may_start(job.position));
+    }
+
+    pub(super) fn oldest(&self) -> Option<usize> {
+        Some(self.running.first()?.position)
+    }
+
+    pub(super) fn waiting(&self) -> &[Job] {
+        &self.waiting
+    }
+
+    pub(super) const fn threads(&self) -> usize {
+        self.limits.threads
+    }
+
+    fn free(&self) -> Demand {
+        let mut free = self.limits;
+        for Job { demand, .. } in &self.running {
+            free.threads -= demand.threads;
+            free.memory_bytes -= demand.memory_bytes;
+            free.sockets = free.sockets.saturating_sub(demand.sockets);
+        }
+        free
+    }
+
+    /// Separate runs use cores better than the threads of one run. So a job gets several only if it would otherwise
+    /// outlast the rest of the batch, or if it leaves too little room for others to use the cores.
+    fn threads_for(&self, job: &Job) -> usize {
+        let cores = self.limits.threads as f64;
+        let total_seconds: f64 = self.waiting.iter().chain(&self.running).map(|job| job.seconds).sum();
+        let fair_share = cores * (job.seconds / total_seconds);
+        let for_time = fair_share.floor().max((fair_share * THREAD_EFFICIENCY).ceil());
+
+        let by_memory = self.limits.memory_bytes / job.demand.memory_bytes;
+        let by_sockets = self.limits.sockets as f64 / job.demand.sockets as f64;
+        let for_room = cores / by_memory.min(by_sockets).floor().max(1.0);
+
+        (for_time.max(for_room) as usize).clamp(1, job.demand.threads)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MACHINE: Demand = Demand { threads: 8, memory_bytes: 16e9, sockets: 1_000 };
+    const SMALL: Demand = Demand { threads: 1, memory_bytes: 1e6, sockets: 0 };
+
+    fn queue(jobs: &[(f64, Demand)]) -> Queue {
+        let jobs =
+            jobs.iter().enumerate().map(|(position, &(seconds, demand))| Job { position, demand, seconds });
+        Queue::new(jobs.collect(), MACHINE)
+    }
+
+    /// The positions and threads of the jobs that start now.
+    fn start(queue: &mut Queue) -> Vec<(usize, usize)> {
+        std::iter::from_fn(|| queue.start_next()).map(|job| (job.position, job.demand.threads)).collect()
+    }
+
+    #[test]
+    fn the_longest_jobs_fill_all_cores() {
+        let jobs: Vec<_> = (1..=10).map(|seconds| (f64::from(seconds), SMALL)).collect();
+        let mut queue = queue(&jobs);
+        assert_eq!(start(&mut queue), [9, 8, 7, 6, 5, 4, 3, 2].map(|position| (position, 1)));
+
+        queue.finish(5);
+        assert_eq!(start(&mut queue), [(1, 1)]);
+    }
+
+    #[test]
+    fn small_jobs_pass_those_that_wait_for_memory_or_sockets() {
+        for large in [Demand { memory_bytes: 9e9, ..SMALL }, Demand { sockets: 600, ..SMALL }] {
+            let mut queue = queue(&[(3.0, large), (2.0, large), (1.0, SMALL)]);
+            assert_eq!(start(&mut queue), [(0, 1), (2, 1)]);
+
+            queue.finish(0);
+            assert_eq!(start(&mut queue), [(1, 1)]);
+        }
+    }
+
+    #[test]
+    fn a_job_gets_the_cores_that_others_cannot_use() {
+        let wide = Demand { threads: 8, ..SMALL };
+        let oversized = Demand { memory_bytes: 20e9, ..wide };
+
+        assert_eq!(start(&mut queue(&[(0.3, wide)])), [(0, 8)]);
+        assert_eq!(start(&mut queue(&[(1.0, wide); 2])), [(0, 4), (1, 4)]);
+        assert_eq!(start(&mut queue(&[(1.0, oversized); 20])), [(0, 8)]);
+        assert_eq!(start(&mut queue(&[(1.0, wide); 20])).len(), 8);
+    }
+}

@@ -1,0 +1,77 @@
+//! Passes the progress of a parallel run to the main thread.
+
+use std::{
+    sync::mpsc::Sender,
+    thread,
+    time::{Duration, Instant},
+};
+
+use rumormill_harness::{Error, Interrupted, LiveStatus, Phase, Progress};
+use rumormill_metrics::Measurement;
+
+use crate::SweepProgress;
+
+/// A small simulation has thousands of updates per second, far more than a terminal can show.
+const UPDATE_INTERVAL: Duration = Duration::from_millis(100);
+
+pub(super) enum Event {
+    Phase(Phase, Option<Duration>),
+    Tick(Box<LiveStatus>),
+    Clock(Duration),
+    Notice(String),
+    End(Box<thread::Result<Result<Measurement, Error>>>),
+}
+
+#[derive(Clone)]
+pub(super) struct Worker {
+    position: usize,
+    events: Sender<(usize, Event)>,
+    interrupted: Interrupted,
+    ticked_at: Option<Instant>,
+    clocked_at: Instant,
+}
+
+impl Worker {
+    pub(super) fn new(position: usize, events: Sender<(usize, Event)>, interrupted: Interrupted) -> Self {
+        Self { position, events, interrupted, ticked_at: None, clocked_at: Instant::now() }
+    }
+
+    pub(super) fn send(&self, event: Event) {
+        // The receiver outlives all workers.
+        let _ = self.events.send((self.position, event));
+    }
+}
+
+impl SweepProgress for Worker {}
+
+impl Progress for Worker {
+    fn phase(&mut self, phase: Phase, lasts: Option<Duration>) {
+        self.send(Event::Phase(phase, lasts));
+    }
+
+    fn tick(&mut self, status: &LiveStatus) {
+        if self.ticked_at.is_none_or(|at| at.elapsed() >= UPDATE_INTERVAL) {
+            self.ticked_at = Some(Instant::now());
+            self.send(Event::Tick(Box::new(status.clone())));
+        }
+    }
+
+    fn clock(&mut self, elapsed: Duration) {
+        if self.clocked_at.elapsed() >= UPDATE_INTERVAL {
+            self.clocked_at = Instant::now();
+            self.send(Event::Clock(elapsed));
+        }
+    }
+
+    fn say(&mut self, sentence: &str) {
+        self.send(Event::Notice(sentence.to_owned()));
+    }
+
+    fn interrupted(&self) -> bool {
+        (self.interrupted)()
+    }
+
+    fn interruption(&self) -> Interrupted {
+        self.interrupted.clone()
+    }
+}
