@@ -15,8 +15,6 @@ MULTIPLES = {
     "": [(1, "")],
 }
 LOAD_UNITS = {"sustained": "writes/s", "convergence-p99": "us", "bandwidth": "B/s", "superseded": "%"}
-# Student's t for a confidence interval of 95%, by the number of runs.
-STUDENT_T = {2: 12.706, 3: 4.303}
 
 
 def plain(text):
@@ -30,7 +28,7 @@ def table(head, rows, alignment="--:"):
 
 
 def figure(runs, name, unit):
-    """The mean of a metric with three digits. Times and bytes have their confidence interval, and counts their range."""
+    """The mean of a metric with three digits. Times and bytes have their standard deviation, and counts their range."""
     values = [run.metrics[name] for run in runs if name in run.metrics]
     if not values:
         return "–"
@@ -43,7 +41,7 @@ def figure(runs, name, unit):
         return text
     if not unit:
         return f"{text} ({min(values)} to {max(values)})"
-    percent = round(100 * STUDENT_T[len(values)] * statistics.stdev(values) / len(values) ** 0.5 / mean)
+    percent = round(100 * statistics.stdev(values) / mean)
     return f"{text} ±{percent}%" if percent else text
 
 
