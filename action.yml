@@ -111,12 +111,12 @@ runs:
       env:
         GH_TOKEN: ${{ github.token }}
         NUMBER: ${{ github.event.pull_request.number }}
-        KEPT: ${{ steps.keep.outputs.artifact-url }}
+        ARTIFACT_URL: ${{ steps.keep.outputs.artifact-url }}
         COMMENT: ${{ steps.compare.outputs.out }}/comment.md
         # Finds the comment of an earlier run.
         MARK: "<!-- rumormill ${{ github.job }} ${{ inputs.new }} -->"
       run: |
-        printf '\n[Results of both versions](%s)\n%s\n' "$KEPT" "$MARK" >>"$COMMENT"
+        printf '\n[Results of both versions](%s)\n%s\n' "$ARTIFACT_URL" "$MARK" >>"$COMMENT"
         comments=repos/$GITHUB_REPOSITORY/issues
         earlier=$(gh api --paginate "$comments/$NUMBER/comments" --jq '.[] | select(.body | contains(env.MARK)) | .id' | tail -n 1)
         if [[ -n $earlier ]]; then

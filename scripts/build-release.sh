@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Builds the files of a release for one target: an archive with the program, and a Python wheel that contains it.
+# Builds the release artifacts for one target: an archive and a Python wheel, each containing the binary.
 #
 # usage: build-release.sh TARGET DIRECTORY
 #
-# TARGET is a target of rustc, such as x86_64-unknown-linux-musl. DIRECTORY receives the files. The script needs Python 3 with
-# venv, Rust 1.91 and the target. zig compiles the C code for Linux. Programs for Linux are static, so their wheel is for every
-# distribution.
+# TARGET is a rustc target such as x86_64-unknown-linux-musl, and the artifacts go to DIRECTORY. Requires
+# Python 3 with venv, and Rust 1.91 with that target. Linux binaries are linked statically with zig, so their
+# wheel works on every distribution.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 target=$1 out=$2

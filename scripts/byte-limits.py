@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""Measures how scheduler lag and packet loss change the bytes of real nodes. The verdict takes its limits for bytes from this table.
+"""Measures how scheduler lag and packet loss affect real nodes' bandwidth, to calibrate the verdict.
 
-    scripts/byte-limits.py [--lag-ms N,...] [--loss SHARE,...]
+    scripts/byte-limits.py [--lag-ms N,...] [--loss FRACTION,...]
 
-Each row runs the four variants of `rumormill compare` with 50 nodes and without crashes, and compares their bandwidth with a quiet run.
-For a lag, the script stops the process again and again, as a busy machine does. The modelled network causes the loss, which nodes cannot
-tell from packets that the kernel drops. A row takes a minute. RUMORMILL names the program [target/release/rumormill].
+Each row runs the four variants of `rumormill compare` with 50 nodes and no crashes, and compares their
+bandwidth with a quiet run. To cause lag, the script repeatedly suspends the process as a busy machine would.
+Loss comes from the modeled network, which nodes can't distinguish from kernel drops. A row takes a minute.
+RUMORMILL names the program [target/release/rumormill].
 """
 
 import argparse
@@ -20,7 +21,7 @@ import time
 
 PROGRAM = os.environ.get("RUMORMILL", "target/release/rumormill")
 VARIANTS = ["full", "digest", "delta", "delta-tree"]
-# The time for which the process runs between two stops.
+# How long the process runs between suspensions.
 RUNS_SECONDS = 0.02
 
 
@@ -28,7 +29,10 @@ def measure(variant, lag_ms, loss):
     """Returns the result of one variant."""
     with tempfile.TemporaryDirectory() as home:
         settings = ["--set", "fault=[]", "--set", "phases.cool_down=0s", "--set", f"network.loss={loss}"]
-        command = [PROGRAM, "compare", "--preset", "compare", "--workload", "services", "--clock", "real", "--quiet", "--nodes", "50", "--seconds", "30", *settings, "--sync", variant, "--out", home]
+        command = [
+            PROGRAM, "compare", "--preset", "compare", "--workload", "services", "--clock", "real", "--quiet",
+            "--nodes", "50", "--seconds", "30", *settings, "--sync", variant, "--out", home,
+        ]  # fmt: skip
         run = subprocess.Popen(command, stdout=subprocess.DEVNULL)
         try:
             while lag_ms and run.poll() is None:
@@ -39,6 +43,7 @@ def measure(variant, lag_ms, loss):
             run.wait()
         finally:
             run.kill()
+
         [result] = pathlib.Path(home).glob("*/result.json")
         return json.loads(result.read_text())["variants"][0]
 
@@ -48,19 +53,30 @@ def bandwidth(variant):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("--lag-ms", default="25,50,100,200")
     parser.add_argument("--loss", default="0.003,0.01,0.03")
     parser.add_argument("--rows-at-once", type=int, default=os.cpu_count(), help="[one per core]")
     options = parser.parse_args()
-    rows = [(0, 0.0), *[(int(lag), 0.0) for lag in options.lag_ms.split(",") if lag], *[(0, float(loss)) for loss in options.loss.split(",") if loss]]
+
+    rows = [
+        (0, 0.0),
+        *[(int(lag), 0.0) for lag in options.lag_ms.split(",") if lag],
+        *[(0, float(loss)) for loss in options.loss.split(",") if loss],
+    ]
     with concurrent.futures.ThreadPoolExecutor(options.rows_at_once * len(VARIANTS)) as pool:
         runs = [[pool.submit(measure, variant, *row) for variant in VARIANTS] for row in rows]
     quiet, *others = [[run.result() for run in row] for row in runs]
+
     print(f"| lag (p99) | loss | {' | '.join(VARIANTS)} |\n|--:|--:|--:|--:|--:|--:|")
     for (_, loss), variants in zip(rows[1:], others):
         lag_ms = max(variant["scheduler_lag_us"]["p99"] for variant in variants) / 1e3
-        changes = [f"{100 * (bandwidth(variant) / bandwidth(usual) - 1):+.1f}%" for variant, usual in zip(variants, quiet)]
+        changes = [
+            f"{100 * (bandwidth(variant) / bandwidth(baseline) - 1):+.1f}%"
+            for variant, baseline in zip(variants, quiet)
+        ]
         print(f"| {lag_ms:.0f} ms | {100 * loss:g}% | {' | '.join(changes)} |")
 
 

@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
 """Compares the simulated memberlist with the real one.
 
-  scripts/compare-memberlist.py agents      100 Serf agents (needs the package serf, root, a quiet machine and 35 minutes)
-  scripts/compare-memberlist.py lifeguard   the Go library in virtual time (needs Go 1.25, 8 minutes and the package
-                                            golang-github-hashicorp-memberlist-dev)
-  scripts/compare-memberlist.py storm       a gossip storm in 1,000 nodes, with and without Lifeguard's suspicion
+  agents      100 Serf agents (needs the serf package, root, a quiet machine and 35 minutes)
+  lifeguard   the Go library in virtual time (needs Go 1.25, golang-github-hashicorp-memberlist-dev
+              and 8 minutes)
+  storm       a gossip storm among 1,000 nodes, with and without Lifeguard's suspicion
 
-Each comparison prints means ± the standard deviation across runs. After its last run, it replaces its table in bench-results/memberlist.
-RUMORMILL names the binary. Otherwise target/release/rumormill runs.
+Each comparison prints means ± the standard deviation across runs. After its last run, it replaces its table
+in bench-results/memberlist. RUMORMILL names the binary. Otherwise target/release/rumormill runs.
 """
 
 import argparse
@@ -21,25 +21,32 @@ import sys
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-KEPT = ROOT / "bench-results/memberlist"
+SAVED = ROOT / "bench-results/memberlist"
 SIMULATED = ["--on", "sim", "--threads", "1"]
 SERF_MODEL = ["--protocol", "memberlist", "--set", "node.preset=serf", "--on", "sim"]
 BINARY = os.environ.get("RUMORMILL", str(ROOT / "target/release/rumormill"))
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("comparison", choices=["agents", "lifeguard", "storm"])
     parser.add_argument("--runs", type=int, help="runs on each side: 5, or 20 of a storm")
-    parser.add_argument("--first-seed", type=int, default=1, help="adds runs from this seed on to the kept ones")
+    parser.add_argument(
+        "--first-seed", type=int, default=1, help="append runs to the saved ones, starting at this seed"
+    )
     args = parser.parse_args()
+
     runs = args.runs or (20 if args.comparison == "storm" else 5)
     seeds = range(args.first_seed, args.first_seed + runs)
-    path = KEPT / {"agents": "agents.csv", "lifeguard": "runs.csv", "storm": "storm.csv"}[args.comparison]
+    path = SAVED / {"agents": "agents.csv", "lifeguard": "runs.csv", "storm": "storm.csv"}[args.comparison]
     rows = read(path) if args.first_seed > 1 else []
+
     for row in {"agents": agents, "lifeguard": lifeguard, "storm": storm}[args.comparison](seeds):
         rows.append(row)
         print(*row.values(), sep=",", file=sys.stderr)
+
     write(path, rows)
     table(rows)
 
@@ -48,14 +55,16 @@ def agents(seeds):
     """The same scenarios on real agents and on simulated ones."""
     for seed in seeds:
         for side, where in [("agents", ["--program", "serf"]), ("simulated", SERF_MODEL)]:
-            idle = measure(KEPT / "idle.toml", seed, *where)
-            events = measure(KEPT / "events.toml", seed, *where)
+            idle = measure(SAVED / "idle.toml", seed, *where)
+            events = measure(SAVED / "events.toml", seed, *where)
             detection, convergence = events["detection"], events["convergence"]
             yield {
                 "side": side,
                 "seed": seed,
                 "verdict": " ".join(sorted({run["verdict"]["status"] for run in (idle, events)})),
-                "idle_bytes_per_second": round(idle["bandwidth"]["wire_bytes_per_node_per_second"]["mean"], 1),
+                "idle_bytes_per_second": round(
+                    idle["bandwidth"]["wire_bytes_per_node_per_second"]["mean"], 1
+                ),
                 "crashes": detection["failures"],
                 "first_dead_ms": detection["first_dead_us"]["mean"] // 1000,
                 "known_to_all_ms": detection["all_dead_us"]["mean"] // 1000,
@@ -73,25 +82,39 @@ def lifeguard(seeds):
         for duration in [16384, 32768]:
             for config, (suspicion, awareness) in configs.items():
                 fault = (
-                    f'fault = [{{at = "0s", kind = "block", nodes = 32, for = "{duration}ms", every = "{duration + 1}ms", '
-                    'during = "120s", timing = "together", reading = "50us"}]'
+                    f'fault = [{{at = "0s", kind = "block", nodes = 32, for = "{duration}ms", '
+                    f'every = "{duration + 1}ms", repeat_for = "120s", timing = "synchronized", '
+                    'drain_per_packet = "50us"}]'
                 )
-                settings = [f"node.suspicion_max_timeout_mult={suspicion}", f"node.awareness_max_multiplier={awareness}", fault]
+                settings = [
+                    f"node.suspicion_max_timeout_mult={suspicion}",
+                    f"node.awareness_max_multiplier={awareness}",
+                    fault,
+                ]
                 options = [word for setting in settings for word in ("--set", setting)]
-                detection = measure(KEPT / "lifeguard.toml", seed, *SIMULATED, *options)["detection"]
-                deaths = (detection["false_positives_of_healthy"], detection["false_positives_of_healthy_at_healthy"])
-                yield dict(zip(columns, ["simulated", config, 32, duration, 1, *deaths]))
+                detection = measure(SAVED / "lifeguard.toml", seed, *SIMULATED, *options)["detection"]
+                false_positives = (
+                    detection["false_positives_of_healthy"],
+                    detection["false_positives_of_healthy_at_healthy"],
+                )
+                yield dict(zip(columns, ["simulated", config, 32, duration, 1, *false_positives]))
                 yield dict(zip(columns, ["go", *run_go(config, duration)]))
 
 
 def run_go(config, duration):
     """The columns of one run of the Go library. Debian's package has its source."""
-    # Without a module, Go uses the timers of version 1.20, which `testing/synctest` refuses.
-    environment = {"GO111MODULE": "off", "GOPATH": "/usr/share/gocode", "GOGC": "400", **os.environ, "GODEBUG": "asynctimerchan=0"}
+    # Without a module, Go falls back to the timers of version 1.20, which `testing/synctest` rejects.
+    environment = {
+        "GO111MODULE": "off",
+        "GOPATH": "/usr/share/gocode",
+        "GOGC": "400",
+        **os.environ,
+        "GODEBUG": "asynctimerchan=0",
+    }
     command = ["go", "test", "-timeout", "1h", "-args", "-configs", config, "-durations-ms", str(duration)]
-    done = subprocess.run(command, cwd=KEPT, env=environment, stdout=subprocess.PIPE, text=True, check=False)
+    done = subprocess.run(command, cwd=SAVED, env=environment, stdout=subprocess.PIPE, text=True, check=False)
     if done.returncode:
-        sys.exit(f"{done.stdout}compare-memberlist: {' '.join(command)} ended with exit code {done.returncode}")
+        sys.exit(f"{done.stdout}compare-memberlist: {' '.join(command)} exited with code {done.returncode}")
     [line] = [line for line in done.stdout.splitlines() if line.startswith(config + ",")]
     return line.split(",")
 
@@ -101,7 +124,7 @@ def storm(seeds):
     for seed in seeds:
         for config, suspicion in [("swim", 1), ("suspicion", 6)]:
             setting = f"node.suspicion_max_timeout_mult={suspicion}"
-            variant = measure(KEPT / "storm.toml", seed, *SIMULATED, "--set", setting)
+            variant = measure(SAVED / "storm.toml", seed, *SIMULATED, "--set", setting)
             detection = variant["detection"]
             yield {
                 "config": config,
@@ -116,11 +139,14 @@ def storm(seeds):
 def measure(scenario, seed, *options):
     """The metrics of one run."""
     with tempfile.TemporaryDirectory() as out:
-        command = [BINARY, "run", str(scenario), *options, "--seed", str(seed), "--repetitions", "1", "--quiet", "--overwrite", "--out", out]
+        command = [
+            BINARY, "run", str(scenario), *options, "--seed", str(seed), "--repetitions", "1", "--quiet",
+            "--overwrite", "--out", out,
+        ]  # fmt: skip
         done = subprocess.run(command, stdout=subprocess.DEVNULL, check=False)
-        # Blocked nodes can make a result that is not valid as a measurement of ordinary work.
+        # Blocked nodes can invalidate the result (exit code 3), which is expected here.
         if done.returncode not in (0, 3):
-            sys.exit(f"compare-memberlist: {' '.join(command)} ended with exit code {done.returncode}")
+            sys.exit(f"compare-memberlist: {' '.join(command)} exited with code {done.returncode}")
         [result] = pathlib.Path(out).glob("*/result.json")
         return json.loads(result.read_text())["variants"][0]
 
@@ -144,7 +170,9 @@ def table(rows):
     print(*names, "runs", *metrics, sep=" | ")
     for kind in sorted({tuple(str(row[name]) for name in names) for row in rows}):
         alike = [row for row in rows if tuple(str(row[name]) for name in names) == kind]
-        print(*kind, len(alike), *(spread([float(row[name]) for row in alike]) for name in metrics), sep=" | ")
+        print(
+            *kind, len(alike), *(spread([float(row[name]) for row in alike]) for name in metrics), sep=" | "
+        )
 
 
 def spread(values):

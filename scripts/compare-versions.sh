@@ -1,38 +1,38 @@
 #!/usr/bin/env bash
-# Measures two built versions with `rumormill run`, and judges them with `rumormill diff`. action.yml runs this script.
+# Measures two builds with `rumormill run` and compares them with `rumormill diff`. Used by action.yml.
 #
 #     KIND=library OLD="python3 old/gossip.py" NEW="python3 gossip.py" scripts/compare-versions.sh DIR
 #
-# The variables are the inputs of action.yml, in capital letters. RUMORMILL names the program that measures recipes and libraries
-# [rumormill]. DIR gets the results `old` and `new`, and the comparison `comment.md`. The exit code is that of `diff`, or that of a run
-# that left no result.
+# The variables are the inputs of action.yml, in capital letters. RUMORMILL names the program that measures
+# recipes and libraries [rumormill]. DIR gets the results `old` and `new`, and the comparison `comment.md`.
+# The exit code is that of `diff`, or that of a run that left no result.
 set -euo pipefail
 
 main() {
-    (($# == 1)) || refuse "give one directory for the results"
-    [[ -n ${OLD:-} && -n ${NEW:-} ]] || refuse "set the inputs old and new"
+    (($# == 1)) || fail "give one directory for the results"
+    [[ -n ${OLD:-} && -n ${NEW:-} ]] || fail "set the inputs old and new"
     out=$1
     rumormill=${RUMORMILL:-rumormill}
     case ${KIND:-} in
-    recipe | library) [[ -z ${PROTOCOL:-} ]] || refuse "a $KIND has no protocols to choose from: leave out the input protocol" ;;
+    recipe | library) [[ -z ${PROTOCOL:-} ]] || fail "a $KIND has no protocols to choose from: omit the input protocol" ;;
     executable)
         # Otherwise both versions would measure a built-in protocol, and every change would pass.
-        [[ -n ${PROTOCOL:-} ]] || refuse "set the input protocol to the name of your protocol"
+        [[ -n ${PROTOCOL:-} ]] || fail "set the input protocol to the name of your protocol"
         # Only this program knows the settings of the protocol.
         rumormill=$(realpath -- "$NEW")
         ;;
-    *) refuse "set the input kind to recipe, library or executable" ;;
+    *) fail "set the input kind to recipe, library or executable" ;;
     esac
     mkdir -p -- "$out"
     measure old "$OLD"
     measure new "$NEW"
-    judge
+    compare
 }
 
 # measure NAME VERSION
 measure() {
     local name=$1 version=$2 scenario=${SCENARIO:-versions} code=0 run options
-    [[ $KIND == library || -f $version ]] || refuse "the $name version does not exist: build $version in an earlier step"
+    [[ $KIND == library || -f $version ]] || fail "the $name version does not exist: build $version in an earlier step"
     case $KIND in
     recipe)
         copy_recipe "$version" >"$out/program.toml"
@@ -50,11 +50,12 @@ measure() {
     read -rd '' -a options <<<"${OPTIONS:-}" || true
     echo "== the $name version"
     "${run[@]}" "${options[@]}" "--repetitions=${REPETITIONS:-5}" --quiet "--out=$out/$name" || code=$?
-    # With exit code 3, the result is not valid. diff then names the reason.
+    # An invalid result (exit code 3) is left for diff to report.
     ((code == 0 || code == 3)) || exit "$code"
 }
 
-# Prints a recipe that works in any directory. diff compares only results of the same recipe path, so both versions run from one path.
+# Prints a recipe that works in any directory. diff compares only results of the same recipe path, so both
+# versions run from one path.
 copy_recipe() {
     local text here
     text=$(<"$1")
@@ -62,7 +63,7 @@ copy_recipe() {
     printf '%s\n' "${text//'{here}'/"$here"}"
 }
 
-judge() {
+compare() {
     local diff=("$rumormill" diff "$out/old" "$out/new") threshold
     while read -r threshold; do
         [[ -z $threshold ]] || diff+=("--threshold=$threshold")
@@ -71,7 +72,7 @@ judge() {
     "${diff[@]}" --markdown | tee "$out/comment.md"
 }
 
-refuse() {
+fail() {
     echo "error: $1" >&2
     exit 2
 }

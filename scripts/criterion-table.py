@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Prints the times that criterion has saved, as one table.
 
-    scripts/criterion-table.py DIR                   the times in DIR, such as target/criterion
-    scripts/criterion-table.py DIR --expect PAGE     exit code 1 if a benchmark that this Markdown page lists has no time
+    scripts/criterion-table.py DIR                 prints the times in DIR, such as target/criterion
+    scripts/criterion-table.py DIR --expect PAGE   also requires every benchmark listed in this Markdown page
 
-No time is too long for this script. It fails only if DIR has no times, or if a listed benchmark is missing.
+A slow benchmark never fails this script. It exits with code 1 only if DIR is empty or a benchmark is missing.
 """
 
 import argparse
@@ -19,13 +19,17 @@ UNITS = [("s", 1e9), ("ms", 1e6), ("µs", 1e3), ("ns", 1)]
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("directory", type=pathlib.Path)
     parser.add_argument("--expect", type=pathlib.Path)
     options = parser.parse_args()
+
     times = times_ns(options.directory)
     if not times:
         return f"criterion-table: {options.directory} has no times"
+
     print(f"{'benchmark':<40}{'time':>10}")
     for name in sorted(times):
         print(f"{name:<40}{duration(times[name]):>10}")
@@ -35,7 +39,7 @@ def main():
 
 
 def times_ns(directory):
-    """The median time of one iteration, by the name of the benchmark."""
+    """Maps each benchmark to its median time per iteration."""
     times = {}
     for description in directory.glob("**/new/benchmark.json"):
         estimates = json.loads(description.with_name("estimates.json").read_text())
@@ -50,7 +54,11 @@ def find_missing(page, times):
         return f"criterion-table: {page} lists no benchmarks"
     measured = set(times) | {name.split("/")[0] for name in times}
     missing = [name for name in listed if name not in measured]
-    return f"criterion-table: {page} lists benchmarks that have no time: {', '.join(missing)}" if missing else None
+    return (
+        f"criterion-table: {page} lists benchmarks that have no time: {', '.join(missing)}"
+        if missing
+        else None
+    )
 
 
 def duration(nanoseconds):

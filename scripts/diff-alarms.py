@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Measures how often `rumormill diff` raises a false alarm, and how often it catches a real regression.
 
-Both sides of each comparison are default simulations with disjoint seeds. Exits with code 1 if more than 5% of the
-unchanged pairs fail, or if a regression is caught in fewer than 90% of its pairs.
+Both sides of each comparison are default simulations with disjoint seeds. Exits with code 1 if more than 5%
+of the unchanged pairs fail, or if a regression is caught in fewer than 90% of its pairs.
 
 RUMORMILL names the program [target/release/rumormill].
 """
@@ -37,12 +37,16 @@ REGRESSIONS = {
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("--pairs", type=int, default=25, help="unchanged pairs per scenario [25]")
     parser.add_argument("--regressions", type=int, default=20, help="pairs per regression [20]")
     parser.add_argument("--nodes", default="100", help="cluster size [100]")
     parser.add_argument("--seed", type=int, default=1, help="first seed [1]")
-    parser.add_argument("--also", action="append", default=[], metavar="OPTIONS", help="the options of another scenario")
+    parser.add_argument(
+        "--also", action="append", default=[], metavar="OPTIONS", help="the options of another scenario"
+    )
     args = parser.parse_args()
 
     with tempfile.TemporaryDirectory() as home, ThreadPoolExecutor(os.cpu_count()) as pool:
@@ -59,13 +63,17 @@ def main():
             found = list(pool.map(regressions, chain, chain[1:]))
             alarms += map(bool, found)
             metrics = dict(Counter(itertools.chain(*found))) or ""
-            print(f"{options or 'default'}: {sum(map(bool, found))} false alarms in {len(found)} pairs {metrics}", flush=True)
+            print(
+                f"{options or 'default'}: {sum(map(bool, found))} false alarms "
+                f"in {len(found)} pairs {metrics}",
+                flush=True,
+            )
 
         caught = []
-        olds = results("--sync full", args.regressions)
+        old_results = results("--sync full", args.regressions)
         for setting, metric in REGRESSIONS.items():
-            news = results(f"--sync full --set {setting}", args.regressions)
-            caught.append(sum(metric in found for found in pool.map(regressions, olds, news)))
+            new_results = results(f"--sync full --set {setting}", args.regressions)
+            caught.append(sum(metric in found for found in pool.map(regressions, old_results, new_results)))
             print(f"{setting}: caught in {caught[-1]} of {args.regressions} pairs", flush=True)
 
     print(f"{sum(alarms)} false alarms in {len(alarms)} pairs")
@@ -74,7 +82,9 @@ def main():
 
 def simulate(options, seed, home):
     out = pathlib.Path(home, str(seed))
-    line = [PROGRAM, "run", *options, "--on", "sim", "--jobs", "1", "--seed", str(seed), "--quiet", "--out", out]
+    line = [
+        PROGRAM, "run", *options, "--on", "sim", "--jobs", "1", "--seed", str(seed), "--quiet", "--out", out,
+    ]  # fmt: skip
     subprocess.run(line, check=True, stdout=subprocess.DEVNULL)
     return out
 

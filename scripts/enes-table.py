@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Prints the tables in bench-results/enes/README.md, which compare our full-to-delta ratio with Enes et al. (ICDE 2019).
+"""Prints the tables in bench-results/enes/README.md: our full-to-delta ratio vs. Enes et al. (ICDE 2019).
 
 RUMORMILL names the program [target/release/rumormill].
 """
@@ -21,14 +21,24 @@ CLUSTER = tomllib.loads(SCENARIO.read_text())["cluster"]
 NODES, KEYS_PER_NODE = CLUSTER["nodes"], CLUSTER["keys_per_node"]
 SEEDS = range(1, 6)
 THEIR_LINKS = 30
-# Percentage of keys: writes per node per second, which they round up, and the entries that a node sent per second
-# with state-based sync and with BP+RR. The README gives the source.
-THEIR_RUNS = {10: (7, 3982.0, 329.1), 30: (21, 3986.7, 973.6), 60: (41, 4000.0, 1892.4), 100: (67, 4000.0, 3070.0)}
+# Percentage of keys: writes per node per second, which they round up, and the entries that a node sent per
+# second with state-based sync and with BP+RR. The README gives the source.
+THEIR_RUNS = {
+    10: (7, 3982.0, 329.1),
+    30: (21, 3986.7, 973.6),
+    60: (41, 4000.0, 1892.4),
+    100: (67, 4000.0, 3070.0),
+}
 
 
 def main():
-    argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter).parse_args()
-    columns = [[tables(writes, state / delta, seed) for seed in SEEDS] for writes, state, delta in THEIR_RUNS.values()]
+    argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    ).parse_args()
+    columns = [
+        [tables(writes, state / delta, seed) for seed in SEEDS]
+        for writes, state, delta in THEIR_RUNS.values()
+    ]
     for title, rows in columns[0][0].items():
         print(f"| {title} | {' | '.join(f'{percent}%' for percent in THEIR_RUNS)} |")
         print("|---|" + "--:|" * len(columns))
@@ -47,14 +57,22 @@ def measure(writes, seed):
     """Returns the bandwidth metrics of the three strategies, and the number of links."""
     with tempfile.TemporaryDirectory() as home:
         out = pathlib.Path(home, "result")
-        options = ["--sync", "full,delta-push,delta", "--rate", f"{writes}/node", "--seed", str(seed), "--out", out]
-        output = subprocess.check_output([PROGRAM, "compare", SCENARIO, *options, "--repetitions", "1", "--quiet", "--json"])
+        options = [
+            "--sync", "full,delta-push,delta", "--rate", f"{writes}/node", "--seed", str(seed), "--out", out,
+        ]  # fmt: skip
+        output = subprocess.check_output(
+            [PROGRAM, "compare", SCENARIO, *options, "--repetitions", "1", "--quiet", "--json"]
+        )
         runs = [out / run["directory"] for run in json.loads(output)["runs"]]
-        series = [row for run in runs for row in csv.DictReader((run / "series.csv").read_text().splitlines())]
+        series = [
+            row for run in runs for row in csv.DictReader((run / "series.csv").read_text().splitlines())
+        ]
         links = statistics.mean(int(row["links"]) for row in series if row["phase"] == "measure")
         variants = [json.loads((run / "result.json").read_text())["variants"][0] for run in runs]
     if any(variant["verdict"]["status"] != "valid" for variant in variants):
-        raise SystemExit(f"error: the run with {writes} writes per node per second and seed {seed} is not valid")
+        raise SystemExit(
+            f"error: the run with {writes} writes per node per second and seed {seed} is not valid"
+        )
     return [variant["bandwidth"] for variant in variants], links
 
 
@@ -77,7 +95,9 @@ def tables(writes, their_ratio, seed):
     distinct_keys = KEYS_PER_NODE * (1 - (1 - 1 / KEYS_PER_NODE) ** writes)
     factors = {
         "× push-pull (calculated)": 2,
-        "× topology (calculated)": links / flooded_copies(links) / (THEIR_LINKS / flooded_copies(THEIR_LINKS)),
+        "× topology (calculated)": links
+        / flooded_copies(links)
+        / (THEIR_LINKS / flooded_copies(THEIR_LINKS)),
         "× repeated keys (calculated)": writes / distinct_keys,
         "× duplicate suppression (measured)": flooded_copies(links) / copies,
         "× headers and control traffic (measured)": overhead(full, "full-state") / overhead(push, "delta"),

@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
-# Downloads the jars of Apache Cassandra from Maven Central, for `--program cassandra`. They take 70 MB. Needs Maven, and Java 17.
+# Downloads the jars of Apache Cassandra from Maven Central, for `--program cassandra`. They take 70 MB. Needs
+# Maven, and Java 17.
 #
 #   scripts/install-cassandra.sh [VERSION]
 #
-# CASSANDRA_JARS names their directory [~/.cache/rumormill/cassandra]. The script replaces the jars of an earlier version.
+# CASSANDRA_JARS names their directory [~/.cache/rumormill/cassandra]. The script replaces the jars of an
+# earlier version.
 set -euo pipefail
 
 version=${1:-5.0.9}

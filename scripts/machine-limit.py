@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
-"""Measures how close real nodes come to the limit of this machine, and prints a table in Markdown. Run it on a quiet machine.
+"""Measures how close real nodes come to this machine's limit, and prints a Markdown table.
 
-    scripts/machine-limit.py --out DIR                    three runs of each row, in about 15 minutes
-    scripts/machine-limit.py --out DIR --base PROGRAM     also the boot of another version of rumormill
-    scripts/machine-limit.py --out DIR --largest 10000    also the largest idle cluster, in steps of 2,500 nodes from this size
+    scripts/machine-limit.py --out DIR                  three runs per row, in about 15 minutes
+    scripts/machine-limit.py --out DIR --base PROGRAM   also measures another version's boot time
+    scripts/machine-limit.py --out DIR --largest 10000  also searches for the largest idle cluster
 
-The limit is the floor of benches/benches/floor, which the script measures directly before each run. DIR keeps all measurements in
-measurements.json, and a second call makes only the missing ones. RUMORMILL names the program. Without it the script builds one.
+Run it on a quiet machine. The limit comes from benches/benches/floor, which is measured right before each
+run. Measurements are cached in DIR/measurements.json, so a second call only takes the missing ones. RUMORMILL
+names the program. Without it, the script builds one.
 """
 
 import argparse
@@ -23,50 +24,83 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 IDLE_NODES = 10_000
 LOADED_NODES = [100, 1_000]
 SIZE_STEP = 2_500
-# The largest cluster has a lag below this (p99).
+# The p99 scheduler lag that the largest cluster must stay below.
 LAG_MAX_US = 20_000
 # The file descriptors that a process needs besides the sockets of its nodes.
 SPARE_DESCRIPTORS = 100
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("--out", type=pathlib.Path, required=True, metavar="DIR")
     parser.add_argument("--runs", type=int, default=3, help="runs for each row [3]")
     parser.add_argument("--base", metavar="PROGRAM", help="another version of rumormill")
     parser.add_argument("--largest", type=int, metavar="NODES", help="the first size to try")
-    parser.add_argument("--base-largest", type=int, metavar="NODES", help="the first size for --base [--largest]")
+    parser.add_argument(
+        "--base-largest", type=int, metavar="NODES", help="the first size for --base [--largest]"
+    )
     options = parser.parse_args()
+
     if "RUMORMILL" not in os.environ:
         subprocess.run(["cargo", "build", "--release", "--quiet", "-p", "rumormill"], cwd=ROOT, check=True)
     program = os.environ.get("RUMORMILL", ROOT / "target/release/rumormill")
-    kept = Kept(options.out / "measurements.json")
+    cache = Cache(options.out / "measurements.json")
     runs = range(1, options.runs + 1)
 
     rows = []
     for nodes in LOADED_NODES:
-        loads = [kept.get(f"load {nodes}, run {run}", load, program, nodes, run) for run in runs]
-        rows.append(ratios(f"deliveries of 1 kB per CPU-second, {nodes:,} nodes", loads, "deliveries_per_cpu_second", "floor", ",.0f"))
-    idles = [kept.get(f"idle {IDLE_NODES}, run {run}", idle_beside_others, program, options.base, run) for run in runs]
+        loads = [cache.get(f"load {nodes}, run {run}", load, program, nodes, run) for run in runs]
+        rows.append(
+            ratios(
+                f"deliveries of 1 kB per CPU-second, {nodes:,} nodes",
+                loads,
+                "deliveries_per_cpu_second",
+                "floor",
+                ",.0f",
+            )
+        )
+    idles = [
+        cache.get(f"idle {IDLE_NODES}, run {run}", idle_with_references, program, options.base, run)
+        for run in runs
+    ]
     rows.append(ratios(f"cores of {IDLE_NODES:,} idle nodes", idles, "cores", "floor", ".2f"))
     rows.append(ratios(f"seconds for the boot of {IDLE_NODES:,} nodes", idles, "boot_seconds", "base", ".1f"))
     if options.largest:
-        sizes = {"nodes": largest(kept, "size", program, options.largest)}
+        sizes = {"nodes": largest(cache, "size", program, options.largest)}
         if options.base:
-            sizes["base"] = largest(kept, "base size", options.base, options.base_largest or options.largest)
-        rows.append(ratios(f"largest idle cluster with a lag below {LAG_MAX_US // 1000} ms (p99)", [sizes], "nodes", "base", ","))
+            sizes["base"] = largest(cache, "base size", options.base, options.base_largest or options.largest)
+        rows.append(
+            ratios(
+                f"largest idle cluster with a lag below {LAG_MAX_US // 1000} ms (p99)",
+                [sizes],
+                "nodes",
+                "base",
+                ",",
+            )
+        )
 
-    costs = kept.get("coordinator", coordinator, program)
-    rows.append(["events that a coordinator records per CPU-second", f"{costs['events_per_cpu_second']:,.0f}", "", ""])
-    rows.append(["idle nodes that a coordinator follows with one core", f"{costs['idle_nodes_per_core']:,.0f}", "", ""])
+    costs = cache.get("coordinator", coordinator, program)
+    rows.append(
+        ["events that a coordinator records per CPU-second", f"{costs['events_per_cpu_second']:,.0f}", "", ""]
+    )
+    rows.append(
+        [
+            "idle nodes that a coordinator follows with one core",
+            f"{costs['idle_nodes_per_core']:,.0f}",
+            "",
+            "",
+        ]
+    )
 
     print(f"{idles[0]['machine']}\n\n| | rumormill | compared with | ratio |\n|---|--:|--:|--:|")
     for row in rows:
         print(f"| {' | '.join(row)} |")
 
 
-class Kept:
-    """The measurements of a directory, by their names."""
+class Cache:
+    """Named measurements, cached in a JSON file."""
 
     def __init__(self, path):
         self.path = path
@@ -87,14 +121,28 @@ def ratios(title, runs, key, reference, number_format):
     if not all(run.get(reference) for run in runs):
         return [title, own, "", ""]
     others = " / ".join(format(run[reference], number_format) for run in runs)
-    return [title, own, f"{reference}: {others}", " / ".join(f"{run[key] / run[reference]:.2f}" for run in runs)]
+    return [
+        title,
+        own,
+        f"{reference}: {others}",
+        " / ".join(f"{run[key] / run[reference]:.2f}" for run in runs),
+    ]
 
 
 def floor_seconds(benchmark):
-    """The CPU time of one iteration of a benchmark of the floor."""
+    """The CPU time per iteration of a floor benchmark."""
     with tempfile.TemporaryDirectory() as home:
-        command = ["cargo", "bench", "--quiet", "--bench", "floor", "--", "--quiet", "--noplot", "--warm-up-time", "0.5", "--measurement-time", "4", benchmark]
-        subprocess.run(command, cwd=ROOT, env=os.environ | {"CRITERION_HOME": home}, stdout=subprocess.DEVNULL, check=True)
+        command = [
+            "cargo", "bench", "--quiet", "--bench", "floor", "--", "--quiet", "--noplot",
+            "--warm-up-time", "0.5", "--measurement-time", "4", benchmark,
+        ]  # fmt: skip
+        subprocess.run(
+            command,
+            cwd=ROOT,
+            env=os.environ | {"CRITERION_HOME": home},
+            stdout=subprocess.DEVNULL,
+            check=True,
+        )
         [estimates] = pathlib.Path(home).glob("**/new/estimates.json")
         return json.loads(estimates.read_text())["median"]["point_estimate"] / 1e9
 
@@ -102,7 +150,7 @@ def floor_seconds(benchmark):
 def check_exit_code(command, code):
     """A run can be saturated (exit code 3)."""
     if code not in (0, 3):
-        sys.exit(f"machine-limit: {' '.join(map(str, command))} ended with exit code {code}")
+        sys.exit(f"machine-limit: {' '.join(map(str, command))} exited with code {code}")
 
 
 def rumormill(program, file_name, *arguments):
@@ -121,12 +169,20 @@ def load(program, nodes, seed):
     if rate == 0:
         sys.exit(f"machine-limit: {nodes} nodes sustain no rate (bottleneck: {variant['limited_by']})")
     step = [step for step in variant["steps"] if step["offered_per_second"] == rate][-1]
-    return {"writes_per_second": rate, "deliveries_per_cpu_second": step["deliveries_per_cpu_second"], "floor": floor}
+    return {
+        "writes_per_second": rate,
+        "deliveries_per_cpu_second": step["deliveries_per_cpu_second"],
+        "floor": floor,
+    }
 
 
 def idle(program, nodes, seed=1):
     descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    processes = [] if nodes + SPARE_DESCRIPTORS <= descriptors else ["--processes", -(-nodes // (descriptors - SPARE_DESCRIPTORS))]
+    processes = (
+        []
+        if nodes + SPARE_DESCRIPTORS <= descriptors
+        else ["--processes", -(-nodes // (descriptors - SPARE_DESCRIPTORS))]
+    )
     options = ["--nodes", nodes, "--set", "phases.measure=15s", "--seed", seed, "--force", *processes]
     result = rumormill(program, "result.json", "run", "--clock", "real", "--preset", "idle", *options)
     [variant] = result["variants"]
@@ -140,8 +196,8 @@ def idle(program, nodes, seed=1):
     }
 
 
-def idle_beside_others(program, base, seed):
-    """An idle cluster, with the cores of the floor and the boot of the other version."""
+def idle_with_references(program, base, seed):
+    """Measures an idle cluster, along with the floor's CPU usage and the base version's boot time."""
     floor = floor_seconds(f"probe among {IDLE_NODES} nodes") * IDLE_NODES
     measured = idle(program, IDLE_NODES, seed) | {"floor": floor}
     if base:
@@ -153,31 +209,44 @@ def idle_beside_others(program, base, seed):
 def coordinator(program):
     """The work of the coordinator alone, while two agents run the nodes."""
     nodes, rate, seconds = 100, 1_000, 10
-    loaded, _ = coordinator_seconds(program, nodes, seconds, "--rate", rate, "--set", "workload.write_bytes=64")
+    loaded, _ = coordinator_seconds(
+        program, nodes, seconds, "--rate", rate, "--set", "workload.write_bytes=64"
+    )
     idle_nodes = 2_000
     idle_cpu, idle_wall = coordinator_seconds(program, idle_nodes, seconds)
-    return {"events_per_cpu_second": nodes * rate * seconds / loaded, "idle_nodes_per_core": idle_nodes * idle_wall / idle_cpu}
+    return {
+        "events_per_cpu_second": nodes * rate * seconds / loaded,
+        "idle_nodes_per_core": idle_nodes * idle_wall / idle_cpu,
+    }
 
 
 def coordinator_seconds(program, nodes, seconds, *options):
-    """The CPU time of the coordinator's own process in a run without a warm-up, and the duration of the run."""
-    arguments = ["run", "--clock", "real", "--preset", "idle", "--nodes", nodes, "--duration", f"{seconds}s", "--set", "phases.warm_up=0s", *options]
+    """Returns the coordinator's own CPU time and the wall time of a run without warm-up."""
+    arguments = [
+        "run", "--clock", "real", "--preset", "idle", "--nodes", nodes, "--duration", f"{seconds}s",
+        "--set", "phases.warm_up=0s", *options,
+    ]  # fmt: skip
     with tempfile.TemporaryDirectory() as home:
-        command = [program, *map(str, arguments), "--processes", "2", "--force", "--quiet", "--out", f"{home}/result"]
+        command = [
+            program, *map(str, arguments), "--processes", "2", "--force", "--quiet",
+            "--out", f"{home}/result",
+        ]  # fmt: skip
         began = time.monotonic()
         with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
-            # The kernel keeps the times of an ended process until its parent has waited for it.
+            # An exited process keeps its CPU times in /proc until it is reaped.
             os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT)
-            user_ticks, system_ticks = pathlib.Path(f"/proc/{process.pid}/stat").read_text().rsplit(")", 1)[1].split()[11:13]
+            user_ticks, system_ticks = (
+                pathlib.Path(f"/proc/{process.pid}/stat").read_text().rsplit(")", 1)[1].split()[11:13]
+            )
     check_exit_code(command, process.returncode)
     return (int(user_ticks) + int(system_ticks)) / os.sysconf("SC_CLK_TCK"), time.monotonic() - began
 
 
-def largest(kept, name, program, first):
-    """The size at which the next one is too late. The search goes up or down from `first`."""
+def largest(cache, name, program, first):
+    """The largest cluster size with acceptable lag, searching up or down from `first`."""
 
     def fits(nodes):
-        run = kept.get(f"{name} {nodes}", idle, program, nodes)
+        run = cache.get(f"{name} {nodes}", idle, program, nodes)
         return run["verdict"] == "valid" and run["lag_p99_us"] < LAG_MAX_US
 
     nodes = first

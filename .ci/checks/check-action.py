@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Runs the step of action.yml that compares two versions. It must pass for equal versions, and fail for 20% more bytes.
+"""Tests the compare step of action.yml, which must pass for equal versions and fail for 20% more bytes.
 
     .ci/checks/check-action.py [library] [executable] [recipe] [inputs]
 
-RUMORMILL names the program [target/release/rumormill]. The check `executable` builds examples/own-protocol twice, with the libraries of
-`cargo test`. The check `recipe` needs network namespaces, and reports that it did not run without them. On a busy
-machine, `diff` does not judge real nodes, and the check says so.
+RUMORMILL names the program [target/release/rumormill]. The `executable` check builds examples/own-protocol
+twice against the libraries from `cargo test`. The `recipe` check reports NOT RUN without network namespaces,
+or if the machine is too busy for `diff` to evaluate real nodes.
 """
 
 import concurrent.futures
@@ -27,7 +27,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
 ACTION = (ROOT / "action.yml").read_text(encoding="utf-8")
 BANDWIDTH = "| bandwidth |"
-# Spaces make the JSON of a message 20% longer on the wire. The headers of IP and UDP have 28 B.
+# Pads a JSON message by 20% of its wire size, which includes 28 B of IP and UDP headers.
 PADDED = '(lambda data: data + b" " * ((len(data) + 28) // 5))({})'
 
 
@@ -46,13 +46,17 @@ class Outcome:
 
     def is_saturated(self):
         """Whether the machine was too busy for some run."""
-        summaries = [results.summary(pathlib.Path(self.outputs["out"], version)) for version in ("old", "new")]
+        summaries = [
+            results.summary(pathlib.Path(self.outputs["out"], version)) for version in ("old", "new")
+        ]
         return any(run["verdict"] == "saturated" for summary in summaries for run in summary["runs"])
 
     def bandwidth(self, version):
         """The mean over the repetitions of a version, in B/s."""
         variants = results.variants(pathlib.Path(self.outputs["out"], version))
-        return statistics.mean(variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"] for variant in variants)
+        return statistics.mean(
+            variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"] for variant in variants
+        )
 
 
 def main(names):
@@ -67,24 +71,41 @@ def library(home):
     shutil.copy(source.with_name("rumormill.py"), home)
     shutil.copy(source, home / "old.py")
     shutil.copy(source, home / "same.py")
-    copy_with_change(source, home / "more.py", "self.send(member, news,", f"self.send(member, {PADDED.format('news')},")
+    copy_with_change(
+        source,
+        home / "more.py",
+        "self.send(member, payload,",
+        f"self.send(member, {PADDED.format('payload')},",
+    )
+
     given = {"kind": "library", "old": "python3 old.py"}
     passes("equal libraries", compare(home, **given, new="python3 same.py"))
     fails("a library", compare(home, **given, new="python3 more.py"))
     thresholds = "bandwidth <= +30%\ndetection <= +10%\n"
-    passes("a library within its thresholds", compare(home, **given, new="python3 more.py", threshold=thresholds))
+    passes(
+        "a library within its thresholds", compare(home, **given, new="python3 more.py", threshold=thresholds)
+    )
 
 
 def executable(home):
     source = ROOT / "examples/own-protocol/src/main.rs"
     shutil.copy(source, home / "old.rs")
     # 6 heartbeats in 5 s.
-    copy_with_change(source, home / "more.rs", "Duration = Duration::from_secs(1)", "Duration = Duration::from_millis(833)")
+    copy_with_change(
+        source, home / "more.rs", "Duration = Duration::from_secs(1)", "Duration = Duration::from_millis(833)"
+    )
     libraries = built_libraries()
     for name in ("old", "more"):
         build(home / f"{name}.rs", libraries)
+
     shutil.copy(home / "old", home / "same")
-    given = {"kind": "executable", "old": "old", "protocol": "mine", "scenario": "idle", "options": "--on sim --nodes 10"}
+    given = {
+        "kind": "executable",
+        "old": "old",
+        "protocol": "mine",
+        "scenario": "idle",
+        "options": "--on sim --nodes 10",
+    }
     passes("equal executables", compare(home, **given, new="same"))
     fails("an executable", compare(home, **given, new="more"))
 
@@ -97,12 +118,22 @@ def recipe(home):
         shutil.copy(source.with_suffix(".toml"), home / name / f"{name}.toml")
     message = "json.dumps(message).encode()"
     copy_with_change(source, home / "more/gossip.py", message, PADDED.format(message))
-    # A single run in real time can only be judged by a threshold.
-    given = {"kind": "recipe", "old": "old/old.toml", "scenario": "idle", "repetitions": "1", "threshold": "bandwidth <= +10%"}
+
+    # A single run has no variance, so `diff` needs a threshold.
+    given = {
+        "kind": "recipe",
+        "old": "old/old.toml",
+        "scenario": "idle",
+        "repetitions": "1",
+        "threshold": "bandwidth <= +10%",
+    }
     given["options"] = "--nodes 5 --duration 4s --set phases.warm_up=1s"
+
     # Real nodes mostly wait, so both comparisons run at the same time.
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
-        same, more = pool.map(lambda new: compare(home, **given, new=new), ["same/same.toml", "more/more.toml"])
+        same, more = pool.map(
+            lambda new: compare(home, **given, new=new), ["same/same.toml", "more/more.toml"]
+        )
     for outcome, expect, what in ((same, passes, "equal recipes"), (more, fails, "a recipe")):
         if outcome.code == 2 and "namespaces" in outcome.log:
             print(f"NOT RUN: {what}: {outcome.log}", file=sys.stderr)
@@ -114,28 +145,46 @@ def recipe(home):
 
 def inputs(home):
     scripts = re.findall(r"^( +)run:(.*\n(?:\1 .*\n)*)", ACTION, re.M)
-    assert scripts and not any("${{" in script for _, script in scripts), "an expression in a script lets an input run commands"
-    given = {"kind": "executable", "old": str(PROGRAM), "new": str(PROGRAM), "protocol": "central", "scenario": "idle"}
+    assert scripts and not any("${{" in script for _, script in scripts), (
+        "an expression in a script lets an input run commands"
+    )
+
+    given = {
+        "kind": "executable",
+        "old": str(PROGRAM),
+        "new": str(PROGRAM),
+        "protocol": "central",
+        "scenario": "idle",
+    }
     given["options"] = "--on sim --nodes 3"
     passes("harmless inputs", compare(home, **given))
+
     attack = "$(touch hacked) `touch hacked` ; touch hacked ; \" ; touch hacked ; ' ; touch hacked"
     for name in defaults().keys() - {"comment"}:
         outcome = compare(home, **{**given, name: attack})
         assert outcome.code == 2 and not (home / "hacked").exists(), f"{name}: {outcome}"
+
     outcome = compare(home, **{**given, "protocol": ""})
     assert outcome.code == 2 and "set the input protocol" in outcome.log, outcome
     print("ok: bad inputs fail, and run no commands")
 
 
 def passes(what, outcome):
-    assert outcome.code == 0 and outcome.status() in ("OK", "PASS"), f"{what}: exit code {outcome.code}\n{outcome.log}"
-    assert BANDWIDTH in outcome.summary, f"{what}: the comment lacks the bandwidth\n{outcome.summary}"
+    assert outcome.code == 0 and outcome.status() in ("OK", "PASS"), (
+        f"{what}: exit code {outcome.code}\n{outcome.log}"
+    )
+    assert BANDWIDTH in outcome.summary, f"{what}: the comment has no bandwidth row\n{outcome.summary}"
     print(f"ok: passes for {what}")
 
 
 def fails(what, outcome):
-    is_named = any(BANDWIDTH in line and "WORSE" in line or "bandwidth" in line and "✗" in line for line in outcome.summary.splitlines())
-    assert outcome.code == 1 and outcome.status() == "FAIL" and is_named, f"{what}: exit code {outcome.code}\n{outcome.log}"
+    is_named = any(
+        BANDWIDTH in line and "WORSE" in line or "bandwidth" in line and "✗" in line
+        for line in outcome.summary.splitlines()
+    )
+    assert outcome.code == 1 and outcome.status() == "FAIL" and is_named, (
+        f"{what}: exit code {outcome.code}\n{outcome.log}"
+    )
     growth = outcome.bandwidth("new") / outcome.bandwidth("old") - 1
     assert 0.15 < growth < 0.25, f"{what}: the change must cost about 20%, but costs {growth:.1%}"
     print(f"ok: fails for {what} with {growth:.1%} more bytes")
@@ -143,7 +192,9 @@ def fails(what, outcome):
 
 def defaults():
     """The inputs of the action with their defaults. A required input is empty."""
-    found = re.findall(r'^  (\w+):\n    description: .*\n    (?:default: "(.*)"|required: true)$', ACTION, re.M)
+    found = re.findall(
+        r'^  (\w+):\n    description: .*\n    (?:default: "(.*)"|required: true)$', ACTION, re.M
+    )
     return dict(found)
 
 
@@ -153,13 +204,22 @@ def compare(home, **given):
     values = defaults()
     assert given.keys() <= values.keys(), f"the action has only the inputs {list(values)}"
     values.update(given)
-    variables = {variable: values[name] for variable, name in re.findall(r"(\w+): \$\{\{ inputs\.(\w+) \}\}", step)}
+    variables = {
+        variable: values[name] for variable, name in re.findall(r"(\w+): \$\{\{ inputs\.(\w+) \}\}", step)
+    }
+
     runner = pathlib.Path(tempfile.mkdtemp(dir=home))
     summary = runner / "summary"
     outputs = runner / "outputs"
     summary.touch()
     outputs.touch()
-    github = {"GITHUB_ACTION_PATH": ROOT, "GITHUB_STEP_SUMMARY": summary, "GITHUB_OUTPUT": outputs, "RUNNER_TEMP": runner}
+    github = {
+        "GITHUB_ACTION_PATH": ROOT,
+        "GITHUB_STEP_SUMMARY": summary,
+        "GITHUB_OUTPUT": outputs,
+        "RUNNER_TEMP": runner,
+    }
+
     done = subprocess.run(
         ["bash", "-eo", "pipefail", "-c", textwrap.dedent(step.partition("run: |\n")[2])],
         cwd=home,
@@ -169,30 +229,54 @@ def compare(home, **given):
         text=True,
         check=False,
     )
-    return Outcome(done.returncode, done.stdout, summary.read_text(), dict(line.split("=", 1) for line in outputs.read_text().splitlines()))
+
+    return Outcome(
+        done.returncode,
+        done.stdout,
+        summary.read_text(),
+        dict(line.split("=", 1) for line in outputs.read_text().splitlines()),
+    )
 
 
 def copy_with_change(source, target, old, new):
     text = source.read_text(encoding="utf-8")
-    assert text.count(old) == 1, f"{source} must have this once: {old}"
+    assert text.count(old) == 1, f"expected exactly one match in {source}: {old}"
     target.write_text(text.replace(old, new), encoding="utf-8")
 
 
 def built_libraries():
     """The names and files of the libraries that `cargo test` builds."""
-    command = [os.environ.get("CARGO", "cargo"), "test", "--workspace", "--no-run", "--quiet", "--message-format=json"]
-    lines = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout.splitlines()
+    command = [
+        os.environ.get("CARGO", "cargo"),
+        "test",
+        "--workspace",
+        "--no-run",
+        "--quiet",
+        "--message-format=json",
+    ]
+    lines = subprocess.run(
+        command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True
+    ).stdout.splitlines()
     built = [message for message in map(json.loads, lines) if message["reason"] == "compiler-artifact"]
-    return [(message["target"]["name"], file) for message in built for file in message["filenames"] if file.endswith(".rlib")]
+    return [
+        (message["target"]["name"], file)
+        for message in built
+        for file in message["filenames"]
+        if file.endswith(".rlib")
+    ]
 
 
 def build(source, libraries):
-    """Compiles a program like examples/own-protocol beside its source. A package of its own would build all libraries again."""
+    """Compiles a copy of examples/own-protocol with rustc, because cargo would rebuild every dependency."""
     rumormill = dict(libraries)["rumormill"]
     errors = ""
-    # Macros have a second build of serde, and cargo does not say which one is which.
+    # Proc macros get a second build of serde, and cargo's output doesn't distinguish the two.
     for serde in (file for name, file in libraries if name == "serde"):
-        paths = [f"-Ldependency={pathlib.Path(serde).parent}", f"--extern=rumormill={rumormill}", f"--extern=serde={serde}"]
+        paths = [
+            f"-Ldependency={pathlib.Path(serde).parent}",
+            f"--extern=rumormill={rumormill}",
+            f"--extern=serde={serde}",
+        ]
         command = ["rustc", "--edition=2024", *paths, source, "-o", source.with_suffix("")]
         done = subprocess.run(command, cwd=ROOT, stderr=subprocess.PIPE, text=True, check=False)
         if done.returncode == 0:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks facts that every result of `rumormill compare` must fulfil, even on a slow machine.
+"""Checks properties that every `rumormill compare` result must have, even on a slow machine.
 
 usage: check-comparison.py DIR
 """
@@ -10,25 +10,30 @@ import results
 
 
 def claims_of_variant(name: str, variant: dict) -> list[tuple[bool, str]]:
-    """Returns the checks of a single variant: whether each holds, and its text."""
+    """Returns a (passed, description) pair for each check of one variant."""
     bandwidth, membership = variant["bandwidth"], variant["membership"]
     wire = bandwidth["layers_bytes_per_node_per_second"]["wire"]
     causes = sum(bandwidth["by_cause_bytes_per_node_per_second"].values())
-    kernel, ours = bandwidth["kernel_wire_bytes"], bandwidth["handed_over_wire_bytes"]
+    kernel, ours = bandwidth["kernel_wire_bytes"], bandwidth["submitted_wire_bytes"]
     samples = bandwidth["sent_bytes_per_second"]
-    live_pairs = membership["alive_pairs"] + membership["suspect_pairs"] + membership["wrongly_gone_pairs"]
+    live_pairs = membership["alive_pairs"] + membership["suspect_pairs"] + membership["false_positive_pairs"]
     return [
         (abs(causes - wire) <= 1e-6 * wire, f"{name}: the bytes by cause add up to the wire bytes"),
         (
             abs(samples["count"] * samples["mean"] / bandwidth["reported_wire_bytes"] - 1) <= 0.01,
-            f"{name}: the samples of bandwidth add up to the bytes of the run",
+            f"{name}: the bandwidth samples add up to the run's total",
         ),
         (variant["boot"]["nodes_up"] == variant["nodes"], f"{name}: all nodes were up after the boot"),
         (
-            abs(kernel - ours) <= 0.01 * ours if kernel is not None else bool(bandwidth["kernel_wire_bytes_reason"]),
-            f"{name}: the kernel counted {kernel} bytes and the nodes {ours}, or the result says why the kernel's count is missing",
+            abs(kernel - ours) <= 0.01 * ours
+            if kernel is not None
+            else bool(bandwidth["kernel_wire_bytes_reason"]),
+            f"{name}: the kernel's byte count ({kernel}) matches ours ({ours}), or is missing for a reason",
         ),
-        (live_pairs > 0 and membership["unknown_pairs"] == 0, f"{name}: at the end every node knows all others"),
+        (
+            live_pairs > 0 and membership["unknown_pairs"] == 0,
+            f"{name}: at the end every node knows all others",
+        ),
     ]
 
 
@@ -37,8 +42,12 @@ def main() -> None:
     variants = {variant["name"]: variant for variant in results.variants(sys.argv[1])}
     full, delta, digest = variants["full"], variants["delta"], variants["digest"]
     status = summary["status"]
-    wire = {name: variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"] for name, variant in variants.items()}
+    wire = {
+        name: variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"]
+        for name, variant in variants.items()
+    }
     environment = results.read_json(results.run_directories(sys.argv[1])[0] / "result.json")["environment"]
+
     claims = [
         (status == "OK", f"the status {status} is OK"),
         (wire["full"] > wire["delta"] > 0, f"full state costs more than delta: {wire}"),
@@ -48,21 +57,26 @@ def main() -> None:
             and full["convergence"]["writes"] > 0,
             "all variants had the same writes",
         ),
-        (delta["convergence"]["unconverged_writes"] == 0, "with delta, all writes reached all nodes"),
-        (digest["convergence"]["unconverged_writes"] == 0, "with digest, all writes reached all nodes"),
-        (variants["delta-tree"]["convergence"]["unconverged_writes"] == 0, "with delta-tree, all writes reached all nodes"),
+        (delta["convergence"]["undelivered_writes"] == 0, "with delta, all writes reached all nodes"),
+        (digest["convergence"]["undelivered_writes"] == 0, "with digest, all writes reached all nodes"),
+        (
+            variants["delta-tree"]["convergence"]["undelivered_writes"] == 0,
+            "with delta-tree, all writes reached all nodes",
+        ),
         (delta["detection"]["failures"] == max(delta["nodes"] // 10, 1), "a tenth of the nodes crashed"),
         (delta["detection"]["undetected"] == 0, "with delta, all nodes detected the crashes"),
         (environment["crypto_provider"] is not None, "the crypto provider is known"),
-        (environment["socket_receive_buffer_bytes"] > 0, "the size of the socket buffers is known"),
+        (environment["socket_receive_buffer_bytes"] > 0, "the socket buffer size is known"),
     ]
+
     for name, variant in variants.items():
         claims += claims_of_variant(name, variant)
-    for holds, claim in claims:
-        print("ok  " if holds else "FAIL", claim)
+
+    for passed, claim in claims:
+        print("ok  " if passed else "FAIL", claim)
     if status != "OK":
         print("warnings:", *(warning["text"] for warning in summary["warnings"]), sep="\n  ")
-    if not all(holds for holds, _ in claims):
+    if not all(passed for passed, _ in claims):
         sys.exit(1)
 
 

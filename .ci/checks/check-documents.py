@@ -1,18 +1,19 @@
 #!/usr/bin/env python3
-"""Runs every command of README.md, docs/guide/ and docs/reference/results.md with few nodes.
+"""Runs the commands in README.md, docs/guide/ and docs/reference/results.md on small clusters.
 
     .ci/checks/check-documents.py [PAGE...]
 
-A code block holds commands if it begins with `rumormill` or `cargo`. A block without a language after ``` shows their output: the real
-output must have the same rows. Readers do not see the words after the language:
+A code block is executed if it begins with `rumormill` or `cargo`. A following block without a language is
+sample output, whose rows must appear in the real output. Words after the language, which readers don't see,
+change how a block is treated:
 
     ```sh skip        commands that do not run here
     ```sh needs serf  commands that run only if the program serf is installed and may run
     ```toml cut.toml  a file for the following commands, in any language. >>cut.toml appends to it
     ```yaml steps     a GitHub workflow. The commands of its steps run
 
-The blocks of one section (##) share a directory and run in order. RUMORMILL names the program [target/release/rumormill].
-Exit code 1 means that a command failed, or printed something else than the document shows.
+The blocks of one section (##) share a directory and run in order. RUMORMILL names the program
+[target/release/rumormill]. Exits with code 1 if a command fails or its output doesn't match the document.
 """
 
 import concurrent.futures
@@ -28,9 +29,10 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
 # The commands of these pages need hosts, other languages or your own code. Other checks run their examples.
 SKIPPED = {"extending.md", "hosts.md", "library.md", "programs.md"}
-# Only ends a command that hangs.
-LIMIT_SECONDS = 900
-# Thresholds and regressions (1) depend on the size, and verdicts (3) on the machine. Any other failure ends the block.
+# Generous, because it only guards against hangs.
+TIMEOUT_SECONDS = 900
+# Thresholds and regressions (1) depend on the size, and verdicts (3) on the machine. Any other failure ends
+# the block.
 PRELUDE = """
 set -eo pipefail
 rumormill() {
@@ -46,14 +48,19 @@ GITHUB_SHA=HEAD GITHUB_STEP_SUMMARY=summary.md RUNNER_TEMP=runner
 
 
 def main() -> int:
-    guide = [ROOT / "README.md", *sorted(page for page in (ROOT / "docs/guide").glob("*.md") if page.name not in SKIPPED)]
+    guide = [
+        ROOT / "README.md",
+        *sorted(page for page in (ROOT / "docs/guide").glob("*.md") if page.name not in SKIPPED),
+    ]
     documents = [pathlib.Path(path) for path in sys.argv[1:]] or [*guide, ROOT / "docs/reference/results.md"]
+
     # A section begins with its heading. Sections of real nodes mostly wait, so several run at the same time.
     sections = [
         (f"{document.name}: {section.splitlines()[0]}", section)
         for document in documents
         for section in re.split(r"^## ", document.read_text(encoding="utf-8"), flags=re.M)
     ]
+
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
         reports = list(pool.map(lambda section: check(*section), sections))
     problems = [line for report in reports for line in report if line.startswith("FAIL")]
@@ -71,29 +78,31 @@ def check(heading: str, section: str) -> list[str]:
             language, *hints = info.split() or [""]
             if language in ("toml", "csv", "yaml") and hints and hints[0] not in ("steps", "skip"):
                 name = hints[0].removeprefix(">>")
-                with open(pathlib.Path(home, name), "a" if name != hints[0] else "w", encoding="utf-8") as file:
+                with open(
+                    pathlib.Path(home, name), "a" if name != hints[0] else "w", encoding="utf-8"
+                ) as file:
                     file.write(small(text))
             elif text.startswith(("rumormill ", "cargo ")) or hints == ["steps"]:
                 commands = steps(text) if hints == ["steps"] else text
                 is_skipped = hints == ["skip"] or hints[:1] == ["needs"] and not shutil.which(hints[1])
                 code, output = (0, "") if is_skipped else run(small(commands), home)
-                # Programs as nodes need rights that not every machine gives.
+                # Running programs as nodes takes privileges that some machines don't grant.
                 is_skipped = is_skipped or code == 2 and "namespaces" in output
                 if is_skipped and hints != ["skip"]:
-                    report.append(f"NOT RUN: {heading}: a command needs a program or rights that this machine lacks")
+                    report.append(f"NOT RUN: {heading}: a required program or privilege is missing")
                 state = "skip" if is_skipped else "ok  " if code == 0 else "FAIL"
                 report.append(f"{state} {heading}: {commands.splitlines()[0]}")
                 report += output.splitlines() if state == "FAIL" else []
             elif not language and output:
                 missing = [label for label in labels(text) if label not in output]
-                report += [f"FAIL {heading}: the output has no row \"{label}\"" for label in missing]
+                report += [f'FAIL {heading}: the output has no row "{label}"' for label in missing]
     return report
 
 
 def run(commands: str, home: str) -> tuple[int, str]:
     """Runs commands in a directory, and returns their exit code and output."""
     done = subprocess.run(
-        ["timeout", str(LIMIT_SECONDS), "bash", "-c", PRELUDE + commands],
+        ["timeout", str(TIMEOUT_SECONDS), "bash", "-c", PRELUDE + commands],
         cwd=home,
         env={**os.environ, "RUMORMILL": str(PROGRAM)},
         stdout=subprocess.PIPE,
@@ -105,7 +114,10 @@ def run(commands: str, home: str) -> tuple[int, str]:
 
 
 def small(text: str) -> str:
-    """The same commands or file with at most 20 nodes. Different sizes stay different. Real nodes run for 6 s, and load tests end early."""
+    """Scales commands or a file down to at most 20 nodes, keeping different sizes distinct.
+
+    Real nodes run for 6 s, and load tests stop early.
+    """
     text = re.sub(r"--nodes \S+", lambda nodes: nodes[0].replace("k", "000"), text)
     text = re.sub(r"nodes[ =]+[\d\[][\d, ]*", lambda nodes: re.sub(r"\d{2,}", few, nodes[0]), text)
     lines = text.replace("cargo run --release -- ", "rumormill ").split("\n")
@@ -127,14 +139,18 @@ def steps(workflow: str) -> str:
     """The commands of a GitHub workflow."""
     variables = re.findall(r"^ +([A-Z]+): (.+)$", workflow, re.M)
     found = re.findall(r"^( *)(?:- )?run: (?:\|\n((?:\1 .*\n)+)|(.*\n))", workflow, re.M)
-    lines = [f"{name}='{value}'\n" for name, value in variables] + [several or one for _, several, one in found]
+    lines = [f"{name}='{value}'\n" for name, value in variables] + [
+        several or one for _, several, one in found
+    ]
     return re.sub(r"\$\{\{.*?\}\}", "HEAD", "".join(lines))
 
 
 def labels(output: str) -> list[str]:
-    """The first cells of a table's rows, without what depends on the size: percentiles, warning markers and load steps."""
+    """A table's row labels, without the size-dependent percentiles, warning markers and load steps."""
     output = re.sub(r" \[[\d,]+\]", "", output)
-    return [row[1] for row in re.finditer(r"^ *([A-Za-z]\S*(?: [^\s,]+)*)(?:, p\d+)?.*? {2,}[\d<>]", output, re.M)]
+    return [
+        row[1] for row in re.finditer(r"^ *([A-Za-z]\S*(?: [^\s,]+)*)(?:, p\d+)?.*? {2,}[\d<>]", output, re.M)
+    ]
 
 
 if __name__ == "__main__":

@@ -5,9 +5,9 @@ usage: .ci/checks/check-hosts.py [--program RUMORMILL] [--seconds S] [--nodes N]
 
 The script needs root and iproute2. Depending on the check, it also needs sshd, nftables or Slurm.
 
-Each check has its own hosts. The checks that measure run first, one after the other. The others run at the same time. A check
-fails if byte counts are wrong, a fault is not detected, a process does not end, or something is left on the machine. A result
-that is saturated because the machine was busy is no failure.
+Each check gets its own hosts. The measuring checks run first and sequentially, then the rest run
+concurrently. A check fails if byte counts are wrong, a fault goes undetected, a process doesn't exit, or
+something is left behind. A result that is saturated because the machine was busy still passes.
 """
 
 import argparse
@@ -17,6 +17,7 @@ import hashlib
 import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import sys
@@ -28,14 +29,14 @@ HERE = pathlib.Path(__file__).resolve().parent
 HOSTS_SH, SLURM_SH = HERE / "hosts.sh", HERE / "slurm.sh"
 DEMO = HERE.parents[1] / "scenarios" / "fleet-demo.toml"
 HOSTS = 4
-# A check is ended if it runs longer than its measured phase and this time.
+# The timeout for one check, on top of its measured phase.
 CHECK_SECONDS_MAX = 280
-# Both ends give up a connection that is silent for this time.
+# The idle timeout of the connection between coordinator and agent.
 SILENCE_SECONDS = 90
-# TCP needs 13 s to get over an outage of this length.
+# TCP takes 13 s to recover from an outage this long.
 OUTAGE_SECONDS = 8
-# Agents without a coordinator must end within this time.
-END_SECONDS_MAX = 10
+# Orphaned agents must exit within this time.
+EXIT_SECONDS_MAX = 10
 NODES_PER_HOST = 6
 # A small cluster that detects failures within seconds.
 SMALL = [
@@ -51,7 +52,7 @@ UDP_COUNTER = """table ip count {
         ip protocol udp @th,64,32 != 0x00726d70 counter
     }
 }"""
-# A stateful firewall that only lets ssh pass.
+# A stateful firewall that only allows ssh.
 FIREWALL = """table inet firewall {
     chain input {
         type filter hook input priority 0; policy drop
@@ -60,23 +61,27 @@ FIREWALL = """table inet firewall {
         tcp dport 22 accept
     }
 }"""
-# Far above all times of a small cluster, also on a busy machine.
+# Far above any latency in a small cluster, even on a busy machine.
 ROUND_TRIP_MS = 1_000
 STOP_SECONDS = 4.5
-# The counter is read some milliseconds after a phase has begun.
+# Allows for reading the counter a few milliseconds into the phase.
 BYTES_DIFFERENCE_MAX = 0.02
 # The machine's clock may be adjusted by this much between the starts of two processes.
 CLOCK_STEP_US = 2_000
 
 
-class Wrong(Exception):
+class CheckFailed(Exception):
     """A failed check."""
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("--program", default="target/release/rumormill", type=pathlib.Path)
-    parser.add_argument("--seconds", default=60, type=int, help="the measured phase of the checks ssh and slurm")
+    parser.add_argument(
+        "--seconds", default=60, type=int, help="the measured phase of the checks ssh and slurm"
+    )
     parser.add_argument("--nodes", default=200, type=int, help="the nodes of the checks ssh and slurm")
     parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("checks", nargs="+", choices=sorted(CHECKS), metavar="CHECK", help=", ".join(CHECKS))
@@ -84,21 +89,26 @@ def main():
     if args.inside:
         inside(args)
         return 0
+
     args.program = args.program.resolve(strict=True)
     measure = [name for name in args.checks if name in MEASURING]
     wait = [name for name in args.checks if name not in MEASURING]
     passed = [outside(name, args) for name in measure]
-    with concurrent.futures.ThreadPoolExecutor(max_workers=len(CHECKS)) as beside:
-        passed += beside.map(lambda name: outside(name, args), wait)
+    with concurrent.futures.ThreadPoolExecutor(max_workers=len(CHECKS)) as pool:
+        passed += pool.map(lambda name: outside(name, args), wait)
     return 0 if all(passed) else 1
 
 
 def outside(name, args):
     """Runs a check on new hosts, and prints its result. Fails if a host still exists afterwards."""
-    own = [__file__, "--inside", "--program", args.program, "--seconds", str(args.seconds), "--nodes", str(args.nodes), name]
+    own = [
+        __file__, "--inside", "--program", args.program, "--seconds", str(args.seconds),
+        "--nodes", str(args.nodes), name,
+    ]  # fmt: skip
     command = [HOSTS_SH, "run", str(HOSTS), *([SLURM_SH] if name == "slurm" else []), *own]
-    begun = time.monotonic()
+    started_at = time.monotonic()
     limit = CHECK_SECONDS_MAX + (args.seconds if name in MEASURING else 0)
+
     # The child is in the same process group, so a signal to the group also ends the child.
     child = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     try:
@@ -106,17 +116,20 @@ def outside(name, args):
     except subprocess.TimeoutExpired:
         # hosts.sh removes the hosts and their processes when it is terminated.
         child.terminate()
-        output, _ = child.communicate(timeout=END_SECONDS_MAX * 3)
-        output += f"the check was ended after {limit} s\n"
-    left = [space for space in spaces() if space.split("-")[0] == f"rmh{child.pid}"]
+        output, _ = child.communicate(timeout=EXIT_SECONDS_MAX * 3)
+        output += f"the check timed out after {limit} s\n"
+
+    left = [namespace for namespace in namespaces() if namespace.split("-")[0] == f"rmh{child.pid}"]
     passed = child.returncode == 0 and not left
-    took = time.monotonic() - begun
+    took = time.monotonic() - started_at
     text = f"-- {name}: {'passed' if passed else 'FAILED'} in {took:.0f} s\n{output}"
-    print(text + "".join(f"the namespace {space} still exists\n" for space in left), end="", flush=True)
+    print(
+        text + "".join(f"the namespace {namespace} still exists\n" for namespace in left), end="", flush=True
+    )
     return passed
 
 
-def spaces():
+def namespaces():
     listed = subprocess.run(["ip", "netns", "list"], check=True, capture_output=True, text=True, timeout=10)
     return [line.split()[0] for line in listed.stdout.splitlines() if line.strip()]
 
@@ -126,8 +139,8 @@ def inside(args):
     for name in args.checks:
         try:
             CHECKS[name](args)
-        except Wrong as wrong:
-            sys.exit(f"check-hosts: {name}: {wrong}")
+        except CheckFailed as error:
+            sys.exit(f"check-hosts: {name}: {error}")
 
 
 def ssh(args):
@@ -143,28 +156,36 @@ def slurm(args):
 def demo(args, engine):
     for host in range(1, HOSTS + 1):
         nft(host, "-f", "-", rules=UDP_COUNTER)
-    run = Run(args, ["run", DEMO, "--on", "fleet", "--seconds", str(args.seconds), "--nodes", str(args.nodes), *engine])
+    run = Run(
+        args,
+        ["run", DEMO, "--on", "fleet", "--seconds", str(args.seconds), "--nodes", str(args.nodes), *engine],
+    )
+
     run.wait_for_phase("measure")
     before = udp_bytes()
     run.wait_for_phase("cool-down")
     after = udp_bytes()
+
     variant = run.measured()
     for agent in variant["fleet"]["agents"]:
         host = agent["address"]
-        reported, counted = agent["handed_over_wire_bytes"], after[host] - before[host]
-        print(f"{host}: the nodes counted {reported} B, and the kernel {counted} B of UDP ({counted / reported - 1:+.2%})")
+        reported, counted = agent["submitted_wire_bytes"], after[host] - before[host]
+        print(
+            f"{host}: the nodes counted {reported} B, the kernel {counted} B ({counted / reported - 1:+.2%})"
+        )
         expect(abs(counted / reported - 1) < BYTES_DIFFERENCE_MAX, f"the byte counts of {host} differ")
+
     detection, convergence = variant["detection"], variant["convergence"]
     expect(detection["failures"] == 4, f"4 nodes should fail: {detection}")
     expect(convergence["writes"] > 0, "there were no writes")
     if is_valid(variant):
         expect(detection["undetected"] == 0, f"not all failures were detected: {detection}")
-        expect(convergence["unconverged_writes"] == 0, f"some writes did not reach all nodes: {convergence}")
-    agents_are_gone(args)
+        expect(convergence["undelivered_writes"] == 0, f"some writes did not reach all nodes: {convergence}")
+    wait_for_agents_to_exit(args)
 
 
 def udp_bytes():
-    """The bytes of UDP packets that each host has sent, with IP headers, as its kernel counted them."""
+    """The UDP bytes that each host has sent according to its kernel, including IP headers."""
     counted = {}
     for host, address in enumerate(addresses(), 1):
         _, after = nft(host, "list", "table", "ip", "count").split(" bytes ")
@@ -177,12 +198,26 @@ def nft(host, *words, rules=None):
     return subprocess.run(command, input=rules, check=True, capture_output=True, text=True, timeout=10).stdout
 
 
+def drop_input(host, match):
+    """Drops the incoming packets that match an nftables expression, until the table `lossy` is deleted."""
+    chain = f"chain input {{ type filter hook input priority 0; {match} drop; }}"
+    nft(host, "-f", "-", rules=f"table ip lossy {{ {chain}; }}")
+
+
+def names_host(text, host):
+    return re.search(rf"{re.escape(addresses()[host - 1])}\b", text) is not None
+
+
 def partition(args):
-    """Separates two hosts from the other two. At the end, every node must consider its own side alive and the other side dead.
-    No agent may be lost, because agents can still reach the coordinator. The scenario did not ask for this, so the result is not valid."""
+    """Partitions the hosts in half. Every node must end up seeing its own side alive and the other dead.
+
+    Agents can still reach the coordinator, so none may be lost. The result is invalid because the partition
+    isn't part of the scenario.
+    """
     options = [*SMALL, "--seconds", "25", "--set", "phases.cool_down=5s"]
     run = Run(args, ["run", *options, "--on", "fleet", *ssh_options(args.program)])
     run.wait_for_phase("measure")
+
     one, other = (", ".join(side) for side in (addresses()[: HOSTS // 2], addresses()[HOSTS // 2 :]))
     # These rules drop packets between the hosts. Packets to the head do not pass this chain.
     rules = f"""table bridge cut {{
@@ -193,9 +228,14 @@ def partition(args):
         }}
     }}"""
     subprocess.run(["nft", "-f", "-"], input=rules, text=True, check=True, timeout=10)
-    code, variant = run.ended()
+
+    code, variant = run.wait()
     reasons = variant["verdict"]["reasons"]
-    expect(code == 3 and any(reason["code"] == "network-loss" for reason in reasons), f"exit code {code}, {reasons}")
+    expect(
+        code == 3 and any(reason["code"] == "network-loss" for reason in reasons),
+        f"exit code {code}, {reasons}",
+    )
+
     detection, membership = variant["detection"], variant["membership"]
     side = HOSTS // 2 * NODES_PER_HOST
     print(f"{detection['false_positives']} of {2 * side} nodes were declared dead; at the end {membership}")
@@ -203,84 +243,113 @@ def partition(args):
     # Without further reasons, the machine was fast enough.
     if len(reasons) == 1:
         expect(detection["false_positives"] >= 2 * side, f"not every node was declared dead: {detection}")
-        expect(membership["wrongly_gone_pairs"] == 2 * side * side, f"some nodes do not consider the other side dead: {membership}")
-        expect(membership["alive_pairs"] == 2 * side * side, f"some nodes do not consider their own side alive: {membership}")
+        expect(
+            membership["false_positive_pairs"] == 2 * side * side,
+            f"some nodes do not consider the other side dead: {membership}",
+        )
+        expect(
+            membership["alive_pairs"] == 2 * side * side,
+            f"some nodes do not consider their own side alive: {membership}",
+        )
     # If only one side declares the other one dead, there are at most side² such pairs.
-    expect(membership["wrongly_gone_pairs"] > side * side, f"only one side declared the other one dead: {membership}")
-    expect(not any(agent["lost"] for agent in variant["fleet"]["agents"]), "an agent was lost, although it could reach the coordinator")
-    agents_are_gone(args)
+    expect(
+        membership["false_positive_pairs"] > side * side,
+        f"only one side declared the other one dead: {membership}",
+    )
+    expect(
+        not any(agent["lost"] for agent in variant["fleet"]["agents"]),
+        "an agent was lost, although it could reach the coordinator",
+    )
+    wait_for_agents_to_exit(args)
 
 
 def link_down(args):
-    """Turns off a host's network interface. Its agent must end, and the result must name it."""
+    """Takes a host's network interface down. Its agent must exit, and the result must identify it."""
     options = [*SMALL, "--seconds", "20", "--set", "phases.cool_down=5s"]
     run = Run(args, ["run", *options, "--on", "fleet", *ssh_options(args.program)])
     run.wait_for_phase("measure")
     time.sleep(1)
+
     expect(len(programs(args, 2)) == 1, "host 2 does not run exactly one agent")
     subprocess.run(["ip", "link", "set", "host2", "down"], check=True, timeout=10)
     down = time.monotonic()
     while programs(args, 2):
-        expect(time.monotonic() < down + SILENCE_SECONDS + END_SECONDS_MAX, "the agent of host 2 does not end")
+        expect(
+            time.monotonic() < down + SILENCE_SECONDS + EXIT_SECONDS_MAX, "the agent on host 2 did not exit"
+        )
         time.sleep(1)
-    print(f"the agent of host 2 ended after {time.monotonic() - down:.1f} s")
-    code, variant = run.ended()
+    print(f"the agent on host 2 exited after {time.monotonic() - down:.1f} s")
+
+    code, variant = run.wait()
     expect(code == 3 and variant["verdict"]["status"] == "invalid", f"exit code {code}, {variant['verdict']}")
     lost = [agent["address"] for agent in variant["fleet"]["agents"] if agent["lost"]]
     expect(lost == [addresses()[1]], f"the lost agents are {lost}")
     reasons = variant["verdict"]["reasons"]
     expect(any(reason["code"] == "lost-host" for reason in reasons), f"the reasons are {reasons}")
     expect(variant["measured_seconds"] < 20, "the result covers a time after the loss")
-    agents_are_gone(args)
+    wait_for_agents_to_exit(args)
 
 
 def agent_killed(args):
     """Kills an agent. The run must end with a result that names its host, and no process may be left."""
     run = Run(args, ["run", *SMALL, "--seconds", "60", "--on", "fleet", *ssh_options(args.program)])
     run.wait_for_phase("measure")
+
     victims = programs(args, 3)
     expect(len(victims) == 1, f"host 3 does not run exactly one agent: {victims}")
     os.kill(victims[0], signal.SIGKILL)
     killed = time.monotonic()
-    code, variant = run.ended()
+
+    code, variant = run.wait()
     print(f"the run ended {time.monotonic() - killed:.1f} s after the agent was killed")
     expect(code == 3, f"exit code {code}")
-    expect(f"on {addresses()[2]} was lost" in variant["verdict"]["reasons"][0]["text"], f"the verdict is {variant['verdict']}")
+    reason = variant["verdict"]["reasons"][0]
+    expect(reason["code"] == "lost-host", f"the verdict is {variant['verdict']}")
+    expect(names_host(reason["text"], 3), f"the reason doesn't name host 3: {reason}")
     expect(time.monotonic() < killed + 15, "the run took too long to end")
-    agents_are_gone(args)
+    wait_for_agents_to_exit(args)
 
 
 def coordinator_killed(args):
-    """Kills the coordinator. All agents must end within 10 s, and the ssh processes that started them as well."""
+    """Kills the coordinator. All agents and their ssh processes must exit within 10 s."""
     run = Run(args, ["run", *SMALL, "--seconds", "60", *ssh_options()])
     run.wait_for_phase("measure")
+
     agents = [len(programs(args, number)) for number in range(1, HOSTS + 1)]
     expect(agents == [1] * HOSTS, f"the numbers of agents per host are {agents}")
     run.child.kill()
     killed = time.monotonic()
     run.child.wait(timeout=10)
-    took = agents_are_gone(args)
-    print(f"all agents ended within {took:.1f} s after the coordinator was killed")
+
+    took = wait_for_agents_to_exit(args)
+    print(f"all agents exited within {took:.1f} s after the coordinator was killed")
     while started := running("ssh", os.environ["HOSTS_NAME"]):
-        expect(time.monotonic() < killed + END_SECONDS_MAX + 2, f"ssh processes are left: {started}")
+        expect(time.monotonic() < killed + EXIT_SECONDS_MAX + 2, f"ssh processes are left: {started}")
         time.sleep(0.1)
 
 
 def clock(args):
-    """Runs a scenario with a clock that is 250 ms ahead on one host. The measured offset must be correct within its stated
-    uncertainty. Each host is a zone. Without a correction of the times, even the fastest write to this host would seem to take
-    250 ms."""
+    """Sets one host's clock 250 ms ahead. The measured offset must be within its stated uncertainty.
+
+    Each host is its own zone, so without correction even the fastest write to that host would appear to take
+    250 ms.
+    """
     variant = with_clock_ahead(args)
     fleet = variant["fleet"]
+
     for agent in fleet["agents"]:
         truth_us = CLOCK_AHEAD_US if agent["address"] == addresses()[1] else 0
         for known in agent["clock"]:
             error_us = abs(known["offset_us"] - truth_us)
             expect(error_us <= known["uncertainty_us"] + CLOCK_STEP_US, f"{agent['address']}: {known}")
+
     uncertainty_us = fleet["time_uncertainty_us"]
     expect(uncertainty_us < CLOCK_AHEAD_US // 4, f"times are only accurate to {uncertainty_us} us")
+
     reached = variant["convergence"]["by_zone"].items()
-    fastest_us = {f"{start} to {end}": times["min"] for end, zone in reached for start, times in zone["from"].items()}
+    fastest_us = {
+        f"{start} to {end}": times["min"] for end, zone in reached for start, times in zone["from"].items()
+    }
     print(f"times are accurate to {uncertainty_us} us; the fastest writes between hosts in us: {fastest_us}")
     expect(len(fastest_us) == HOSTS**2, "some hosts did not get writes from all others")
     expect(max(fastest_us.values()) < CLOCK_AHEAD_US // 2, "the clock offset is not corrected")
@@ -290,13 +359,15 @@ def with_clock_ahead(args):
     """Runs a scenario with many writes. The clock of the second host is ahead."""
     program = with_other_second_host(args, f'{args.program} "$@" --clock-ahead {CLOCK_AHEAD_US}us')
     zones = ", ".join(f'{{name="host{number}", nodes="{100 // HOSTS}%"}}' for number in range(1, HOSTS + 1))
-    options = [*SMALL, "--set", "workload.writes_per_second=20", "--seconds", "10", "--set", "phases.cool_down=10s"]
+    options = [
+        *SMALL, "--set", "workload.writes_per_second=20", "--seconds", "10", "--set", "phases.cool_down=10s",
+    ]  # fmt: skip
     options += ["--set", f"zones=[{zones}]", *ssh_options(program)]
     return Run(args, ["run", "--on", "fleet", *options]).measured()
 
 
 def with_other_second_host(args, command):
-    """A program for the agents. On the second host, it runs this command."""
+    """Creates an agent wrapper that runs `command` on the second host and rumormill on the others."""
     program = pathlib.Path("agent").resolve()
     program.write_text(f"""#!/bin/sh
 case $SSH_CONNECTION in *" {addresses()[1]} "*) exec {command} ;; esac
@@ -308,38 +379,75 @@ exec {args.program} "$@"
 
 def unprepared(args):
     """Runs compare and load on hosts that have only sshd. Each host must get one copy of the program."""
-    small = ["--nodes", "12", "--set", "node.protocol_period=500ms", "--set", "node.probe_timeout=200ms", *ssh_options()]
-    run = Run(args, ["compare", "--sync", "digest,delta-tree", "--duration", "2s", "--set", "node.sync_interval=200ms", *small])
+    small = [
+        "--nodes", "12", "--set", "node.protocol_period=500ms", "--set", "node.probe_timeout=200ms",
+        *ssh_options(),
+    ]  # fmt: skip
+    run = Run(
+        args,
+        [
+            "compare", "--sync", "digest,delta-tree", "--duration", "2s", "--set", "node.sync_interval=200ms",
+            *small,
+        ],
+    )  # fmt: skip
     expect(run.measured()["convergence"]["writes"] > 0, "there were no writes")
-    copies = sum("copying this program" in line for line in run.stderr_lines)
-    expect(copies == 1 and len(list(pathlib.Path().glob("cache-*/rumormill-agent/*/*"))) == HOSTS, f"{copies} variants copied the program")
-    run = Run(args, ["load", "--rate", "20", "--max-rate", "20", "--duration", "3s", "--threshold", "convergence-p50 <= 1m", *small], out="load")
-    code, _ = run.ended()
+    uploads = sum("copying this program" in line for line in run.stderr_lines)
+    expect(uploads == 1, f"{uploads} variants uploaded the program")
+    copies = list(pathlib.Path().glob("cache-*/rumormill-agent/*/*"))
+    expect(len(copies) == HOSTS, f"expected one copy per host, found {copies}")
+
+    run = Run(
+        args,
+        [
+            "load", "--rate", "20", "--max-rate", "20", "--duration", "3s",
+            "--threshold", "convergence-p50 <= 1m", *small,
+        ],
+        out="load",
+    )  # fmt: skip
+    code, _ = run.wait()
     expect(code in (0, 1), f"exit code {code}: {run.stderr_lines[-3:]}")
     steps = json.loads(pathlib.Path("load/load.json").read_text(encoding="utf-8"))["variants"][0]["steps"]
     expect(any(step["delivered_per_second"] > 0 for step in steps), f"the steps are {steps}")
-    agents_are_gone(args)
+    wait_for_agents_to_exit(args)
 
 
 def firewall(args):
-    """Lets only ssh pass. The run must end before the boot and name the rule, and must work with that rule."""
+    """Blocks everything but ssh. The run must fail before boot and suggest a rule that makes it work."""
     for host in range(1, HOSTS + 1):
         nft(host, "-f", "-", rules=FIREWALL)
+
     options = ["run", *SMALL, "--seconds", "2", *ssh_options(args.program)]
     run = Run(args, options)
-    code, _ = run.ended()
-    message = run.stderr_lines[-1]
+    code, _ = run.wait()
+    message = "\n".join(run.stderr_lines)
     print(message)
-    expect(code == 5 and f"{addresses()[0]} cannot reach {addresses()[1]} on UDP port " in message, f"exit code {code}")
-    expect("12 of 12 paths" in message and "--ports 40000-50000" in message, "the message lacks the rule")
+    expect(code == 5, f"exit code {code}")
+    expect(names_host(message, 1) and names_host(message, 2), "the error doesn't name a blocked path")
+    expect("12 of 12" in message, "the error doesn't count the blocked paths")
+    expect("--ports 40000-50000" in message, "the error doesn't suggest a port range")
+
     for host in range(1, HOSTS + 1):
         nft(host, "add rule inet firewall input udp dport 40000-50000 accept")
     # The range begins inside the rule, but the nodes need more ports.
-    code, _ = Run(args, [*options, "--ports", "49997-51000"]).ended()
+    code, _ = Run(args, [*options, "--ports", "49997-51000"]).wait()
     expect(code == 5, f"exit code {code} with ports outside the rule")
+
     # Each host gets a second network.
     for host in range(1, HOSTS + 1):
-        subprocess.run(["ip", "-n", f"{os.environ['HOSTS_NAME']}-{host}", "address", "add", f"10.78.0.{host}/24", "dev", "eth0"], check=True, timeout=10)
+        subprocess.run(
+            [
+                "ip",
+                "-n",
+                f"{os.environ['HOSTS_NAME']}-{host}",
+                "address",
+                "add",
+                f"10.78.0.{host}/24",
+                "dev",
+                "eth0",
+            ],
+            check=True,
+            timeout=10,
+        )
     variant = Run(args, [*options, "--ports", "40000-50000", "--interface", "10.78.0.0/16"]).measured()
     used = [agent["address"] for agent in variant["fleet"]["agents"]]
     expect(used == [f"10.78.0.{host}" for host in range(1, HOSTS + 1)], f"the nodes used {used}")
@@ -347,57 +455,86 @@ def firewall(args):
 
 def loss(args):
     """Drops every fifth UDP packet to one host. The result must be invalid, and name the host."""
-    run = Run(args, ["run", *SMALL, "--seconds", "10", "--set", "phases.cool_down=1s", *ssh_options(args.program)])
+    run = Run(
+        args, ["run", *SMALL, "--seconds", "10", "--set", "phases.cool_down=1s", *ssh_options(args.program)]
+    )
     run.wait_for_phase("measure")
-    nft(2, "-f", "-", rules="table ip lossy { chain input { type filter hook input priority 0; iif eth0 ip protocol udp numgen random mod 5 0 drop; }; }")
-    code, variant = run.ended()
-    shares = [round(agent["loss"]["incoming"]["share"], 3) for agent in variant["fleet"]["agents"]]
+    drop_input(2, "iif eth0 ip protocol udp numgen random mod 5 0")
+
+    code, variant = run.wait()
+    fractions = [round(agent["loss"]["incoming"]["fraction"], 3) for agent in variant["fleet"]["agents"]]
     reasons = variant["verdict"]["reasons"]
-    print(f"the hosts lost {shares} of their incoming packets")
-    expect(code == 3 and any(reason["code"] == "network-loss" and f"to {addresses()[1]} " in reason["text"] for reason in reasons), f"exit code {code}, {reasons}")
-    expect(max(shares[0], *shares[2:]) < 0.02 < shares[1] < 0.35, "the shares are wrong")
+    print(f"the hosts lost {fractions} of their incoming packets")
+    expect(code == 3, f"exit code {code}")
+    expect(
+        any(reason["code"] == "network-loss" and names_host(reason["text"], 2) for reason in reasons),
+        f"the reasons are {reasons}",
+    )
+    expect(max(fractions[0], *fractions[2:]) < 0.02 < fractions[1] < 0.35, "the loss rates are wrong")
 
 
 def distance(args):
-    """Puts one host far away from the coordinator. The round trip must show in no time of the result."""
-    program = with_other_second_host(args, f'{sys.executable} {HERE / "far.py"} {ROUND_TRIP_MS} {args.program} "$@"')
+    """Puts one host far from the coordinator. The round trip must not leak into any measured latency."""
+    program = with_other_second_host(
+        args, f'{sys.executable} {HERE / "far.py"} {ROUND_TRIP_MS} {args.program} "$@"'
+    )
     variant = Run(args, ["run", *SMALL, "--rate", "20", "--seconds", "6", *ssh_options(program)]).measured()
     fleet = variant["fleet"]
-    expect(fleet["agents"][1]["clock"][0]["round_trip_us"] >= ROUND_TRIP_MS * 1_000, "the host is not far away")
+    expect(
+        fleet["agents"][1]["clock"][0]["round_trip_us"] >= ROUND_TRIP_MS * 1_000, "the host is not far away"
+    )
+
     times_us = {
-        "a write reaches a node": variant["convergence"]["pairs_us"]["p90"],
-        "a node knows all": variant["boot"]["know_all_us"]["max"],
-        "actions are late": fleet["agents"][1]["actions_late_us"]["p90"],
-        "the error of clocks": fleet["time_uncertainty_us"],
+        "delivery": variant["convergence"]["pairs_us"]["p90"],
+        "discovery": variant["boot"]["discovery_us"]["max"],
+        "action delay": fleet["agents"][1]["actions_late_us"]["p90"],
+        "clock uncertainty": fleet["time_uncertainty_us"],
     }
     print(f"times in us: {times_us}")
-    # A machine that stands still explains any time.
+    # A stalled machine could explain any latency.
     has_stalled = any(agent["stall_us_max"] > ROUND_TRIP_MS * 1_000 / 4 for agent in fleet["agents"])
     expect(has_stalled or max(times_us.values()) < ROUND_TRIP_MS * 1_000 / 2, "a time includes the distance")
+
     with open(results.run_directories("result")[0] / "series.csv", encoding="utf-8") as series:
         seconds = [float(row["run_s"]) for row in csv.DictReader(series) if row["phase"] == "measure"]
-    expect(has_stalled or [later - earlier for earlier, later in zip(seconds, seconds[1:])] == [1] * 5, f"series.csv has the times {seconds}")
+    expect(
+        has_stalled or [later - earlier for earlier, later in zip(seconds, seconds[1:])] == [1] * 5,
+        f"series.csv has the times {seconds}",
+    )
 
 
 def outage(args):
-    """Cuts ssh to one host in each phase. No write may be late or missing."""
-    run = Run(args, ["run", *SMALL, "--rate", "20", "--seconds", "20", "--set", "phases.warm_up=15s", *ssh_options(args.program)])
+    """Interrupts ssh to one host during each phase. No write may be late or missing."""
+    run = Run(
+        args,
+        [
+            "run", *SMALL, "--rate", "20", "--seconds", "20", "--set", "phases.warm_up=15s",
+            *ssh_options(args.program),
+        ],
+    )  # fmt: skip
     for phase in ("boot", "warm-up", "measure", "cool-down"):
         run.wait_for_phase(phase)
-        nft(2, "-f", "-", rules="table ip cut { chain input { type filter hook input priority 0; tcp dport 22 drop; }; }")
+        drop_input(2, "tcp dport 22")
         time.sleep(OUTAGE_SECONDS)
-        nft(2, "delete table ip cut")
+        nft(2, "delete table ip lossy")
+
     variant = run.measured()
     stall_us = max(agent["stall_us_max"] for agent in variant["fleet"]["agents"])
     late_us = variant["fleet"]["actions_late_us_max"]
     expect(late_us < stall_us + OUTAGE_SECONDS * 1e6 / 2, f"an action was {late_us} us late")
-    expect(abs(variant["convergence"]["writes"] - 400) <= 1, f"there were {variant['convergence']['writes']} writes")
-    agents_are_gone(args)
+    expect(
+        abs(variant["convergence"]["writes"] - 400) <= 1,
+        f"there were {variant['convergence']['writes']} writes",
+    )
+    wait_for_agents_to_exit(args)
 
 
 def jump_host(args):
-    """Starts 20 agents through a jump host with a default sshd. They need 35 s to start, and all hosts lose 0.05 % of their packets. The
-    configuration asks for a remote command and for forwarding, which must have no effect."""
+    """Starts 20 agents through a jump host with a default sshd.
+
+    Some take 35 s to start, and all hosts lose 0.05% of their packets. The ssh configuration requests a
+    remote command and forwarding, both of which must be ignored.
+    """
     config = pathlib.Path("jump_config").resolve()
     config.write_text(f"""Host {" ".join(addresses()[1:])}
     ProxyJump {addresses()[0]}
@@ -406,32 +543,53 @@ def jump_host(args):
     ForwardAgent yes
     RemoteForward 7777 localhost:22
 {pathlib.Path(os.environ["SSH_CONFIG"]).read_text()}""")
+
     forwards = '[ -n "$SSH_AUTH_SOCK" ] || ss -ltn | grep -q :7777'
-    program = with_other_second_host(args, f"""sh -c 'if {forwards}; then exit 1; fi; sleep 35; exec {args.program} agent'""")
+    program = with_other_second_host(
+        args, f"""sh -c 'if {forwards}; then exit 1; fi; sleep 35; exec {args.program} agent'"""
+    )
     for host in range(1, HOSTS + 1):
-        nft(host, "-f", "-", rules="table ip lossy { chain input { type filter hook input priority 0; numgen random mod 2000 0 drop; }; }")
+        drop_input(host, "numgen random mod 2000 0")
+
     hosts = ",".join(f"root@{addresses()[1 + number % (HOSTS - 1)]}:22" for number in range(20))
     options = ["--seconds", "5", "--hosts", hosts, "--ssh-config", config, "--agent-program", program]
     agents = Run(args, ["run", *SMALL, *options], prefix=["ssh-agent"]).measured()["fleet"]["agents"]
-    programs_and_kernels = {(agent["environment"]["program_sha256"], agent["environment"]["kernel"]) for agent in agents}
-    expect(programs_and_kernels == {(hashlib.sha256(args.program.read_bytes()).hexdigest(), os.uname().release)}, f"the hosts have {programs_and_kernels}")
-    agents_are_gone(args)
+    programs_and_kernels = {
+        (agent["environment"]["program_sha256"], agent["environment"]["kernel"]) for agent in agents
+    }
+    expect(
+        programs_and_kernels == {(hashlib.sha256(args.program.read_bytes()).hexdigest(), os.uname().release)},
+        f"the hosts have {programs_and_kernels}",
+    )
+    wait_for_agents_to_exit(args)
 
 
 def slow_host(args):
-    """Stops the agent of one host for some seconds. The verdict must name it, and the others must write on time."""
-    run = Run(args, ["run", *SMALL, "--rate", "40", "--seconds", "12", "--set", "phases.cool_down=1s", *ssh_options(args.program)])
+    """Suspends one agent for a few seconds. The verdict must name it, and the others must write on time."""
+    run = Run(
+        args,
+        [
+            "run", *SMALL, "--rate", "40", "--seconds", "12", "--set", "phases.cool_down=1s",
+            *ssh_options(args.program),
+        ],
+    )  # fmt: skip
     run.wait_for_phase("measure")
     (agent,) = programs(args, 2)
     os.kill(agent, signal.SIGSTOP)
     time.sleep(STOP_SECONDS)
     os.kill(agent, signal.SIGCONT)
-    code, variant = run.ended()
+
+    code, variant = run.wait()
     expect(variant is not None, f"exit code {code}: {run.stderr_lines[-3:]}")
     reasons = variant["verdict"]["reasons"]
-    expect(code == 3 and any(reason["code"] == "stall" and f"{addresses()[1]} " in reason["text"] for reason in reasons), f"exit code {code}, {reasons}")
+    expect(code == 3, f"exit code {code}")
+    expect(
+        any(reason["code"] == "stall" and names_host(reason["text"], 2) for reason in reasons),
+        f"the reasons are {reasons}",
+    )
+
     late_us = [agent["actions_late_us"]["max"] for agent in variant["fleet"]["agents"]]
-    print(f"the latest actions of the hosts in us: {late_us}")
+    print(f"maximum action delay per host in us: {late_us}")
     expect(max(late_us[0], *late_us[2:]) < late_us[1] / 3, "the other hosts were late too")
 
 
@@ -462,31 +620,41 @@ class Run:
         command = [*prefix, args.program, *arguments, "--out", out, "--overwrite"]
         # This module logs the start of each phase. The rest of the log would bury error messages.
         env = {**os.environ, "RUST_LOG": "rumormill::monitor=info"}
-        self.child = subprocess.Popen(command, env=env, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+        self.child = subprocess.Popen(
+            command, env=env, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True
+        )
 
     def wait_for_phase(self, phase):
-        # This loop ends at the latest when the run ends.
+        # This can't outlive the run, which closes stderr when it exits.
         for line in self.child.stderr:
             self.stderr_lines.append(line.rstrip())
             if f"phase={phase}" in line.split():
                 return
-        raise Wrong(f"the run ended before the phase {phase}: {self.stderr_lines[-3:]}")
+        raise CheckFailed(f"the run ended before the phase {phase}: {self.stderr_lines[-3:]}")
 
-    def ended(self):
-        """Waits for the end of the run. Returns its exit code, and the first variant of its result if there is one."""
+    def wait(self):
+        """Waits for the run to exit. Returns its exit code and its first variant, if any."""
         self.stderr_lines += [line.rstrip() for line in self.child.stderr]
         code = self.child.wait(timeout=10)
         return code, next(iter(variants()), None)
 
     def measured(self):
-        """Waits for the end of the run, and returns its first variant. Each variant must be valid or saturated."""
-        code, first = self.ended()
+        """Waits for the run to exit, and returns its first variant. All must be valid or saturated."""
+        code, first = self.wait()
         expect(first is not None, f"exit code {code}: {self.stderr_lines[-3:]}")
         for variant in variants():
             verdict = variant["verdict"]
-            print(f"{variant['nodes']} nodes on {len(variant['fleet']['agents'])} hosts: {verdict['status']} {verdict['reasons'] or ''}")
-            expect(verdict["status"] in ("valid", "saturated"), f"{variant['name']} has the verdict {verdict}")
-        expect(code == (0 if all(map(is_valid, variants())) else 3), f"exit code {code} does not fit the verdicts")
+            hosts = len(variant["fleet"]["agents"])
+            print(
+                f"{variant['nodes']} nodes on {hosts} hosts: {verdict['status']} {verdict['reasons'] or ''}"
+            )
+            expect(
+                verdict["status"] in ("valid", "saturated"), f"{variant['name']} has the verdict {verdict}"
+            )
+        expect(
+            code == (0 if all(map(is_valid, variants())) else 3),
+            f"exit code {code} does not match the verdicts",
+        )
         return first
 
 
@@ -502,7 +670,10 @@ def is_valid(variant):
 
 def ssh_options(program=None):
     """Without a program, the hosts get a copy of the coordinator."""
-    return ["--hosts", os.environ["HOSTS"], "--ssh-config", os.environ["SSH_CONFIG"], *(["--agent-program", program] if program else [])]
+    return [
+        "--hosts", os.environ["HOSTS"], "--ssh-config", os.environ["SSH_CONFIG"],
+        *(["--agent-program", program] if program else []),
+    ]  # fmt: skip
 
 
 def addresses():
@@ -514,9 +685,11 @@ def programs(args, host):
     return running(args.program.name, f"{os.environ['HOSTS_NAME']}-{host}")
 
 
-def running(program, space):
+def running(program, namespace):
     """The IDs of the processes with this name in a namespace."""
-    listed = subprocess.run(["ip", "netns", "pids", space], check=True, capture_output=True, text=True, timeout=10)
+    listed = subprocess.run(
+        ["ip", "netns", "pids", namespace], check=True, capture_output=True, text=True, timeout=10
+    )
     found = []
     for process in map(int, listed.stdout.split()):
         try:
@@ -524,23 +697,23 @@ def running(program, space):
             if pathlib.Path(f"/proc/{process}/comm").read_text(encoding="utf-8").rstrip("\n") == program[:15]:
                 found.append(process)
         except OSError:
-            # The process has just ended.
+            # The process has just exited.
             pass
     return found
 
 
-def agents_are_gone(args):
+def wait_for_agents_to_exit(args):
     """Waits until no agent runs on any host. Returns the seconds that this took."""
-    begun = time.monotonic()
+    started_at = time.monotonic()
     while left := {host: found for host in range(1, HOSTS + 1) if (found := programs(args, host))}:
-        expect(time.monotonic() < begun + END_SECONDS_MAX, f"agents still run, by host: {left}")
+        expect(time.monotonic() < started_at + EXIT_SECONDS_MAX, f"agents still run, by host: {left}")
         time.sleep(0.1)
-    return time.monotonic() - begun
+    return time.monotonic() - started_at
 
 
-def expect(holds, otherwise):
-    if not holds:
-        raise Wrong(otherwise)
+def expect(condition, message):
+    if not condition:
+        raise CheckFailed(message)
 
 
 if __name__ == "__main__":

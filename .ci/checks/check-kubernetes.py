@@ -3,8 +3,8 @@
 
 usage: .ci/checks/kubernetes.sh RUMORMILL .ci/checks/check-kubernetes.py RUMORMILL
 
-The only node has a taint, so each pod needs the toleration of a template. A result that is saturated because the machine was busy is no
-failure. No pod may remain.
+The only node is tainted, so every pod needs the toleration from the pod template. No pod may be left behind.
+A result that is saturated because the machine was busy still passes.
 """
 
 import concurrent.futures
@@ -25,12 +25,12 @@ spec:
   tolerations:
     - {key: benchmark, operator: Exists}
 """
-# These limits only end a check that hangs.
+# Generous, because they only guard against hangs.
 RUN_SECONDS_MAX = 180
 POD_SECONDS_MAX = 60
 
 
-class Wrong(Exception):
+class CheckFailed(Exception):
     """A failed check."""
 
 
@@ -39,50 +39,81 @@ def main():
     kubectl("create", "namespace", NAMESPACE)
     kubectl("label", "namespace", NAMESPACE, "pod-security.kubernetes.io/enforce=restricted")
     kubectl("taint", "node", "node1", "benchmark:NoSchedule")
+
     try:
-        usual = subprocess.run(["kubectl", "run", "usual", "--namespace", NAMESPACE, "--image", IMAGE], capture_output=True, text=True, check=False)
-        expect("violates PodSecurity" in usual.stderr, f"the namespace accepts a pod with the usual rights: {usual.stderr}")
+        plain = subprocess.run(
+            ["kubectl", "run", "plain", "--namespace", NAMESPACE, "--image", IMAGE],
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+        expect(
+            "violates PodSecurity" in plain.stderr,
+            f"the namespace accepts a pod with default privileges: {plain.stderr}",
+        )
+
         # The pods of each group fit on two cores.
         for checks in [[cluster, missing_image], [throttled, too_little_memory, no_node, coordinator_killed]]:
-            with concurrent.futures.ThreadPoolExecutor(len(checks)) as beside:
-                list(beside.map(lambda check: run_check(check, program), checks))
+            with concurrent.futures.ThreadPoolExecutor(len(checks)) as pool:
+                list(pool.map(lambda check: run_check(check, program), checks))
         expect(not pods(), f"pods are left: {pods()}")
-    except Wrong as wrong:
-        sys.exit(f"check-kubernetes: {wrong}")
+    except CheckFailed as error:
+        sys.exit(f"check-kubernetes: {error}")
 
 
 def run_check(check, program):
-    begun = time.monotonic()
+    started_at = time.monotonic()
     with tempfile.TemporaryDirectory() as home:
         fleet = Fleet(program, pathlib.Path(home), check.__name__.replace("_", "-"))
         finding = check(fleet)
         expect(not fleet.pods(), f"{fleet.name}: pods are left: {fleet.pods()}")
-    print(f"-- {fleet.name}: passed in {time.monotonic() - begun:.0f} s: {finding}", flush=True)
+    print(f"-- {fleet.name}: passed in {time.monotonic() - started_at:.0f} s: {finding}", flush=True)
 
 
 def cluster(fleet):
     """Runs one cluster with writes and crashes in two pods."""
-    variant = fleet.measure("--preset", "compare", "--set", "phases.warm_up=5s", "--agents", "2", "--pod-cpu", "700m", "--nodes", "20", "--duration", "5s")
+    variant = fleet.measure(
+        "--preset", "compare", "--set", "phases.warm_up=5s", "--agents", "2", "--pod-cpu", "700m",
+        "--nodes", "20", "--duration", "5s",
+    )  # fmt: skip
     agents, verdict = variant["fleet"]["agents"], variant["verdict"]
     expect(verdict["status"] in ("valid", "saturated"), f"the verdict is {verdict}")
     expect(len({agent["address"] for agent in agents}) == 2, f"the pods share an address: {agents}")
-    expect(all(agent["cpu_quota"]["cores"] == 0.7 and agent["loss"]["incoming"]["sent"] > 0 for agent in agents), f"the agents are {agents}")
+    expect(
+        all(agent["cpu_quota"]["cores"] == 0.7 and agent["loss"]["incoming"]["sent"] > 0 for agent in agents),
+        f"the agents are {agents}",
+    )
+
     convergence, detection = variant["convergence"], variant["detection"]
-    expect(convergence["writes"] > 0 and detection["failures"] > 0, f"there were no writes or crashes: {convergence}, {detection}")
+    expect(
+        convergence["writes"] > 0 and detection["failures"] > 0,
+        f"there were no writes or crashes: {convergence}, {detection}",
+    )
     if verdict["status"] == "valid":
-        expect(convergence["unconverged_writes"] == 0 and detection["undetected"] == 0, f"events are missing: {convergence}, {detection}")
+        expect(
+            convergence["undelivered_writes"] == 0 and detection["undetected"] == 0,
+            f"events are missing: {convergence}, {detection}",
+        )
     return f"{verdict['status']} {verdict['reasons'] or ''}"
 
 
 def throttled(fleet):
     """Gives a pod too little CPU time for its writes."""
-    options = ["--preset", "idle", "--nodes", "10", "--rate", "300", "--duration", "3s", "--set", "phases.warm_up=1s", "--set", "phases.cool_down=1s"]
+    options = [
+        "--preset", "idle", "--nodes", "10", "--rate", "300", "--duration", "3s",
+        "--set", "phases.warm_up=1s", "--set", "phases.cool_down=1s",
+    ]  # fmt: skip
     variant = fleet.measure("--agents", "1", "--pod-cpu", "100m", "--force", *options)
     quota, reasons = variant["cpu_quota"], variant["verdict"]["reasons"]
     expect(quota["cores"] == 0.1, f"the quota is {quota}")
     # On a busy machine, the pod may not even get its quota.
-    is_named = any(reason["code"] == "throttled" and "rumormill-throttled-" in reason["text"] for reason in reasons)
-    expect(is_named == (quota["throttled_share"] > 0.1), f"the quota is {quota}, and the reasons are {reasons}")
+    is_named = any(
+        reason["code"] == "throttled" and "rumormill-throttled-" in reason["text"] for reason in reasons
+    )
+    expect(
+        is_named == (quota["throttled_fraction"] > 0.1),
+        f"the quota is {quota}, and the reasons are {reasons}",
+    )
     return quota
 
 
@@ -93,7 +124,7 @@ def missing_image(fleet):
 
 def too_little_memory(fleet):
     options = ["--preset", "idle", "--nodes", "1000", "--pod-memory", "48Mi"]
-    return fleet.fail(2, "of memory, but", "--agents", "1", "--pod-cpu", "500m", *options)
+    return fleet.fail(2, "memory", "--agents", "1", "--pod-cpu", "500m", *options)
 
 
 def no_node(fleet):
@@ -102,7 +133,9 @@ def no_node(fleet):
 
 def coordinator_killed(fleet):
     """Kills a coordinator whose pod waits for a node."""
-    with subprocess.Popen(fleet.command("--agents", "1", "--pod-cpu", "100000"), cwd=fleet.home, stderr=subprocess.DEVNULL) as coordinator:
+    with subprocess.Popen(
+        fleet.command("--agents", "1", "--pod-cpu", "100000"), cwd=fleet.home, stderr=subprocess.DEVNULL
+    ) as coordinator:
         try:
             wait_until(fleet.pods, "the pod was not created")
         finally:
@@ -112,7 +145,7 @@ def coordinator_killed(fleet):
 
 
 class Fleet:
-    """The runs of one check. Their pods have its name."""
+    """The runs of one check, whose pods are named after it."""
 
     def __init__(self, program, home, name):
         self.program, self.home, self.name = program, home, name
@@ -120,24 +153,39 @@ class Fleet:
 
     def command(self, *options):
         defaults = {"--image": IMAGE, "--pod-memory": "256Mi", "--wait": "2m"}
-        unset = [word for option, value in defaults.items() if option not in options for word in (option, value)]
+        unset = [
+            word for option, value in defaults.items() if option not in options for word in (option, value)
+        ]
         engine = ["--engine", "kubernetes", "--namespace", NAMESPACE, "--pod-template", "pod.yaml"]
-        return [self.program, "run", *engine, "--set", f"name={self.name}", "--out", "result", "--quiet", *unset, *options]
+        return [
+            self.program, "run", *engine, "--set", f"name={self.name}", "--out", "result", "--quiet", *unset,
+            *options,
+        ]  # fmt: skip
 
     def run(self, *options):
-        return subprocess.run(self.command(*options), cwd=self.home, capture_output=True, text=True, timeout=RUN_SECONDS_MAX, check=False)
+        return subprocess.run(
+            self.command(*options),
+            cwd=self.home,
+            capture_output=True,
+            text=True,
+            timeout=RUN_SECONDS_MAX,
+            check=False,
+        )
 
     def measure(self, *options):
         """Returns the variant of the result."""
-        ended = self.run(*options)
-        expect(ended.returncode in (0, 3), f"{self.name}: exit code {ended.returncode}: {ended.stderr}")
+        done = self.run(*options)
+        expect(done.returncode in (0, 3), f"{self.name}: exit code {done.returncode}: {done.stderr}")
         return results.variants(self.home / "result")[0]
 
     def fail(self, code, reason, *options):
-        """Expects this exit code, and the reason in the last message. Returns that message."""
-        ended = self.run(*options)
-        message = ended.stderr.strip().rpartition("\n")[2]
-        expect(ended.returncode == code and reason in message, f"{self.name}: exit code {ended.returncode}: {ended.stderr}")
+        """Expects this exit code and an error message that contains `reason`. Returns the message."""
+        done = self.run(*options)
+        message = done.stderr.strip()
+        expect(
+            done.returncode == code and reason in message,
+            f"{self.name}: exit code {done.returncode}: {done.stderr}",
+        )
         return message
 
     def pods(self):
@@ -149,19 +197,21 @@ def pods():
 
 
 def kubectl(*words):
-    return subprocess.run(["kubectl", *words], check=True, stdout=subprocess.PIPE, text=True, timeout=POD_SECONDS_MAX).stdout
+    return subprocess.run(
+        ["kubectl", *words], check=True, stdout=subprocess.PIPE, text=True, timeout=POD_SECONDS_MAX
+    ).stdout
 
 
-def wait_until(holds, otherwise):
+def wait_until(condition, message):
     end = time.monotonic() + POD_SECONDS_MAX
-    while not holds():
-        expect(time.monotonic() < end, otherwise)
+    while not condition():
+        expect(time.monotonic() < end, message)
         time.sleep(1)
 
 
-def expect(holds, otherwise):
-    if not holds:
-        raise Wrong(otherwise)
+def expect(condition, message):
+    if not condition:
+        raise CheckFailed(message)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that the parts inside a crate stay apart. crates/apps/rumormill/tests/suite/layers.rs checks the dependencies between crates.
+"""Checks the layering within crates. crates/apps/rumormill/tests/suite/layers.rs covers that between them.
 
 - No import cycle spans two folders of a crate in ACYCLIC. A folder with all its subfolders is one part.
 - In crates/protocols/node, only node/ and lib.rs name the type `Node`.
@@ -30,17 +30,19 @@ def main(arguments):
         print(__doc__, file=sys.stderr)
         return 2
     errors = check(ROOT)
-    print("\n".join(errors) or "the parts stay apart", file=sys.stderr if errors else sys.stdout)
+    print("\n".join(errors) or "no layering violations", file=sys.stderr if errors else sys.stdout)
     return 1 if errors else 0
 
 
 def check(root):
     """Returns all violations, one line each."""
     errors = [error for crate in ACYCLIC for error in cycles(root / "crates" / crate / "src")]
+
     for path in (root / "crates/protocols/node/src").rglob("*.rs"):
         name = module(path.relative_to(root / "crates/protocols/node/src"))
         if name[:1] not in [("node",), ()] and re.search(r"\bNode\b", without_comments(path.read_text())):
             errors.append(f"{'::'.join(name)} uses the type Node")
+
     for path in root.glob("crates/*/*/src/**/*.rs"):
         file = str(path.relative_to(root / "crates"))
         is_test = path.stem == "tests" or "tests" in path.parts
@@ -55,9 +57,9 @@ def cycles(source):
     files = {module(path.relative_to(source)): path for path in source.rglob("*.rs")}
     code = {name: without_comments(path.read_text()) for name, path in files.items()}
     imports = {name: set(targets(name, text, code)) - {name} for name, text in code.items()}
-    for circle in circles(imports):
-        if len({name[:1] for name in circle}) > 1:
-            yield "an import cycle spans two folders: " + ", ".join("::".join(name) for name in circle)
+    for component in strongly_connected(imports):
+        if len({name[:1] for name in component}) > 1:
+            yield "an import cycle spans two folders: " + ", ".join("::".join(name) for name in component)
 
 
 def module(path):
@@ -86,13 +88,14 @@ def expand(tree):
     head = [part for part in head.strip().split(" as ")[0].split("::") if part]
     if not brace:
         return [head]
+
     branches, depth = [""], 0
-    for letter in rest.rstrip().removesuffix("}"):
-        depth += {"{": 1, "}": -1}.get(letter, 0)
-        if letter == "," and depth == 0:
+    for char in rest.rstrip().removesuffix("}"):
+        depth += {"{": 1, "}": -1}.get(char, 0)
+        if char == "," and depth == 0:
             branches.append("")
         else:
-            branches[-1] += letter
+            branches[-1] += char
     return [head + path for branch in branches if branch.strip() for path in expand(branch)]
 
 
@@ -106,11 +109,12 @@ def absolute(name, path, code):
 
 
 def define(path, code):
-    """The module that defines a path. Follows what folders export of their files."""
+    """The module that defines a path, following re-exports."""
     at = 0
     while at < len(path) and tuple(path[: at + 1]) in code:
         at += 1
     owner = tuple(path[:at])
+
     if at < len(path):
         for statement in re.findall(r"\bpub(?:\([^)]*\))? use ([^;]*);", code[owner]):
             for export in expand(re.sub(r"\s+", " ", statement)):
@@ -121,7 +125,7 @@ def define(path, code):
     return owner
 
 
-def circles(imports):
+def strongly_connected(imports):
     """Groups of modules that import each other, directly or through others (Tarjan)."""
     order, low, stack, found = {}, {}, [], []
 
@@ -133,11 +137,12 @@ def circles(imports):
                 visit(other)
             if other in stack:
                 low[name] = min(low[name], low[other])
+
         if low[name] == order[name]:
-            circle = stack[stack.index(name) :]
+            component = stack[stack.index(name) :]
             del stack[stack.index(name) :]
-            if len(circle) > 1:
-                found.append(circle)
+            if len(component) > 1:
+                found.append(component)
 
     for name in sorted(imports):
         if name not in order:
@@ -149,7 +154,7 @@ def self_test():
     """Adds each kind of violation to a copy."""
     additions = {
         "protocols/node/src/membership/table.rs": "use crate::node::Context;\n",
-        "protocols/node/src/quorum/recall.rs": "fn lead(node: &mut crate::node::Node) {}\n",
+        "protocols/node/src/quorum/recovery.rs": "fn lead(node: &mut crate::node::Node) {}\n",
         "apps/rumormill/src/terminal/output.rs": "use crate::commands::diff::Diff;\n",
         "core/harness/src/runner.rs": "const HERE: BackendKind = BackendKind::Sim;\n",
     }
@@ -162,6 +167,7 @@ def self_test():
             if not check(copy):
                 print(f"the check did not find this violation in {file}: {addition.strip()}", file=sys.stderr)
                 return 1
+
     print(f"the check finds all {len(additions)} kinds of violations")
     return 0
 

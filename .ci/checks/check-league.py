@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Plants mistakes in a copy of the entry foca, and expects that `league/run check` finds each one.
+"""Plants mistakes in a copy of the foca entry, and expects `league/run check` to find each one.
 
 RUMORMILL names the program [target/release/rumormill].
 """
@@ -16,19 +16,19 @@ PROGRAM = ROOT / os.environ.get("RUMORMILL", "target/release/rumormill")
 ENTRY = "entries/foca/entry.toml"
 RESULTS = "entries/foca/results/crash.jsonl"
 
-# An edit has a file, an old text and a new text. `None` deletes the file.
+# An edit is (file, old string, new string), where `None` deletes the file.
 OTHER_HASH = (RESULTS, '"event_hash": "', '"event_hash": "0')
-OTHER_FIGURE = (RESULTS, '"bandwidth": ', '"bandwidth": 1')
+OTHER_METRIC = (RESULTS, '"bandwidth": ', '"bandwidth": 1')
 INEXACT = (ENTRY, "notes =", "repeats_exactly = false\nnotes =")
 PENDING = (ENTRY, "notes =", "pending = true\nnotes =")
 NO_RESULTS = (RESULTS, "", None)
 # The edits, the exit code, and a part of the message.
 CASES = [
     ([OTHER_HASH], 1, "event_hash"),
-    ([OTHER_FIGURE], 1, "metrics"),
+    ([OTHER_METRIC], 1, "metrics"),
     ([OTHER_HASH, (ENTRY, "notes =", 'toolchain = "echo other"\nnotes =')], 1, "event_hash"),
     ([INEXACT, OTHER_HASH], 0, ""),
-    ([INEXACT, OTHER_FIGURE], 1, "the mean of bandwidth"),
+    ([INEXACT, OTHER_METRIC], 1, "the mean of bandwidth"),
     ([("scenarios/crash.toml", 'latency = "', 'latency = "1')], 1, "outdated"),
     ([(ENTRY, "[grid]", "[node]\ngossip_members = 2\n[grid]")], 1, "outdated"),
     ([(ENTRY, "[grid]", "[grid]\nseventh = {}")], 2, "at most 6"),
@@ -46,13 +46,15 @@ def check_copy(edits):
         league = pathlib.Path(home, "league")
         shutil.copytree(ROOT / "league", league, ignore=shutil.ignore_patterns("target", "node_modules"))
         shutil.copy(ROOT / "Cargo.lock", home)
+
         for name, old, new in edits:
             text = (league / name).read_text()
-            assert old in text, f"{name} lacks {old}"
+            assert old in text, f"{name} does not contain {old}"
             if new is None:
                 (league / name).unlink()
             else:
                 (league / name).write_text(text.replace(old, new))
+
         command = [league / "run", "check", "foca", "--scenario=crash", "--setting=default"]
         as_in_workflow = os.environ | {"RUMORMILL": str(PROGRAM), "RUMORMILL_CI_REQUIRE": "all"}
         return subprocess.run(command, env=as_in_workflow, capture_output=True, text=True, check=False)
@@ -61,5 +63,5 @@ def check_copy(edits):
 for edits, code, message in CASES:
     done = check_copy(edits)
     if done.returncode != code or message not in (done.stderr if code else done.stdout):
-        sys.exit(f"{edits}: expected the exit code {code} and {message!r}, but got {done.returncode}:\n{done.stderr}")
+        sys.exit(f"{edits}: expected exit code {code} and {message!r}, got {done.returncode}:\n{done.stderr}")
 print(f"check-league: {len(CASES)} cases passed")

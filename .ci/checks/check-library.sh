@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Checks the examples of --library in Python, JavaScript, Rust (chitchat) and Go (memberlist). The same seed must give the same result.
+# Checks the examples of --library in Python, JavaScript, Rust (chitchat) and Go (memberlist). The same seed
+# must give the same result.
 #
 # RUMORMILL names the program [target/release/rumormill]. The Go example needs Go 1.25 or later.
 # GO_SOURCES names a directory with the sources of memberlist, such as /usr/share/gocode.
@@ -33,14 +34,17 @@ main() {
     wait "$hang"
 }
 
-# A library that stops answering is a find of `hunt`. rumormill waits twice for a minute, so this runs beside the other checks.
+# `hunt` must report a library that stops responding. That takes two one-minute timeouts, so it runs in the
+# background.
 silent_hang() {
     local code=0
     # shellcheck disable=SC2016 # The shell of the library expands these variables.
     echo 'echo lacks dead; while read -r what time rest; do case $what in pause) exec sleep 600 ;; run) echo "at $time" ;; esac; done' \
         >"$home/hangs.sh"
-    "$rumormill" hunt --library "sh $home/hangs.sh" --nodes 3 --faults pause --budget 10m --quiet --out "$home/hang" >"$home/hang.txt" || code=$?
-    ((code == 1)) && grep 'the library hangs' "$home/hang.txt" && grep -q 'kind = "pause"' "$home/hang/smallest.toml"
+    "$rumormill" hunt --library "sh $home/hangs.sh" --nodes 3 --faults pause --budget 10m --quiet --json \
+        --out "$home/hang" >"$home/hang.json" || code=$?
+    ((code == 1)) && grep -Eq '"invariant": ?"library"' "$home/hang.json" &&
+        grep -q 'kind = "pause"' "$home/hang/smallest.toml"
 }
 
 # repeatable LANGUAGE COMMAND: runs a library twice.
@@ -53,13 +57,13 @@ repeatable() {
     echo "$1: the same seed gives the same result"
 }
 
-# crash NODES COMMAND OUT: runs a library, and checks that all nodes notice the crash, and nothing else.
+# crash NODES COMMAND OUT: runs a library, and checks that all nodes detect the crash without false positives.
 crash() {
     timeout 60 "$rumormill" run --preset crash --repetitions 1 --nodes "$1" --library "$2" --quiet --out "$3" \
-        --threshold 'unnoticed <= 0' --threshold 'false-positives <= 0' >/dev/null
+        --threshold 'undetected <= 0' --threshold 'false-positives <= 0' >/dev/null
 }
 
-# js-libp2p's gossipsub does not notice crashes, so `check --library` tries it.
+# js-libp2p's gossipsub has no failure detector, so it only goes through `check --library`.
 gossipsub() {
     if ! timeout 120 npm ci --silent --prefix examples/library/gossipsub-js >&2; then
         skip gossipsub "npm cannot install js-libp2p"
@@ -89,7 +93,7 @@ download_sources() {
     packages=$(apt-cache depends --recurse "${kinds[@]/#/--no-}" golang-github-hashicorp-memberlist-dev | grep '^golang-.*-dev$') || return
     (
         cd "$home"
-        # shellcheck disable=SC2086 # These are many names.
+        # shellcheck disable=SC2086 # Word splitting is intended.
         timeout 60 apt-get download --quiet=2 $packages || return
         for package in *.deb; do
             dpkg-deb --extract "$package" . || return

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Finds dead links and dead paths in the files that git tracks. It needs no network, so it does not follow URLs.
+"""Finds dead links and paths in tracked files. It works offline, so it doesn't follow URLs.
 
 - A link in Markdown must lead to a file or folder, and its anchor to a heading.
-- A path in code, help or documents must exist, if it begins with a folder of the repository such as docs/ or scripts/.
+- A path in code, help or documents must exist, if it begins with a folder of the repository such as docs/ or
+  scripts/.
 - A document that is named without its folder, such as method.md, must exist somewhere.
 
     .ci/checks/check-links.py               checks this repository
@@ -20,7 +21,7 @@ import urllib.parse
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FOLDERS = r"\.ci|\.github|bench-results|benches|crates|docs|examples|fuzz|scenarios|scripts|tests"
 PATH = re.compile(rf"(?<![\w./$}}-])(?:\.\./)*((?:{FOLDERS})/[\w./=*{{$-]*)(?:#([\w-]+))?")
-# Such a path stands for many files, as crates/NAME.rs does, or a build makes it.
+# Placeholders such as crates/NAME.rs, and build output.
 NOT_TRACKED = re.compile(r"[*{$]|\b(NAME|FAMILY|FILE|DIR|target|node_modules)\b")
 DOCUMENT = re.compile(r"(?<![\w/.-])([A-Za-z][\w-]{2,}\.md)\b")
 LINK = re.compile(r"\]\(([^)\s]+)[^)]*\)|\b(?:href|src)=\"([^\"]+)\"|^\[[^\]]+\]: +(\S+)")
@@ -29,8 +30,8 @@ FENCE = re.compile(r"^ *```.*?^ *```", re.M | re.S)
 FRAGMENTS = {"league/page.template": "docs/results/comparison.md"}
 # Documents that the program, a script or a test writes.
 WRITTEN_DOCUMENTS = {"comment.md", "notes.md", "report.md", "result.md", "summary.md"}
-# Paths that are right, although this repository does not have them.
-FOREIGN = {
+# Paths in other repositories.
+EXTERNAL = {
     "crates/plum-foca/tests/sim.rs",  # in the repository of Corrosion
     ".github/workflows/gossip.yml",  # in the repository of the reader
 }
@@ -42,17 +43,22 @@ def main(arguments):
     if arguments:
         print(__doc__, file=sys.stderr)
         return 2
+
     files = tracked_files()
     # The examples of the self-test are dead on purpose.
     files[".ci/checks/check-links.py"] = ""
     errors = Repository(files).errors()
-    print("\n".join(errors) or f"no dead links in {len(files)} files", file=sys.stderr if errors else sys.stdout)
+    print(
+        "\n".join(errors) or f"no dead links in {len(files)} files", file=sys.stderr if errors else sys.stdout
+    )
     return 1 if errors else 0
 
 
 def tracked_files():
-    """The text of each file by its path. Binary files and kept measurements have an empty text."""
-    listed = subprocess.run(["git", "ls-files", "-z"], cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout
+    """Maps each path to its contents, which are left empty for binary files and saved measurements."""
+    listed = subprocess.run(
+        ["git", "ls-files", "-z"], cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True
+    ).stdout
     files = {}
     for name in listed.split("\0")[:-1]:
         is_data = name.endswith((".png", ".csv", ".hlog", ".hex", ".lock", "/result.json", "/index.json"))
@@ -64,7 +70,9 @@ def tracked_files():
 class Repository:
     def __init__(self, files):
         self.files = files
-        self.paths = set(files) | {str(folder) for name in files for folder in pathlib.PurePosixPath(name).parents}
+        self.paths = set(files) | {
+            str(folder) for name in files for folder in pathlib.PurePosixPath(name).parents
+        }
         self.base_names = {posixpath.basename(name) for name in files}
 
     def errors(self):
@@ -97,7 +105,7 @@ class Repository:
             line = LINK.sub("]", line)
         for path, anchor in PATH.findall(line):
             path = path.rstrip("./")
-            if NOT_TRACKED.search(path) or path in FOREIGN:
+            if NOT_TRACKED.search(path) or path in EXTERNAL:
                 continue
             # A path can also start in a folder above the file, such as its crate.
             candidates = [str(folder / path) for folder in pathlib.PurePosixPath(name).parents]
@@ -115,7 +123,7 @@ class Repository:
 
 
 def without_code_blocks(text):
-    """Keeps the numbers of the lines."""
+    """Blanks out code blocks, preserving line numbers."""
     return FENCE.sub(lambda block: "\n" * block[0].count("\n"), text)
 
 
@@ -132,10 +140,16 @@ def anchors(text):
 
 
 def self_test():
-    """Adds one line after the other to a small repository."""
-    files = {"docs/guide/PAGE.md": "# A `b`, c\n## Twice\n## Twice\n```\n# comment\n```\n", "crates/a/tests/data.txt": ""}
+    """Tries valid and dead links, one at a time, in a small repository."""
+    files = {
+        "docs/guide/PAGE.md": "# A `b`, c\n## Twice\n## Twice\n```\n# comment\n```\n",
+        "crates/a/tests/data.txt": "",
+    }
     alive = [
-        ("docs/README.md", "[a](guide/PAGE.md#a-b-c) [b](guide/PAGE.md#twice-1) [c](../crates/) [d](https://example.org/x.md)"),
+        (
+            "docs/README.md",
+            "[a](guide/PAGE.md#a-b-c) [b](guide/PAGE.md#twice-1) [c](../crates/) [d](https://example.org/x.md)",
+        ),
         ("docs/README.md", "`[a](gone)`\n```\n[a](gone)\n```"),
         ("crates/a/src/lib.rs", "// tests/data.txt, docs/guide/PAGE.md#twice, crates/NAME.rs and PAGE.md."),
     ]
@@ -152,6 +166,7 @@ def self_test():
         ("crates/a/src/lib.rs", "/// GONE.md explains it."),
         ("action.yml", "# docs/guide/PAGE.md#gone"),
     ]
+
     for name, text in alive + dead:
         errors = Repository(files | {name: text}).errors()
         if len(errors) != ((name, text) in dead):

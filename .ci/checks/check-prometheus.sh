@@ -3,7 +3,8 @@
 #
 #   .ci/checks/check-prometheus.sh RUMORMILL
 #
-# If promtool is missing, it is unpacked from Debian's package into a temporary directory. Exit code 69 means that this failed.
+# If promtool is missing, it is unpacked from Debian's package into a temporary directory. Exit code 69 means
+# that this failed.
 set -euo pipefail
 
 program=$(realpath "$1")

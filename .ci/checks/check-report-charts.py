@@ -17,11 +17,12 @@ import tempfile
 import cairosvg
 from PIL import Image, ImageChops, ImageFilter
 
-# The programs smooth and place letters a little differently, so the charts are compared after blurring. A missing or moved text or
-# bar changes the blurred chart by more than this, of 255.
+# Renderers antialias and position glyphs slightly differently, so the charts are blurred first. A missing or
+# displaced label or bar still changes a pixel by more than DIFFERENCE_MAX out of 255.
 BLUR_PX = 7
 DIFFERENCE_MAX = 50
-# CairoSVG reads only the first font of a list. If a machine has a later one, the programs would choose different fonts.
+# CairoSVG reads only the first font of a list. If a machine has a later one, the programs would choose
+# different fonts.
 ONE_FONT = """<fontconfig>
 <dir>/usr/share/fonts/truetype/dejavu</dir>
 <cachedir>{home}</cachedir>
@@ -30,23 +31,45 @@ ONE_FONT = """<fontconfig>
 """
 
 
-def drawn(file: pathlib.Path, home: pathlib.Path) -> dict[str, Image.Image]:
-    """Draws the chart with each program, in grey."""
-    width, height = re.search(r'width="([\d.]+)" height="([\d.]+)"', file.read_text(encoding="utf-8")).groups()
+def render(file: pathlib.Path, home: pathlib.Path) -> dict[str, Image.Image]:
+    """Renders the chart in grayscale with each program."""
+    width, height = re.search(
+        r'width="([\d.]+)" height="([\d.]+)"', file.read_text(encoding="utf-8")
+    ).groups()
     size = int(float(width)), int(float(height))
+
     subprocess.run(["rsvg-convert", file, "--output", home / "rsvg.png"], check=True)
-    # Cairo rounds the width of each letter to whole pixels. In a large chart, this does not move the end of a line.
+    # Cairo rounds the width of each letter to whole pixels. In a large chart, this does not move the end of a
+    # line.
     cairosvg.svg2png(url=str(file), write_to=str(home / "large.png"), scale=4)
     Image.open(home / "large.png").reduce(4).save(home / "cairo.png")
     browser = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))))
-    # Chromium needs some room for its window.
-    subprocess.run([browser, "--headless=new", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", f"--user-data-dir={home}/browser",
-                    f"--window-size={size[0]},{size[1] + 200}", f"--screenshot={home / 'chromium.png'}", file.resolve().as_uri()],
-                   check=True, stderr=subprocess.DEVNULL)
+    # Chromium's window is taller than its viewport.
+    subprocess.run(
+        [
+            browser,
+            "--headless=new",
+            "--no-sandbox",
+            "--disable-gpu",
+            "--hide-scrollbars",
+            f"--user-data-dir={home}/browser",
+            f"--window-size={size[0]},{size[1] + 200}",
+            f"--screenshot={home / 'chromium.png'}",
+            file.resolve().as_uri(),
+        ],
+        check=True,
+        stderr=subprocess.DEVNULL,
+    )
+
     charts = {}
     for name in ("rsvg", "cairo", "chromium"):
-        charts[name] = Image.open(home / f"{name}.png").convert("RGB").crop((0, 0, *size)).convert("L") \
+        charts[name] = (
+            Image.open(home / f"{name}.png")
+            .convert("RGB")
+            .crop((0, 0, *size))
+            .convert("L")
             .filter(ImageFilter.BoxBlur(BLUR_PX))
+        )
     return charts
 
 
@@ -62,7 +85,7 @@ def are_alike(paths: list[str]) -> bool:
     is_wrong = False
     for file in map(pathlib.Path, paths):
         with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as home:
-            charts = drawn(file, pathlib.Path(home))
+            charts = render(file, pathlib.Path(home))
         for name in ("cairo", "chromium"):
             difference = ImageChops.difference(charts["rsvg"], charts[name]).getextrema()[1]
             print(f"{file.name}: {name} differs from rsvg by at most {difference} of 255")

@@ -2,13 +2,14 @@
 # Checks the output files of runs:
 # - Each result.json matches its schema.
 # - An independent implementation of HdrHistogram reads the histograms.
-# - A headless Chromium shows the report without errors, at two widths, in light and dark colours.
+# - A headless Chromium shows the report without errors, at two widths, in light and dark colors.
 # - rsvg-convert, CairoSVG and Chromium draw the charts in the same way.
 #
 # usage: check-report.sh [RUMORMILL]     RUMORMILL is the program [target/release/rumormill]
 #
-# The script needs Debian or Ubuntu with python3. It installs Chromium if necessary, and Python packages into a temporary
-# directory. SCREENSHOTS=DIR saves screenshots there. Exit code 69 means that a requirement cannot be installed.
+# The script needs Debian or Ubuntu with python3. It installs Chromium if necessary, and Python packages into
+# a temporary directory. SCREENSHOTS=DIR saves screenshots there. Exit code 69 means that a requirement cannot
+# be installed.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 rumormill=${1:-target/release/rumormill}
@@ -17,7 +18,8 @@ trap 'rm -rf "$home"' EXIT
 
 main() {
     tools
-    # These runs have writes, a crash and a fault that ends. They are simulated, so any machine is fast enough.
+    # These runs have writes, a crash and a fault that ends. They are simulated, so any machine is fast
+    # enough.
     run compare --on sim --nodes 80 --seconds 12 --repetitions 1 --set workload.writes_per_second=4 --out "$home/compare"
     printf '%s\n' 'name = "faults"' '[cluster]' 'nodes = 60' '[workload]' 'writes_per_second = 4.0' '[phases]' \
         'measure = "30s"' '[[fault]]' 'at = "4s"' 'kind = "partition"' 'nodes = 9' 'for = "8s"' '[[fault]]' \
@@ -46,7 +48,7 @@ for result in results:
 print(f"{len(results)} results match the schema")
 PYTHON
     "$python" .ci/checks/read-histograms.py "${runs[@]}"
-    # The program of the guide.
+    # The example script from the guide.
     sed -n '/^```python$/,/^```$/{/^```/!p}' docs/guide/histograms.md | "$python" - "$home/compare/histograms/delta.hlog"
     "$python" .ci/checks/report-in-chromium.py ${SCREENSHOTS:+--screenshots "$SCREENSHOTS"} \
         --charts bandwidth,convergence,detection,causes,layers,delivery,percentiles,timeline,causes-over-time \
@@ -67,7 +69,7 @@ PYTHON
     "$python" .ci/checks/check-report-charts.py "${charts[@]}"
 }
 
-# Exit code 3 means that the result is not valid. Its files can be checked all the same.
+# An invalid result (exit code 3) still has files to check.
 run() {
     local code=0
     "$rumormill" "$@" --quiet >/dev/null || code=$?

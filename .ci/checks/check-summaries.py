@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
-"""Checks that all outputs of random sweeps, comparisons, repeated runs and load tests tell the same story.
+"""Checks that all outputs of random sweeps, comparisons, repeated runs and load tests agree.
 
     .ci/checks/check-summaries.py [--count N] [--seed FIRST] [--jobs J]
 
-The expected warnings and numbers are recomputed from each run's result.json. A load test saves no such files, so its numbers come
-from the steps in load.json, and its warnings from simulating the steps at the reported rate again.
+The expected warnings and numbers are recomputed from each run's result.json. A load test saves no such files,
+so its numbers come from the steps in load.json, and its warnings from simulating the steps at the reported
+rate again.
 
-- Every warning code appears once in the terminal, HTML, Markdown and JSON, and marks exactly the affected rows, also in the CSV files.
-- The main metrics in these outputs agree with the recomputed ones, and every number in the CSV files agrees with the JSON.
+- Every warning code appears once in the terminal, HTML, Markdown and JSON, and marks exactly the affected
+  rows, also in the CSV files.
+- The main metrics in these outputs agree with the recomputed ones, and every number in the CSV files agrees
+  with the JSON.
 - A row that lost data, fell behind or is invalid has no ratio and no headline.
 - The terminal output fits in 80 columns, and every output has the status that matches the exit code.
 
@@ -34,17 +37,19 @@ import tempfile
 
 import results
 
-PROGRAM = pathlib.Path(__file__).resolve().parents[2] / os.environ.get("RUMORMILL", "target/release/rumormill")
+PROGRAM = pathlib.Path(__file__).resolve().parents[2] / os.environ.get(
+    "RUMORMILL", "target/release/rumormill"
+)
 COLUMNS = 80
 # From best to worst.
 EXIT_CODES = {"OK": 0, "PASS": 0, "FAIL": 1, "INVALID": 3}
 STRATEGIES = ["full", "digest", "delta", "delta-tree", "delta-push", "rumor"]
 SWEEPS = ["--nodes 4,7", "--rate 2,40", "--set network.jitter=0ms,20ms"]
 # Settings that provoke warnings, usually in only some rows.
-TROUBLES = [
+STRESSORS = [
     "",
     "network.rate=100kbit workload.write_bytes=4000 workload.values=random cluster.value_bytes=128",
-    "network.down=50kbit workload.write_bytes=4000 workload.values=random cluster.value_bytes=128",
+    "network.downlink_rate=50kbit workload.write_bytes=4000 workload.values=random cluster.value_bytes=128",
     "network.rate=50kbit workload.write_bytes=1000 workload.values=random",
     "network.latency=400ms",
     "network.latency=100ms network.loss=0.2 workload.write_bytes=8000 workload.values=random",
@@ -56,27 +61,33 @@ TROUBLES = [
     'fault=[{at="1s",kind="crash",nodes=[0,1]}] cluster.seeds=[0,1] phases.cool_down=30s',
     'fault=[{at="0s",kind="pause",nodes="100%",for="1m"}]',
 ]
-LOAD_TROUBLES = ["network.latency=400ms", "network.rate=50kbit", "network.down=20kbit", "cluster.value_bytes=16"]
-# A replayed load step has other write times and a longer measured phase, which changes these warnings. They come from load.json instead.
-NOT_REPLAYABLE = {"drift", "missing-events", "first-contacts", "repeated-handshakes"}
+LOAD_STRESSORS = [
+    "network.latency=400ms",
+    "network.rate=50kbit",
+    "network.downlink_rate=20kbit",
+    "cluster.value_bytes=16",
+]
+# A replayed load step has other write times and a longer measured phase, which changes these warnings. They
+# come from load.json instead.
+NOT_REPLAYABLE = {"drift", "not-converged", "short-warm-up", "handshake-overhead"}
 
-# The place of each metric in result.json, its factor to the base unit, and its heading in a table.
+# Each metric's path in result.json, its factor to the base unit, and its table heading.
 METRICS = {
     "bandwidth": ("bandwidth.wire_bytes_per_node_per_second.mean", 1, "bandwidth per node"),
     "convergence": ("convergence.t100_us.p50", 1e-6, "convergence p50"),
     "convergence-p99": ("convergence.t100_us.p99", 1e-6, "convergence p99"),
     "detection": ("detection.all_dead_us.p50", 1e-6, "detection p50"),
-    "undelivered": ("convergence.unconverged_writes", 1, "undelivered writes"),
+    "undelivered": ("convergence.undelivered_writes", 1, "undelivered writes"),
     "false-positives": ("detection.false_positives", 1, "false positives"),
-    "unnoticed": ("detection.undetected", 1, "undetected crashes"),
+    "undetected": ("detection.undetected", 1, "undetected crashes"),
     "lost-keys": ("content.lost_keys", 1, "lost keys"),
     "diverged": ("content.diverged", 1, "diverged nodes"),
 }
-ERROR_COUNTS = ["undelivered", "false-positives", "unnoticed", "lost-keys", "diverged"]
+ERROR_COUNTS = ["undelivered", "false-positives", "undetected", "lost-keys", "diverged"]
 UNITS = {"": 1, "×": 1, "%": 0.01, "µs": 1e-6, "ms": 1e-3, "s": 1, "B/s": 1, "kB/s": 1e3, "MB/s": 1e6}
 
 
-class Wrong(Exception):
+class CheckFailed(Exception):
     """A failed check."""
 
 
@@ -91,7 +102,7 @@ class Row:
 
 @dataclasses.dataclass
 class View:
-    """An output for people. A table is a list of lines, starting with the headings."""
+    """A human-readable output. A table is a list of lines, starting with the headings."""
 
     status: str
     tables: list
@@ -101,38 +112,50 @@ class View:
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("--count", type=int, default=100, help="number of commands [100]")
     parser.add_argument("--seed", type=int, default=1, help="seed of the first command [1]")
-    parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="number of simultaneous commands [one per core]")
+    parser.add_argument(
+        "--jobs", type=int, default=os.cpu_count(), help="number of simultaneous commands [one per core]"
+    )
     options = parser.parse_args()
 
     seen, failures = collections.Counter(), 0
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
-        checks = {seed: pool.submit(check, command(seed)) for seed in range(options.seed, options.seed + options.count)}
+        checks = {
+            seed: pool.submit(check, command(seed))
+            for seed in range(options.seed, options.seed + options.count)
+        }
         for seed, outcome in checks.items():
             try:
                 seen.update(outcome.result())
-            except Wrong as wrong:
+            except CheckFailed as error:
                 failures += 1
-                print(f"seed {seed}: {wrong}\n    rumormill {shlex.join(command(seed))}", flush=True)
+                print(f"seed {seed}: {error}\n    rumormill {shlex.join(command(seed))}", flush=True)
     print("covered:", ", ".join(f"{name} ({count})" for name, count in sorted(seen.items())))
     print(f"{options.count} commands, {failures} failed")
     return 1 if failures else 0
 
 
 def command(seed):
-    """Random arguments. Kinds and troubles take turns, so that a few seeds cover all of them."""
+    """Random arguments. Command kinds and stressors rotate, so that a few seeds cover all of them."""
     rng = random.Random(seed)
     kind = ["load", "sweep", "comparison", "sweep", "repetitions"][seed % 5]
     variants = ",".join(rng.sample(STRATEGIES, 2) if rng.random() < 0.5 else ["full", "delta"])
+
     if kind == "load":
-        line = f"load --sync {rng.choice([variants, 'delta-tree'])} --nodes {rng.choice(['3', '3,4'])} --rate 4 --max-rate 8 --duration 3s"
+        line = f"load --sync {rng.choice([variants, 'delta-tree'])} --nodes {rng.choice(['3', '3,4'])}"
+        line += " --rate 4 --max-rate 8 --duration 3s"
         line += f" --threshold convergence-p99<={rng.choice([1, 20, 20])}s"
-        settings = f"cluster.keys_per_node=32 {LOAD_TROUBLES[seed // 5 % len(LOAD_TROUBLES)]}"
+        settings = f"cluster.keys_per_node=32 {LOAD_STRESSORS[seed // 5 % len(LOAD_STRESSORS)]}"
     else:
-        line = f"run --sync {rng.choice(STRATEGIES)}" if kind == "repetitions" else f"compare --sync {variants}"
-        line += f" --duration {rng.choice([5, 10])}s --repetitions {3 if kind == 'repetitions' else rng.choice([1, 2])}"
+        line = (
+            f"run --sync {rng.choice(STRATEGIES)}" if kind == "repetitions" else f"compare --sync {variants}"
+        )
+        line += f" --duration {rng.choice([5, 10])}s"
+        line += f" --repetitions {3 if kind == 'repetitions' else rng.choice([1, 2])}"
         if kind == "sweep":
             line = " ".join([line, *rng.sample(SWEEPS, rng.choice([1, 2]))])
         for option, values in (("--nodes", [5, 10]), ("--rate", [5, 30, 100])):
@@ -140,9 +163,13 @@ def command(seed):
                 line += f" {option} {rng.choice(values)}"
         if rng.random() < 0.5:
             line += f" --threshold bandwidth<{rng.choice([3, 30, 3000])}kB/s"
-        settings = f"phases.cool_down=10s {TROUBLES[seed % len(TROUBLES)]}"
+        settings = f"phases.cool_down=10s {STRESSORS[seed % len(STRESSORS)]}"
+
     last_values = dict(setting.split("=", 1) for setting in settings.split())
-    return [*line.split(), *(f"--set={key}={value}" for key, value in last_values.items()), "--on", "sim", "--seed", str(seed)]
+    return [
+        *line.split(), *(f"--set={key}={value}" for key, value in last_values.items()), "--on", "sim",
+        "--seed", str(seed),
+    ]  # fmt: skip
 
 
 def rumormill(arguments, out):
@@ -159,7 +186,11 @@ def check(arguments):
         out = pathlib.Path(home, "out")
         done = rumormill(arguments, out)
         summary, rows = check_load(out) if arguments[0] == "load" else check_runs(out, arguments)
-        views = {"terminal": terminal_view(done.stdout), "HTML": html_view(out), "Markdown": markdown_view(out)}
+        views = {
+            "terminal": terminal_view(done.stdout),
+            "HTML": html_view(out),
+            "Markdown": markdown_view(out),
+        }
 
     codes = sorted(set().union(*(row.codes for row in rows)))
     same("JSON warnings", sorted(warning["code"] for warning in summary["warnings"]), codes)
@@ -175,19 +206,27 @@ def check(arguments):
 def check_runs(out, arguments):
     """Checks the JSON and CSV files of `run` or `compare`. Returns the summary and the expected rows."""
     summary = results.summary(out)
-    embedded = re.search(r'id="summary">(.*?)</script>', (out / "report.html").read_text(encoding="utf-8"), re.S)
+    embedded = re.search(
+        r'id="summary">(.*?)</script>', (out / "report.html").read_text(encoding="utf-8"), re.S
+    )
     expect(json.loads(embedded[1]) == summary, "the HTML embeds another summary")
     measured = {file.parent.name: results.variant(file.parent) for file in out.glob("*/result.json")}
     same("runs", sorted(run["directory"] for run in summary["runs"]), sorted(measured))
 
     for run, line in zip(summary["runs"], read_csv(out / "runs.csv"), strict=True):
         result = measured[run["directory"]]
-        same("a run's JSON warnings", {warning["code"] for warning in run["warnings"]}, warning_codes([result]))
+        same(
+            "a run's JSON warnings", {warning["code"] for warning in run["warnings"]}, warning_codes([result])
+        )
         same("runs.csv", (line["event_hash"], line["status"]), (result["event_hash"], status([result], [])))
         check_metrics(run, line, [result])
 
     def runs_of(row):
-        return [measured[run["directory"]] for run in summary["runs"] if (run["variant"], run["point"]) == (row["variant"], row["point"])]
+        return [
+            measured[run["directory"]]
+            for run in summary["runs"]
+            if (run["variant"], run["point"]) == (row["variant"], row["point"])
+        ]
 
     rows = []
     for row, line in zip(summary["rows"], read_csv(out / "summary.csv"), strict=True):
@@ -196,20 +235,30 @@ def check_runs(out, arguments):
         same("a row's JSON warnings", set(row["warnings"]), warning_codes(runs))
         same("a row's status", {row["status"], line["status"]}, {status(runs, arguments)})
 
-        peers = {other["variant"]: runs_of(other) for other in summary["rows"] if other["point"] == row["point"]}
+        peers = {
+            other["variant"]: runs_of(other) for other in summary["rows"] if other["point"] == row["point"]
+        }
         relative = ratio(runs, peers.get("delta") or next(iter(peers.values()))) if len(peers) > 1 else None
         same("ratio", row["relative"], relative)
         if row["variant"] == "full" and "delta" in peers and len(peers) == len(summary["rows"]):
             same("headline", summary["headline"] and summary["headline"]["ratio"], relative)
 
         metrics = row["metrics"]
-        cells = {heading: metrics.get(name) for name, (*_, heading) in METRICS.items() if name not in ERROR_COUNTS or metrics.get(name)}
+        cells = {
+            heading: metrics.get(name)
+            for name, (*_, heading) in METRICS.items()
+            if name not in ERROR_COUNTS or metrics.get(name)
+        }
         if sum(run["convergence"]["writes"] for run in runs) < 1_000:
             cells["convergence p99"] = None
         if len(peers) > 1 and metrics.get("superseded", 0) > 0.05:
             cells["superseded writes"] = metrics["superseded"]
         rows.append(Row(warning_codes(runs), cells | {"relative": relative}))
-    same("status", summary["status"], max((row["status"] for row in summary["rows"]), key=list(EXIT_CODES).index))
+    same(
+        "status",
+        summary["status"],
+        max((row["status"] for row in summary["rows"]), key=list(EXIT_CODES).index),
+    )
     return summary, rows
 
 
@@ -228,10 +277,17 @@ def check_metrics(entry, line, runs):
             same(name, reported or 0, sum(values))
         elif name.endswith("-p99") and len(values) > 1:
             # A percentile of merged samples lies between those of the parts.
-            expect(min(values) * 0.999 <= reported <= max(values) * 1.001, f"{name} is {reported}, but the runs have {values}")
+            expect(
+                min(values) * 0.999 <= reported <= max(values) * 1.001,
+                f"{name} is {reported}, but the runs have {values}",
+            )
         else:
             same(name, reported, statistics.fmean(values) if values else None)
-            same(f"deviation of {name}", entry.get("stddev", {}).get(name), statistics.stdev(values) if len(values) > 1 else None)
+            same(
+                f"deviation of {name}",
+                entry.get("stddev", {}).get(name),
+                statistics.stdev(values) if len(values) > 1 else None,
+            )
 
 
 def check_load(out):
@@ -239,20 +295,30 @@ def check_load(out):
     load, rows = results.read_json(out / "load.json"), []
     for row, line in zip(load["variants"], read_csv(out / "summary.csv"), strict=True):
         sustained = row["sustained_writes_per_second"]
-        rate = sustained or min(step["offered_per_second"] for step in row["steps"] if not step["kept"])
-        steps = [step for step in row["steps"] if step["offered_per_second"] == rate and step["kept"] == bool(sustained)]
+        rate = sustained or min(step["offered_per_second"] for step in row["steps"] if not step["passed"])
+        steps = [
+            step
+            for step in row["steps"]
+            if step["offered_per_second"] == rate and step["passed"] == bool(sustained)
+        ]
         runs = [replay(out, row, step) for step in steps]
         codes = (warning_codes(runs) - NOT_REPLAYABLE) | (set(row["warnings"]) & NOT_REPLAYABLE)
         if any(step["lost_writes"] for step in steps):
-            codes.add("missing-events")
+            codes.add("not-converged")
         same("a row's JSON warnings", set(row["warnings"]), codes)
         same("CSV warnings", set(line["warnings"].split()), codes)
         same("CSV sustained", number(line["sustained"]), sustained)
         same("a row's status", {row["status"], line["status"]}, {"PASS" if sustained else "FAIL"})
-        expect(not (row["has_headline"] and (row["errors"]["undelivered"] or "sync-behind" in codes)), "a row that lost data or fell behind has a headline")
+        expect(
+            not (row["has_headline"] and (row["errors"]["undelivered"] or "sync-behind" in codes)),
+            "a row that lost data or fell behind has a headline",
+        )
 
         cells = {"sustained writes/s": sustained}
-        reported = {"bandwidth": steps[-1]["bandwidth_bytes_per_second"], "convergence-p99": steps[-1]["convergence_p99"]["us"] / 1e6}
+        reported = {
+            "bandwidth": steps[-1]["bandwidth_bytes_per_second"],
+            "convergence-p99": steps[-1]["convergence_p99"]["us"] / 1e6,
+        }
         for name, value in reported.items():
             cells[METRICS[name][2]] = value if sustained else None
             same(f"CSV {name}", number(line[name]), value if sustained else None)
@@ -262,12 +328,14 @@ def check_load(out):
             cells[METRICS[key.replace("_", "-")][2]] = count or None
         same("undelivered", row["errors"]["undelivered"], sum(step["lost_writes"] for step in steps))
         rows.append(Row(codes, cells))
-    same("status", load["status"], max((row["status"] for row in load["variants"]), key=list(EXIT_CODES).index))
+    same(
+        "status", load["status"], max((row["status"] for row in load["variants"]), key=list(EXIT_CODES).index)
+    )
     return load, rows
 
 
 def replay(out, row, step):
-    """Simulates a step of a load test again. The measurements include its warm-up and cool-down, so their numbers differ."""
+    """Replays a load step. The measurements include its warm-up and cool-down, so the numbers differ."""
     point = "".join(f"-{key.rpartition('.')[2]}_{value}" for key, value in row["point"].items())
     name = f"{row['name']}{point}-boot-{step['boot']}"
     rumormill(["run", out / f"{name}.toml"], out.parent / name)
@@ -275,7 +343,12 @@ def replay(out, row, step):
 
 
 def warning_codes(runs):
-    return {remark["code"] for run in runs for kind in ("reasons", "warnings") for remark in run["verdict"].get(kind, [])}
+    return {
+        diagnostic["code"]
+        for run in runs
+        for kind in ("reasons", "warnings")
+        for diagnostic in run["verdict"].get(kind, [])
+    }
 
 
 def values_of(name, runs):
@@ -301,20 +374,24 @@ def status(runs, arguments):
     if not all(map(is_valid, runs)):
         return "INVALID"
     if threshold := re.search(r"bandwidth<(\d+)kB/s", " ".join(arguments)):
-        return "PASS" if statistics.fmean(values_of("bandwidth", runs)) < 1_000 * int(threshold[1]) else "FAIL"
+        return (
+            "PASS" if statistics.fmean(values_of("bandwidth", runs)) < 1_000 * int(threshold[1]) else "FAIL"
+        )
     return "OK"
 
 
 def is_comparable(runs):
     losses = [count for name in ("undelivered", "lost-keys", "diverged") for count in values_of(name, runs)]
-    losses += [run["convergence"].get(key) for run in runs for key in ("refused_writes", "disappeared")]
+    losses += [run["convergence"].get(key) for run in runs for key in ("rejected_writes", "disappeared")]
     return all(map(is_valid, runs)) and not any(losses) and "sync-behind" not in warning_codes(runs)
 
 
 def ratio(runs, baseline):
     if not is_comparable(runs + baseline):
         return None
-    return statistics.fmean(ours / theirs for ours, theirs in zip(values_of("bandwidth", runs), values_of("bandwidth", baseline)))
+    return statistics.fmean(
+        ours / theirs for ours, theirs in zip(values_of("bandwidth", runs), values_of("bandwidth", baseline))
+    )
 
 
 def check_table(name, view, rows):
@@ -338,8 +415,13 @@ def table_rows(view):
                 rows[index].update(zip(headings, line, strict=True))
         elif headings[1] in ("mean", "p50", "p90", "p99", "max"):
             # A single row has a line per metric and a column per statistic.
-            rows[0] |= {f"{line[0]} {heading}": cell for line in lines for heading, cell in zip(headings, line)}
-            rows[0] |= view.facts | {"variant": headings[0], "bandwidth per node": rows[0].get("bandwidth/node mean", "–")}
+            rows[0] |= {
+                f"{line[0]} {heading}": cell for line in lines for heading, cell in zip(headings, line)
+            }
+            rows[0] |= view.facts | {
+                "variant": headings[0],
+                "bandwidth per node": rows[0].get("bandwidth/node mean", "–"),
+            }
     return list(rows.values())
 
 
@@ -355,7 +437,14 @@ def terminal_view(text):
     tables = []
     for block in text.split("\n\n"):
         lines = block.splitlines()
-        start = next((index for index, line in enumerate(lines[:2]) if re.match(r"variant  |\S.*  (p50|p90|max)(  |$)", line)), None)
+        start = next(
+            (
+                index
+                for index, line in enumerate(lines[:2])
+                if re.match(r"variant  |\S.*  (p50|p90|max)(  |$)", line)
+            ),
+            None,
+        )
         if start is None:
             continue
         # Columns are right-aligned, so the two lines of a heading end in the same place.
@@ -364,7 +453,9 @@ def terminal_view(text):
         headings = [f"{upper.get(end, '')} {lower}".strip() for end, lower in cells[start].items()]
         tables.append([headings, *(list(line.values()) for line in cells[start + 1 :])])
     facts = dict(re.findall(r"^(\S.*?)  +(.*)", text, re.M))
-    return View(text.splitlines()[-1].split()[0], tables, facts, re.findall(r"^\[(\d+)\] +([\w-]+)", text, re.M))
+    return View(
+        text.splitlines()[-1].split()[0], tables, facts, re.findall(r"^\[(\d+)\] +([\w-]+)", text, re.M)
+    )
 
 
 def html_view(out):
@@ -379,7 +470,12 @@ def html_view(out):
     figures, warnings = re.search(r'id="figures"(.*?)id="warnings"(.*?)</ul>', page, re.S).groups()
     tables = [[texts("t[hd]", line) for line in inside("tr", table)] for table in inside("table", figures)]
     facts = dict(zip(texts("dt", figures), texts("dd", figures)))
-    return View(re.search(r'id="status"[^>]*>(\w+)', page)[1], tables, facts, re.findall(r"\[(\d+)\]</span> ([\w-]+)", warnings))
+    return View(
+        re.search(r'id="status"[^>]*>(\w+)', page)[1],
+        tables,
+        facts,
+        re.findall(r"\[(\d+)\]</span> ([\w-]+)", warnings),
+    )
 
 
 def markdown_view(out):
@@ -387,7 +483,12 @@ def markdown_view(out):
     blocks = [block.splitlines() for block in text.split("\n\n") if block.startswith("|")]
     tables = [[line[2:-2].split(" | ") for line in (headings, *lines)] for headings, _, *lines in blocks]
     facts = dict(re.findall(r"^- \*\*(.*?)\*\* (.*)", text, re.M))
-    return View(text.splitlines()[0].split()[-1], tables, facts, re.findall(r"^- \*\*\[(\d+)\]\*\* ([\w-]+)", text, re.M))
+    return View(
+        text.splitlines()[0].split()[-1],
+        tables,
+        facts,
+        re.findall(r"^- \*\*\[(\d+)\]\*\* ([\w-]+)", text, re.M),
+    )
 
 
 def read_csv(path):
@@ -400,13 +501,17 @@ def number(field):
 
 
 def same(what, found, expected):
-    are_close = isinstance(found, float) and isinstance(expected, float) and math.isclose(found, expected, abs_tol=1e-9)
+    are_close = (
+        isinstance(found, float)
+        and isinstance(expected, float)
+        and math.isclose(found, expected, abs_tol=1e-9)
+    )
     expect(are_close or found == expected, f"{what}: found {found}, expected {expected}")
 
 
-def expect(holds, otherwise):
-    if not holds:
-        raise Wrong(otherwise)
+def expect(condition, message):
+    if not condition:
+        raise CheckFailed(message)
 
 
 if __name__ == "__main__":

@@ -3,8 +3,9 @@
 #
 # usage: check-watch.sh [RUMORMILL]     RUMORMILL is the binary to test [target/release/rumormill]
 #
-# Requires Debian or Ubuntu with python3. Installs Chromium if necessary, and a Python package into a temporary directory.
-# SCREENSHOTS=DIR saves screenshots there. Exits with code 69 if a requirement cannot be installed.
+# Requires Debian or Ubuntu with python3. Installs Chromium if necessary, and a Python package into a
+# temporary directory. SCREENSHOTS=DIR saves screenshots there. Exits with code 69 if a requirement cannot be
+# installed.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 rumormill=${1:-target/release/rumormill}

@@ -1,4 +1,4 @@
-"""A headless Chromium for the checks of pages. It needs the Python package websocket-client."""
+"""Drives headless Chromium for the browser checks. Requires the Python package websocket-client."""
 
 import base64
 import json
@@ -19,15 +19,25 @@ class Browser:
         path = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None)
         if path is None:
             sys.exit("Chromium is not installed")
+
         self.home = tempfile.TemporaryDirectory(ignore_cleanup_errors=True)
-        flags = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars",
-                 "--remote-debugging-port=0", "--remote-allow-origins=*", f"--user-data-dir={self.home.name}"]
+        flags = [
+            "--headless=new",
+            "--no-sandbox",
+            "--disable-gpu",
+            "--disable-dev-shm-usage",
+            "--hide-scrollbars",
+            "--remote-debugging-port=0",
+            "--remote-allow-origins=*",
+            f"--user-data-dir={self.home.name}",
+        ]
         self.process = subprocess.Popen([path, *flags, "about:blank"], stderr=subprocess.PIPE, text=True)
         for line in self.process.stderr:
             if found := re.search(r"ws://\S+", line):
                 break
         else:
             sys.exit("Chromium did not start")
+
         self.socket = websocket.create_connection(found[0], timeout=60)
         self.number, self.events, self.session = 0, [], None
         target = self.call("Target.createTarget", url="about:blank")["targetId"]
@@ -41,20 +51,27 @@ class Browser:
         if self.session:
             message["sessionId"] = self.session
         self.socket.send(json.dumps(message))
+
         while True:
-            answer = json.loads(self.socket.recv())
-            if answer.get("id") == self.number:
-                if "error" in answer:
-                    raise RuntimeError(f"{method}: {answer['error']}")
-                return answer["result"]
-            self.events.append(answer)
+            response = json.loads(self.socket.recv())
+            if response.get("id") == self.number:
+                if "error" in response:
+                    raise RuntimeError(f"{method}: {response['error']}")
+                return response["result"]
+            self.events.append(response)
 
     def wait_for(self, method: str) -> None:
         while not any(event.get("method") == method for event in self.events):
             self.events.append(json.loads(self.socket.recv()))
 
     def open(self, url: str, width: int, scheme: str) -> None:
-        self.call("Emulation.setDeviceMetricsOverride", width=width, height=900, deviceScaleFactor=1, mobile=width < 500)
+        self.call(
+            "Emulation.setDeviceMetricsOverride",
+            width=width,
+            height=900,
+            deviceScaleFactor=1,
+            mobile=width < 500,
+        )
         self.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
         self.events = []
         self.call("Page.navigate", url=url)
@@ -62,12 +79,14 @@ class Browser:
 
     def evaluate(self, expression: str):
         """Returns the value of a JavaScript expression in the page. Waits if it is a promise."""
-        evaluated = self.call("Runtime.evaluate", expression=expression, returnByValue=True, awaitPromise=True)
+        evaluated = self.call(
+            "Runtime.evaluate", expression=expression, returnByValue=True, awaitPromise=True
+        )
         if "exceptionDetails" in evaluated:
             raise RuntimeError(f"the page cannot evaluate this: {evaluated['exceptionDetails']}")
         return evaluated["result"].get("value")
 
-    def complaints(self, url: str) -> list[str]:
+    def errors(self, url: str) -> list[str]:
         """Returns the page's console messages, and its network requests outside of `url`."""
         messages = []
         for event in self.events:
@@ -77,7 +96,9 @@ class Browser:
                     messages.append(f"console: {json.dumps(params)[:200]}")
                 case "Log.entryAdded":
                     messages.append(f"log: {params['entry']['text'][:200]}")
-                case "Network.requestWillBeSent" if not params["request"]["url"].startswith((url, "data:", "blob:")):
+                case "Network.requestWillBeSent" if not params["request"]["url"].startswith(
+                    (url, "data:", "blob:")
+                ):
                     messages.append(f"a request to {params['request']['url'][:200]}")
         return messages
 

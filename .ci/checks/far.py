@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs a command as if it were far away: its standard input and output are delayed by half of a round trip each.
+"""Runs a command as if it were remote, delaying its stdin and stdout by half a round trip each.
 
 usage: .ci/checks/far.py ROUND_TRIP_MS COMMAND...
 """
@@ -13,7 +13,7 @@ import time
 
 
 def relay(source, target, delay):
-    """Passes on all bytes after the delay, and ends this process when they end."""
+    """Forwards all bytes after the delay, and exits the process at end of file."""
     waiting = queue.SimpleQueue()
 
     def read():
@@ -35,6 +35,7 @@ def relay(source, target, delay):
 
 def main():
     delay = float(sys.argv[1]) / 2_000
+
     child = subprocess.Popen(sys.argv[2:], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     threading.Thread(target=relay, args=(0, child.stdin.fileno(), delay), daemon=True).start()
     relay(child.stdout.fileno(), 1, delay)

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Creates test hosts on this machine. Each host is a network namespace, with its own sshd if one is installed. A bridge
-# connects them. The script needs root and iproute2.
+# Creates test hosts on this machine. Each host is a network namespace, with its own sshd if one is installed.
+# A bridge connects them. The script needs root and iproute2.
 #
 #   .ci/checks/hosts.sh up N        creates N hosts, and prints how to use them
-#   .ci/checks/hosts.sh down NAME   removes the hosts of that name, and ends all processes in them
+#   .ci/checks/hosts.sh down NAME   removes the hosts of that name, and kills their processes
 #   .ci/checks/hosts.sh run N CMD   creates N hosts, runs a command, and removes the hosts
 #
-# The bridge is in its own namespace, the head. Coordinators run there. So no packets leave the namespaces, and several
-# groups of hosts can exist at the same time. The command gets these environment variables:
+# The bridge has its own namespace, the head, where coordinators run. No packets leave these namespaces, so
+# several groups of hosts can coexist. The command gets these environment variables:
 #   HOSTS        the addresses of the hosts, separated by commas
 #   HOSTS_NAME   the namespace of the head; the hosts have the same name with -1, -2 and so on
 #   HOSTS_HEAD   the address of the head
@@ -32,6 +32,7 @@ up() {
         echo "hosts: N must be from 1 to 250, but is $count" >&2
         return 2
     fi
+
     HOSTS_NAME=rmh$$
     HOSTS_STATE=/tmp/$HOSTS_NAME
     HOSTS_HEAD=$SUBNET.254
@@ -39,12 +40,14 @@ up() {
     mkdir -m 711 "$HOSTS_STATE"
     # After an error, everything that was created is removed.
     trap 'down "$HOSTS_NAME"' ERR
+
     ip netns add "$HOSTS_NAME"
     ip -n "$HOSTS_NAME" link set lo up
     ip -n "$HOSTS_NAME" link add hosts type bridge
     ip -n "$HOSTS_NAME" link set hosts addrgenmode none
     ip -n "$HOSTS_NAME" address add "$HOSTS_HEAD/24" dev hosts
     ip -n "$HOSTS_NAME" link set hosts up
+
     HOSTS=
     for ((number = 1; number <= count; number++)); do
         host "$number"
@@ -57,7 +60,8 @@ up() {
     trap - ERR
 }
 
-# host NUMBER: creates a host. Its interfaces do not merge packets (gso_max_segs 1), so their counters count each packet.
+# host NUMBER: creates a host. Its interfaces do not merge packets (gso_max_segs 1), so their counters count
+# each packet.
 host() {
     local space=$HOSTS_NAME-$1 outer=host$1
     ip netns add "$space"
@@ -111,7 +115,7 @@ usage_of() {
     echo "  .ci/checks/hosts.sh down $HOSTS_NAME"
 }
 
-# down NAME: removes the hosts. Hosts that are already gone are no error.
+# down NAME: removes the hosts, ignoring any that are already gone.
 down() {
     local name=$1 space spaces
     if ! [[ $name =~ ^rmh[0-9]+$ ]]; then
@@ -139,8 +143,8 @@ end() {
 
 # emptied SPACE: waits up to 5 s until no process is left in the namespace.
 emptied() {
-    local look
-    for ((look = 0; look < 50; look++)); do
+    local attempt
+    for ((attempt = 0; attempt < 50; attempt++)); do
         if [[ -z $(ip netns pids "$1") ]]; then
             return 0
         fi
@@ -153,7 +157,7 @@ run() {
     local count=$1 code=0
     shift
     up "$count"
-    # The hosts are removed even if this script is ended and nothing reads its output any more.
+    # Remove the hosts even if this script is killed and its output pipe is closed.
     trap 'trap "" PIPE HUP INT TERM; down "$HOSTS_NAME"' EXIT
     export HOSTS HOSTS_NAME HOSTS_HEAD HOSTS_STATE SSH_CONFIG
     ip netns exec "$HOSTS_NAME" "$@" || code=$?

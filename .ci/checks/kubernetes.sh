@@ -1,22 +1,23 @@
 #!/usr/bin/env bash
-# Runs a command beside a real Kubernetes with one node:
+# Runs a command against a real single-node Kubernetes cluster:
 #
 #   .ci/checks/kubernetes.sh PROGRAM COMMAND...
 #
-# PROGRAM (rumormill) becomes the image localhost/rumormill:test, with the path, the user and the entry point of the Containerfile. So no
-# registry is needed. COMMAND gets kubectl in its PATH, and KUBECONFIG.
+# PROGRAM (rumormill) is imported as the image localhost/rumormill:test with the Containerfile's path, user
+# and entry point, so no registry is needed. COMMAND gets KUBECONFIG, and kubectl in its PATH.
 #
-# The script needs root, cgroup v1, iproute2, openssl, Debian's apt-get, and micromamba. It installs nothing: all programs are unpacked into a
-# temporary directory. Kubernetes runs in its own namespaces and control groups, cannot change the settings of the machine, and ends with
-# the command. Exit code 69 means that Kubernetes cannot run here. The last line then has the reason.
+# The script needs root, cgroup v1, iproute2, openssl, Debian's apt-get, and micromamba. It installs nothing:
+# all programs are unpacked into a temporary directory. Kubernetes runs in its own namespaces and control
+# groups, cannot change the settings of the machine, and ends with the command. Exit code 69 means that
+# Kubernetes cannot run here. The last line then has the reason.
 set -euo pipefail
 
 CONTAINERFILE=$(dirname "$(realpath "${BASH_SOURCE[0]}")")/../../Containerfile
 CONTROLLERS=(cpu cpuacct cpuset memory devices freezer blkio pids systemd)
-# Later versions refuse cgroup v1.
+# Later versions reject cgroup v1.
 VERSION=1.34
 DEBIAN_PACKAGES=(containerd runc containernetworking-plugins etcd-server busybox-static)
-# The longest wait for one part of Kubernetes.
+# The startup timeout for each Kubernetes component.
 START_SECONDS_MAX=90
 
 unavailable() {
@@ -30,12 +31,14 @@ outside() {
     for controller in "${CONTROLLERS[@]}"; do
         [[ -w /sys/fs/cgroup/$controller/cgroup.procs ]] || unavailable "this Kubernetes needs cgroup v1 with the controller $controller"
     done
+
     STATE=$(mktemp -d -t rmk.XXXXXX)
     export STATE
     CGROUPS=()
     trap clean_up EXIT
     download >"$STATE/download.log" 2>&1 || unavailable "cannot download Kubernetes: $(tail -n 1 "$STATE/download.log")"
     make_cgroups || unavailable "cannot create control groups"
+
     (
         for group in "${CGROUPS[@]}"; do echo $BASHPID >"$group/cgroup.procs"; done
         exec unshare --pid --fork --kill-child --mount-proc --mount --net --uts --ipc --cgroup "$0" --inside "$@"
@@ -57,7 +60,7 @@ download() {
     done
 }
 
-# Creates a group below each one of this process. Kubernetes sees it as the root.
+# Creates a child of each of this process's cgroups, which Kubernetes sees as the root.
 make_cgroups() {
     local controller parent file
     for controller in "${CONTROLLERS[@]}" unified; do
@@ -71,7 +74,7 @@ make_cgroups() {
     done
 }
 
-# The end of the first process in the namespaces ends all others. Their groups can be removed when they are gone.
+# Killing the namespace's init process kills all others. Their cgroups can be removed once they have exited.
 clean_up() {
     local try group
     [[ -z ${NAMESPACES:-} ]] || kill -KILL "$NAMESPACES" || true
@@ -111,13 +114,16 @@ isolate() {
         mount -t cgroup -o "${controller/systemd/none,name=systemd}" cgroup "/sys/fs/cgroup/$controller"
     done
     for directory in /run /var/log /var/lib; do mount -t tmpfs tmpfs "$directory"; done
-    # The kubelet would change these settings for the whole machine. It gets files with the values that it wants.
+
+    # The kubelet would change these settings for the whole machine. It gets files with the values that it
+    # wants.
     for setting in vm/overcommit_memory=1 vm/panic_on_oom=0 kernel/panic=10 kernel/panic_on_oops=1 \
         kernel/keys/root_maxkeys=1000000 kernel/keys/root_maxbytes=25000000; do
         file=$STATE/sysctl.${setting//\//.}
         echo "${setting#*=}" >"$file"
         mount --bind "$file" "/proc/sys/${setting%=*}"
     done
+
     hostname node1
     ip link set lo up
     ip link add eth0 type bridge
@@ -165,7 +171,7 @@ END
 start() {
     etcd --data-dir /var/lib/etcd >etcd.log 2>&1 &
     containerd --config containerd.toml >containerd.log 2>&1 &
-    # No controller manager runs. So nobody creates service accounts, or removes the taint of a new node.
+    # Without a controller manager, nothing creates service accounts or removes a new node's taint.
     kube-apiserver --etcd-servers http://127.0.0.1:2379 --cert-dir certs --token-auth-file tokens.csv --service-cluster-ip-range 10.90.0.0/24 \
         --service-account-key-file accounts.key --service-account-signing-key-file accounts.key --service-account-issuer test \
         --kubelet-preferred-address-types InternalIP --advertise-address 10.88.0.1 \
@@ -194,7 +200,7 @@ await() {
     done
 }
 
-# images PROGRAM: imports the image of rumormill, and the one that keeps the namespaces of a pod.
+# images PROGRAM: imports the rumormill image and the pause image.
 images() {
     local path
     path=$(sed -n 's/^COPY --from=build [^ ]* //p' "$CONTAINERFILE")

@@ -4,8 +4,9 @@
 #   .ci/checks/purity.sh               checks this workspace
 #   .ci/checks/purity.sh --self-test   checks that a copy with errors fails
 #
-# In the same crates, clippy rejects clocks, sockets, threads and unseeded randomness of the standard library. Its
-# configuration is .ci/checks/sans-io.clippy.toml. This script checks that each of these crates uses that file.
+# In the same crates, clippy rejects clocks, sockets, threads and unseeded randomness of the standard library.
+# Its configuration is .ci/checks/sans-io.clippy.toml. This script checks that each of these crates uses that
+# file.
 set -euo pipefail
 
 PURE=(core/protocol core/scenario core/net core/metrics core/report protocols/node protocols/models backends/epidemic)
@@ -45,8 +46,9 @@ check() {
     return "$impure"
 }
 
-# dependencies ROOT PACKAGE: prints the names of a crate and of all its dependencies, one per line. Dependencies of tests are not
-# included. Those of the feature "iroh" are not either: that library depends on tokio, although its protocol does no I/O.
+# dependencies ROOT PACKAGE: prints the names of a crate and of all its dependencies, one per line.
+# Dependencies of tests are not included. Those of the feature "iroh" are not either: that library depends on
+# tokio, although its protocol does no I/O.
 dependencies() {
     cargo tree --quiet --manifest-path "$1/Cargo.toml" -p "$2" -e normal,build \
         --prefix none --format '{p}' | cut -d' ' -f1 | sort -u
@@ -64,22 +66,22 @@ self_test() {
     check "$copy"
 
     sed -i 's/^\[dependencies\]$/&\ntokio.workspace = true/' "$copy/crates/protocols/node/Cargo.toml"
-    expect_complaint "$copy" "rumormill-node must be free of I/O and depends on tokio"
+    expect_error "$copy" "rumormill-node must be free of I/O and depends on tokio"
     cp "$1/crates/protocols/node/Cargo.toml" "$copy/crates/protocols/node"
 
     rm "$copy/crates/core/net/clippy.toml"
-    expect_complaint "$copy" "crates/core/net/clippy.toml is not"
+    expect_error "$copy" "crates/core/net/clippy.toml is not"
     echo "the purity check fails when it should"
 }
 
-expect_complaint() {
-    local complaint
-    if complaint=$(check "$1" 2>&1); then
+expect_error() {
+    local message
+    if message=$(check "$1" 2>&1); then
         echo "purity: the check passed, but should have reported: $2" >&2
         return 1
     fi
-    if ! grep -qF "$2" <<<"$complaint"; then
-        echo "purity: the check should have reported \"$2\", but reported: $complaint" >&2
+    if ! grep -qF "$2" <<<"$message"; then
+        echo "purity: the check should have reported \"$2\", but reported: $message" >&2
         return 1
     fi
 }

@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
-"""Reads the histograms of runs with an independent implementation of HdrHistogram, and compares them with result.json.
+"""Reads histograms with an independent HdrHistogram implementation, and compares them with result.json.
 
 usage: read-histograms.py RUN_DIRECTORY...
 
-Each summary in result.json must have a histogram in the log of its variant (*.hlog), with the same count, percentiles, minimum
-and maximum. Each line of a percentile distribution (*.hgrm) must agree with the same histogram. The samples of bandwidth must add up
-to the bytes of the run within 1 %.
+Each summary in result.json must have a histogram in the log of its variant (*.hlog), with the same count,
+percentiles, minimum and maximum. Each line of a percentile distribution (*.hgrm) must agree with the same
+histogram. The samples of bandwidth must add up to the bytes of the run within 1%.
 
-rumormill's percentile is the shortest time that at least this share of all times does not exceed. The independent
-implementation uses the nearest rank instead, so its percentiles are compared only if both ranks are equal. The script needs the
-Python package hdrhistogram.
+rumormill's percentile is the smallest value that at least this fraction of all samples does not exceed. The
+independent implementation uses the nearest rank instead, so its percentiles are compared only if both ranks
+are equal. The script needs the Python package hdrhistogram.
 """
 
 import json
@@ -52,7 +52,7 @@ def summary_of(variant: dict, metric: str) -> dict:
 
 
 def steps_of(histogram: HdrHistogram) -> list[tuple[int, int]]:
-    """Returns for each bucket its longest time, and the number of times that are not longer."""
+    """Returns each bucket's highest value and cumulative count."""
     steps, reached = [], 0
     for item in histogram.get_recorded_iterator():
         reached += item.count_at_value_iterated_to
@@ -64,45 +64,52 @@ def value_at_rank(steps: list[tuple[int, int]], rank: int) -> int:
     return next(value for value, reached in steps if reached >= rank)
 
 
-def wrong_summary(summary: dict, histogram: HdrHistogram) -> list[str]:
+def summary_errors(summary: dict, histogram: HdrHistogram) -> list[str]:
     """Returns the differences between a summary and its histogram."""
     total, steps = histogram.get_total_count(), steps_of(histogram)
     found = {"count": total, "min": histogram.get_min_value()}
-    wrong = []
+    errors = []
     for key, thousandths in THOUSANDTHS.items():
         rank = max(-(-thousandths * total // 1000), 1)
         found[key] = value_at_rank(steps, rank)
         if int(thousandths * total / 1000 + 0.5) == rank:
             own = histogram.get_highest_equivalent_value(histogram.get_value_at_percentile(PERCENTILES[key]))
             if own != found[key]:
-                wrong.append(f"{key} is {own} in the independent implementation, not {found[key]}")
-    wrong += [f"{key} is {value} in the histogram, but {summary[key]} in result.json" for key, value in found.items() if value != summary[key]]
+                errors.append(f"{key} is {own} in the independent implementation, not {found[key]}")
+
+    errors += [
+        f"{key} is {value} in the histogram, but {summary[key]} in result.json"
+        for key, value in found.items()
+        if value != summary[key]
+    ]
     # A histogram's mean is accurate to 3 significant digits.
     if abs(histogram.get_mean_value() - summary["mean"]) > 1 + 0.001 * summary["mean"]:
         mean = histogram.get_mean_value()
-        wrong.append(f"mean is {mean} in the histogram, but {summary['mean']} in result.json")
-    return wrong
+        errors.append(f"mean is {mean} in the histogram, but {summary['mean']} in result.json")
+    return errors
 
 
-def wrong_distribution(text: str, histogram: HdrHistogram, scale: int) -> list[str]:
-    """Returns the lines of a percentile distribution that disagree with the histogram, at most three. Its values are divided by `scale`."""
+def distribution_errors(text: str, histogram: HdrHistogram, scale: int) -> list[str]:
+    """Returns up to three lines that disagree with the histogram, whose values are divided by `scale`."""
     total, steps = histogram.get_total_count(), steps_of(histogram)
     lines = [line.split() for line in text.splitlines()]
     lines = [line for line in lines if line and line[0][0].isdigit()]
-    wrong = []
+
+    errors = []
     for value, percentile, reached, *inverse in lines:
-        us, share = round(float(value) * scale), float(percentile)
-        rank = max(math.ceil(share * total - 1e-6), 1)
-        true = (us, int(reached)) in steps and value_at_rank(steps, rank) == us
-        if share < 1:
-            exact = 1 / (1 - share)
+        us, fraction = round(float(value) * scale), float(percentile)
+        rank = max(math.ceil(fraction * total - 1e-6), 1)
+        matches = (us, int(reached)) in steps and value_at_rank(steps, rank) == us
+        if fraction < 1:
+            exact = 1 / (1 - fraction)
             # The file has two decimals here, and twelve decimals of the percentile.
-            true = true and abs(float(inverse[0]) - exact) < 0.006 + 1e-12 * exact**2
-        if not true:
-            wrong.append(f"wrong line: {value} {percentile} {reached}")
+            matches = matches and abs(float(inverse[0]) - exact) < 0.006 + 1e-12 * exact**2
+        if not matches:
+            errors.append(f"wrong line: {value} {percentile} {reached}")
+
     if not lines or int(lines[-1][2]) != total:
-        wrong.append("the last line does not include all times")
-    return wrong[:3]
+        errors.append("the last line does not include all times")
+    return errors[:3]
 
 
 def check(directory: pathlib.Path) -> tuple[int, list[str]]:
@@ -118,18 +125,26 @@ def check(directory: pathlib.Path) -> tuple[int, list[str]]:
                 problems.append(f"{name}: only one of the log and result.json has {metric}")
             elif metric in log:
                 read += 1
-                problems += [f"{name}: {metric}: {wrong}" for wrong in wrong_summary(summary, log[metric])]
+                problems += [f"{name}: {metric}: {errors}" for errors in summary_errors(summary, log[metric])]
+
         sampled_bytes = log[BANDWIDTH].get_mean_value() * log[BANDWIDTH].get_total_count()
-        if not math.isclose(sampled_bytes, sent_bytes := variant["bandwidth"]["reported_wire_bytes"], rel_tol=0.01):
-            problems.append(f"{name}: the samples of bandwidth add up to {sampled_bytes} B, but the run sent {sent_bytes} B")
+        if not math.isclose(
+            sampled_bytes, sent_bytes := variant["bandwidth"]["reported_wire_bytes"], rel_tol=0.01
+        ):
+            problems.append(
+                f"{name}: the bandwidth samples add up to {sampled_bytes} B, but the run sent {sent_bytes} B"
+            )
+
         for file, metric in PLOTTED.items():
             path = directory / f"histograms/{name}.{file}.hgrm"
             if path.exists() != (metric in log):
                 problems.append(f"only one of {path.name} and the log has {metric}")
             elif path.exists():
                 read += 1
-                wrong = wrong_distribution(path.read_text(encoding="utf-8"), log[metric], 1 if metric == BANDWIDTH else 1000)
-                problems += [f"{path.name}: {line}" for line in wrong]
+                errors = distribution_errors(
+                    path.read_text(encoding="utf-8"), log[metric], 1 if metric == BANDWIDTH else 1000
+                )
+                problems += [f"{path.name}: {line}" for line in errors]
     return read, problems
 
 

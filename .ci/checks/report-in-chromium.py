@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Opens reports in a headless Chromium and checks how they look, at two widths, in light and dark colours.
+"""Checks the layout of HTML reports in headless Chromium, at two widths and in light and dark mode.
 
 usage: report-in-chromium.py [--screenshots DIR] [--charts KIND,...] DIR...
 
@@ -9,7 +9,8 @@ The script checks that
 - the status and the start of the table are on the first screen;
 - every chart is drawn, and the kinds of --charts exist;
 - nothing is wider than the page, and no text overlaps another one or is cut off;
-- the status and the embedded summary agree with the JSON file. check-summaries.py compares the numbers in the table.
+- the status and the embedded summary agree with the JSON file. check-summaries.py compares the numbers in the
+  table.
 
 It needs Chromium and the Python package websocket-client.
 """
@@ -24,14 +25,19 @@ from results import read_json
 
 VIEWS = [(width, scheme) for width in (1280, 390) for scheme in ("light", "dark")]
 
-# This script runs in the page. It returns layout errors, the kinds of charts, the status and the embedded summary.
+# This script runs in the page. It returns layout errors, the kinds of charts, the status and the embedded
+# summary.
 INSPECTION = r"""
 (() => {
   const problems = [];
   for (const part of ['#status', '#figures table']) {
-    if (!(document.querySelector(part)?.getBoundingClientRect().top < innerHeight)) problems.push(`the first screen lacks ${part}`);
+    if (!(document.querySelector(part)?.getBoundingClientRect().top < innerHeight)) {
+      problems.push(`${part} is not on the first screen`);
+    }
   }
-  if (!/simulated|modeled|real/.test(document.getElementById('conditions').textContent)) problems.push('the page names no backend');
+  if (!/simulated|modeled|real/.test(document.getElementById('conditions').textContent)) {
+    problems.push('the report names no backend');
+  }
   document.querySelectorAll('details').forEach(part => { part.open = true; });
   const shown = element => element.checkVisibility();
   const over = document.documentElement.scrollWidth - innerWidth;
@@ -44,11 +50,13 @@ INSPECTION = r"""
     for (const mark of drawn.flatMap(svg => [...svg.querySelectorAll('.line, .fill')])) {
       const style = getComputedStyle(mark);
       const paint = mark.classList.contains('line') ? style.stroke : style.fill;
-      if (paint === 'none' || paint === style.getPropertyValue('--page')) problems.push(`${figure.dataset.chart}: an invisible mark`);
+      if (paint === 'none' || paint === style.getPropertyValue('--page')) {
+        problems.push(`${figure.dataset.chart}: an invisible mark`);
+      }
     }
     return figure.dataset.chart;
   });
-  // Each line of a text has its own box.
+  // Each line of text has its own box.
   const boxes = [];
   const walker = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
   while (walker.nextNode()) {
@@ -60,16 +68,20 @@ INSPECTION = r"""
       // Glyphs are less high than their line box.
       const trim = box.height * 0.22;
       boxes.push({node, text: node.data.trim().slice(0, 40), left: box.left, right: box.right,
-        top: box.top + scrollY + trim, bottom: box.bottom + scrollY - trim, scrolls: !!parent.closest('.scroll'),
-        svg: parent.closest('svg')});
+        top: box.top + scrollY + trim, bottom: box.bottom + scrollY - trim,
+        scrolls: !!parent.closest('.scroll'), svg: parent.closest('svg')});
     }
   }
   boxes.sort((one, two) => one.top - two.top);
   boxes.forEach((one, place) => {
-    if (!one.scrolls && (one.left < -0.5 || one.right > innerWidth + 0.5)) problems.push(`cut off at the side: ${one.text}`);
+    if (!one.scrolls && (one.left < -0.5 || one.right > innerWidth + 0.5)) {
+      problems.push(`clipped at the side: ${one.text}`);
+    }
     if (one.svg) {
       const frame = one.svg.getBoundingClientRect();
-      if (one.left < frame.left - 1 || one.right > frame.right + 1) problems.push(`outside of its chart: ${one.text}`);
+      if (one.left < frame.left - 1 || one.right > frame.right + 1) {
+        problems.push(`outside of its chart: ${one.text}`);
+      }
     }
     for (let next = place + 1; next < boxes.length && boxes[next].top < one.bottom; next++) {
       const two = boxes[next];
@@ -86,7 +98,7 @@ INSPECTION = r"""
 """
 
 
-def wrong_data(page: dict, directory: pathlib.Path) -> list[str]:
+def data_errors(page: dict, directory: pathlib.Path) -> list[str]:
     """Returns the differences between a report and the JSON file next to it."""
     if (directory / "load.json").exists():
         expected = read_json(directory / "load.json")
@@ -95,19 +107,27 @@ def wrong_data(page: dict, directory: pathlib.Path) -> list[str]:
         # A single run's directory has no summary file.
         if not (directory / "result.json").exists() and expected != read_json(directory / "summary.json"):
             return ["the embedded summary differs from summary.json"]
-    return [] if page["status"] == expected["status"] else [f"the page shows {page['status']} instead of {expected['status']}"]
+    return (
+        []
+        if page["status"] == expected["status"]
+        else [f"the page shows {page['status']} instead of {expected['status']}"]
+    )
 
 
-def check(browser: Browser, directory: pathlib.Path, kinds: list[str], screenshots: pathlib.Path | None) -> list[str]:
+def check(
+    browser: Browser, directory: pathlib.Path, kinds: list[str], screenshots: pathlib.Path | None
+) -> list[str]:
     url = (directory / "report.html").resolve().as_uri()
     problems = []
     for width, scheme in VIEWS:
         browser.open(url, width, scheme)
         page = browser.evaluate(INSPECTION)
-        found = page["problems"] + browser.complaints(url) + wrong_data(page, directory)
+        found = page["problems"] + browser.errors(url) + data_errors(page, directory)
         found += [f"there is no chart {kind}" for kind in kinds if kind not in page["charts"]]
         problems += [f"{directory.name} at {width} px, {scheme}: {problem}" for problem in found]
-        print(f"{directory.name} at {width} px, {scheme}: {len(page['charts'])} charts, {len(found)} problems")
+        print(
+            f"{directory.name} at {width} px, {scheme}: {len(page['charts'])} charts, {len(found)} problems"
+        )
         if screenshots:
             browser.screenshot(screenshots / f"{directory.name}-{width}-{scheme}.png", width)
     if screenshots:
@@ -117,18 +137,27 @@ def check(browser: Browser, directory: pathlib.Path, kinds: list[str], screensho
 
 def main() -> None:
     arguments = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    arguments.add_argument("--screenshots", type=pathlib.Path, help="save screenshots, and the page as PDF, in this directory")
-    arguments.add_argument("--charts", default="", help="kinds of charts that must exist, separated by commas")
+    arguments.add_argument(
+        "--screenshots", type=pathlib.Path, help="save screenshots, and the page as PDF, in this directory"
+    )
+    arguments.add_argument(
+        "--charts", default="", help="kinds of charts that must exist, separated by commas"
+    )
     arguments.add_argument("directories", nargs="+", type=pathlib.Path)
     given = arguments.parse_args()
+
     if given.screenshots:
         given.screenshots.mkdir(parents=True, exist_ok=True)
     kinds = [kind for kind in given.charts.split(",") if kind]
+
     browser = Browser()
     try:
-        problems = [p for directory in given.directories for p in check(browser, directory, kinds, given.screenshots)]
+        problems = [
+            p for directory in given.directories for p in check(browser, directory, kinds, given.screenshots)
+        ]
     finally:
         browser.close()
+
     for problem in problems:
         print(problem, file=sys.stderr)
     sys.exit(1 if problems else 0)

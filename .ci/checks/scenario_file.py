@@ -4,15 +4,15 @@ import json
 
 
 def toml(scenario):
-    def value(of):
-        if isinstance(of, dict):
-            return "{ " + ", ".join(f"{key} = {value(one)}" for key, one in of.items()) + " }"
-        if isinstance(of, list):
-            return "[" + ", ".join(map(value, of)) + "]"
-        return json.dumps(of)
+    def value(item):
+        if isinstance(item, dict):
+            return "{ " + ", ".join(f"{key} = {value(inner)}" for key, inner in item.items()) + " }"
+        if isinstance(item, list):
+            return "[" + ", ".join(map(value, item)) + "]"
+        return json.dumps(item)
 
-    tables = {key: of for key, of in scenario.items() if isinstance(of, dict)}
-    lines = [f"{key} = {value(of)}" for key, of in scenario.items() if key not in tables]
+    tables = {key: item for key, item in scenario.items() if isinstance(item, dict)}
+    lines = [f"{key} = {value(item)}" for key, item in scenario.items() if key not in tables]
     for name, table in tables.items():
-        lines += [f"[{name}]", *(f"{key} = {value(of)}" for key, of in table.items())]
+        lines += [f"[{name}]", *(f"{key} = {value(item)}" for key, item in table.items())]
     return "\n".join(lines) + "\n"

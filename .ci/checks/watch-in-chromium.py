@@ -23,7 +23,10 @@ cluster.nodes = 10
 topology = "three-zones"
 phases = { warm_up = "0s", measure = "120s" }
 write = [{ at = "100ms" }]
-fault = [{ at = "3s", kind = "crash", nodes = [7] }, { at = "4s", kind = "partition", nodes = [1, 2, 3], for = "100s" }]
+fault = [
+    { at = "3s", kind = "crash", nodes = [7] },
+    { at = "4s", kind = "partition", nodes = [1, 2, 3], for = "100s" },
+]
 """
 
 WRITES = """
@@ -41,7 +44,9 @@ def wait_for(browser: Browser, expression: str) -> None:
             if browser.evaluate(expression):
                 return
         time.sleep(0.05)
-    sys.exit(f"timed out waiting for {expression}; the page says:\n{browser.evaluate('document.body.innerText')}")
+    sys.exit(
+        f"timed out waiting for {expression}; the page says:\n{browser.evaluate('document.body.innerText')}"
+    )
 
 
 def wait_for_text(browser: Browser, selector: str, pattern: str) -> None:
@@ -54,10 +59,12 @@ def enter(browser: Browser, selector: str, value: int, event: str) -> None:
 
 
 def click(browser: Browser, selector: str) -> None:
-    """Clicks the centre of an element."""
+    """Clicks the center of an element."""
     element = f"document.querySelector('{selector}')"
     browser.evaluate(f"{element}.scrollIntoView({{block: 'nearest'}})")
-    x, y = browser.evaluate(f"(box => [box.x + box.width / 2, box.y + box.height / 2])({element}.getBoundingClientRect())")
+    x, y = browser.evaluate(
+        f"(box => [box.x + box.width / 2, box.y + box.height / 2])({element}.getBoundingClientRect())"
+    )
     for kind in ("mousePressed", "mouseReleased"):
         browser.call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
 
@@ -68,8 +75,12 @@ def watch(program: str, scenario: str, *options: str):
     with tempfile.TemporaryDirectory() as home:
         file = pathlib.Path(home, "watched.toml")
         file.write_text(scenario, encoding="utf-8")
-        command = [program, "run", file, *options, "--clock", "real", "--quiet", "--watch", "--out", f"{home}/run"]
-        with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as process:
+        command = [
+            program, "run", file, *options, "--clock", "real", "--quiet", "--watch", "--out", f"{home}/run",
+        ]  # fmt: skip
+        with subprocess.Popen(
+            command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True
+        ) as process:
             try:
                 for line in process.stderr:
                     if url := re.search(r"http://\S+/", line):
@@ -84,13 +95,15 @@ def watch(program: str, scenario: str, *options: str):
 def check_faults(browser: Browser, url: str) -> None:
     browser.open(url, 1280, "light")
     wait_for_text(browser, "[data-metric=news]", "3 nodes and all others cannot reach each other until 104 s")
-    wait_for(browser, "['cut', 'death'].every(kind => document.querySelector(`#marks .${kind}`)?.offsetLeft > 0)")
+    wait_for(
+        browser, "['cut', 'death'].every(kind => document.querySelector(`#marks .${kind}`)?.offsetLeft > 0)"
+    )
     click(browser, "canvas")
     wait_for_text(browser, "#menu:popover-open", r"Node \d in [abc] ")
     enter(browser, "#node", 7, "change")
     wait_for_text(browser, "#state", "Node 7 in . does not run.*Believed dead")
-    if complaints := browser.complaints(url):
-        sys.exit("\n".join(complaints))
+    if errors := browser.errors(url):
+        sys.exit("\n".join(errors))
     print("the page shows zones, a crash, a partition and false positives")
 
 
@@ -101,10 +114,11 @@ def check_reloads(browser: Browser, url: str, screenshots: pathlib.Path | None) 
             wait_for_text(browser, "[data-metric=news]", "9 of 9 nodes know it")
             if browser.evaluate("document.documentElement.scrollWidth") > width:
                 sys.exit(f"the page overflows a {width} px window")
-            if complaints := browser.complaints(url):
-                sys.exit("\n".join(complaints))
+            if errors := browser.errors(url):
+                sys.exit("\n".join(errors))
             if screenshots:
                 browser.screenshot(screenshots / f"watch-{width}-{scheme}.png", width)
+
     enter(browser, "#time", 0, "input")
     wait_for_text(browser, "[data-metric=news]", "No news yet")
     print("the page keeps its history across reloads, rewinds, and fits wide and narrow windows")
@@ -123,6 +137,7 @@ def main() -> None:
     arguments.add_argument("--screenshots", type=pathlib.Path, help="save screenshots in this directory")
     arguments.add_argument("--program", default="target/release/rumormill", help="the binary to test")
     given = arguments.parse_args()
+
     if given.screenshots:
         given.screenshots.mkdir(parents=True, exist_ok=True)
     with contextlib.closing(Browser()) as browser:

@@ -1,4 +1,4 @@
-# Repeats the runs of each entry whose folder has changed, or of all if the helpers of the adapters have changed.
+# Reruns each entry whose folder has changed, or of all if the adapter helpers have changed.
 # Entries run foreign code, so the jobs have no secrets.
 name: league
 
@@ -44,7 +44,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      # The toolchains of the kept results.
+      # The toolchains of the saved results.
       - run: |
           rustup toolchain install 1.95.0 --profile minimal
           rustup default 1.95.0

@@ -1,4 +1,4 @@
-"""Each node sends its table of heartbeats to three others once a second. A member without news for 8 s is dead.
+"""Each node gossips its heartbeat table to three peers per second. A member silent for 8 s is declared dead.
 
 rumormill run --preset crash --nodes 100 --library "python3 examples/library/heartbeat.py"
 """
@@ -12,7 +12,7 @@ class Node(rumormill.Node):
     def start(self, members):
         self.period = float(rumormill.settings.get("interval", 1))
         self.beats = 0
-        # By member: its generation, its last heartbeat, and the time when that was news. The time of a dead member is None.
+        # Member -> [generation, last heartbeat, when it arrived]. The time is None for a dead member.
         self.table = {member: [0, 0, self.now] for member in members}
         self.writes = []
         self.wake_after(self.random.random() * self.period)
@@ -23,11 +23,12 @@ class Node(rumormill.Node):
             if heard is not None and self.now - heard > 8 * self.period:
                 self.table[member][2] = None
                 self.dead(member)
+
         live = [member for member, entry in self.table.items() if entry[2] is not None]
         beats = [[member, *self.table[member][:2]] for member in live]
-        news = json.dumps([beats + [[self.me, self.generation, self.beats]], self.writes[-10:]]).encode()
+        payload = json.dumps([beats + [[self.me, self.generation, self.beats]], self.writes[-10:]]).encode()
         for member in self.random.sample(live, min(3, len(live))):
-            self.send(member, news, "heartbeat")
+            self.send(member, payload, "heartbeat")
         self.wake_after(self.period)
 
     def receive(self, sender, data):
@@ -39,6 +40,7 @@ class Node(rumormill.Node):
             if known is None or known[2] is None or known[0] < generation:
                 self.alive(member, generation)
             self.table[member] = [generation, beat, self.now]
+
         for write in writes:
             if write not in self.writes:
                 self.writes.append(write)

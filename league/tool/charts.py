@@ -11,26 +11,51 @@ import tomllib
 from . import programs, results, scenarios
 from .entries import DEFAULT
 
-# By the name of the plot: the scenario, the metrics of both axes, and the title.
+# Each plot's scenario, x metric, y metric and title.
 PLOTS = {
-    "crash": ("crash", "bandwidth", "detection", "Detection of a crash against idle bandwidth"),
-    "pauses-several": ("pauses", "false-positives-several", "detection", "Detection against false positives that several nodes believed at one time"),
-    "pauses": ("pauses", "false-positives", "detection", "All false positives, also the brief opinions of a node that wakes from a pause"),
-    **{name: (name, "bandwidth", "convergence", f"Convergence against bandwidth: {name}") for name in scenarios.WORKLOADS},
+    "crash": ("crash", "bandwidth", "detection", "Detection latency vs. idle bandwidth"),
+    "pauses-several": (
+        "pauses",
+        "false-positives-multi-observer",
+        "detection",
+        "Detection latency vs. false positives shared by several nodes",
+    ),
+    "pauses": (
+        "pauses",
+        "false-positives",
+        "detection",
+        "All false positives, including brief ones at a node that resumes from a pause",
+    ),
+    **{
+        name: (name, "bandwidth", "convergence", f"Convergence latency vs. bandwidth: {name}")
+        for name in scenarios.WORKLOADS
+    },
 }
 # A setting has a hollow mark unless these metrics are 0.
-MUST_BE_ZERO = ["undelivered", "unnoticed"]
+MUST_BE_ZERO = ["undelivered", "undetected"]
 # The units of a resolved scenario, in seconds and in bits per second.
-FACTORS = {"us": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600, "bit": 1, "kbit": 10**3, "mbit": 10**6, "gbit": 10**9}
+FACTORS = {
+    "us": 1e-6,
+    "ms": 1e-3,
+    "s": 1,
+    "m": 60,
+    "h": 3600,
+    "bit": 1,
+    "kbit": 10**3,
+    "mbit": 10**6,
+    "gbit": 10**9,
+}
 
 
 def draw(plot, entries):
-    """The text of an SVG file."""
+    """Renders a plot as SVG."""
     scenario, x, y, title = PLOTS[plot]
     with tempfile.TemporaryDirectory() as home:
         pathlib.Path(home, "summary.json").write_text(json.dumps(summary(scenario, entries)))
         file = pathlib.Path(home, "plot.svg")
-        programs.output(plot, [programs.rumormill(), "report", home, "--plot", file, "--x", x, "--y", y, "--title", title])
+        programs.output(
+            plot, [programs.rumormill(), "report", home, "--plot", file, "--x", x, "--y", y, "--title", title]
+        )
         return file.read_text()
 
 
@@ -38,34 +63,49 @@ def summary(scenario, entries):
     """The parts of summary.json that a plot needs. Each entry is a variant."""
     command = [programs.rumormill(), "run", scenarios.file(scenario), "--on=sim", "--print"]
     resolved = tomllib.loads(programs.output(scenario, command))
+
     rows = [
-        row(cell, runs, resolved)
+        row(point, runs, resolved)
         for entry in entries
-        for cell in entry.cells([scenario])
+        for point in entry.points([scenario])
         for loss in scenarios.losses(scenario)
-        if (runs := [run for run in results.read(cell) if run.loss == loss])
+        if (runs := [run for run in results.read(point) if run.loss == loss])
     ]
+
     codes = sorted({code for row in rows for code in row["warnings"]})
-    warnings = [{"code": code, "invalidates": False, "text": "", "varies": False, "rows": []} for code in codes]
+    warnings = [
+        {"code": code, "invalidates": False, "text": "", "varies": False, "rows": []} for code in codes
+    ]
     thresholds = [
-        {"threshold": f"{name} <= 0", "passed": not any(row["metrics"].get(name) for row in rows), "checks": []}
+        {
+            "threshold": f"{name} <= 0",
+            "passed": not any(row["metrics"].get(name) for row in rows),
+            "checks": [],
+        }
         for name in MUST_BE_ZERO
         if name in scenarios.ALL[scenario]
     ]
-    return {"schema_version": 1, "scenario": scenario, "thresholds": thresholds, "warnings": warnings, "rows": rows}
+    return {
+        "schema_version": 1,
+        "scenario": scenario,
+        "thresholds": thresholds,
+        "warnings": warnings,
+        "rows": rows,
+    }
 
 
-def row(cell, runs, resolved):
-    """Averages the seeds. rumormill would sum the error counts, but the plots have to match the league's tables."""
+def row(point, runs, resolved):
+    """Averages the seeds. rumormill would sum error counts, but the plots must match the league's tables."""
     values = collections.defaultdict(list)
     for run in runs:
         for name, value in run.metrics.items():
             values[name].append(value / 1e6 if scenarios.METRICS[name] == "us" else value)
+
     loss = runs[0].loss
     # rumormill draws a ring around a row without node settings, so the default needs no label.
-    label = "" if cell.setting == DEFAULT else cell.setting
+    label = "" if point.setting == DEFAULT else point.setting
     return {
-        "variant": cell.entry.name,
+        "variant": point.entry.name,
         "point": {"network.loss": loss, "node.setting": label},
         "status": "FAIL" if any(run.metrics.get(name) for run in runs for name in MUST_BE_ZERO) else "PASS",
         "warnings": sorted({code for run in runs for code in run.warnings}),
@@ -83,6 +123,7 @@ def conditions(resolved, loss):
     writes = {key: workload[key] for key in ("writes_per_second", "values", "write_bytes")}
     if isinstance(workload["writers"], int):
         writes["writers"] = workload["writers"]
+
     return {
         "kind": "cluster",
         "backend": "sim",
@@ -92,11 +133,13 @@ def conditions(resolved, loss):
             "jitter_seconds": [quantity(network["jitter"])],
             "loss": [loss],
             "up_bits_per_second": [quantity(network["rate"])],
-            "down_bits_per_second": [quantity(network["down"])],
+            "down_bits_per_second": [quantity(network["downlink_rate"])],
         },
         "workload": writes if workload["writes_per_second"] else {},
         "measured_seconds": quantity(resolved["phases"]["measure"]),
-        "faults": collections.Counter(fault["kind"] for fault in resolved.get("fault", []) for _node in fault["nodes"]),
+        "faults": collections.Counter(
+            fault["kind"] for fault in resolved.get("fault", []) for _node in fault["nodes"]
+        ),
     }
 
 

@@ -9,9 +9,9 @@ ROOT = LEAGUE.parent
 
 
 class LeagueError(Exception):
-    """Bad input or a failed program. The text names the cause."""
+    """Bad input or a failed subprocess."""
 
 
 def short_hash(value):
-    """The first 64 bits of the SHA-256 of a value in JSON."""
+    """The first 64 bits of the SHA-256 hash of a value's JSON encoding."""
     return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()[:16]

@@ -12,7 +12,7 @@ DEFAULT = "default"
 SETTINGS_MAX = 6
 PIN_FILES = ("go.mod", "Cargo.lock", "package.json", "requirements.txt")
 NAME = re.compile(r"[a-z][a-z0-9-]{0,23}")
-NAME_RULE = "needs 1 to 24 small letters, digits and hyphens, with a letter first"
+NAME_RULE = "must be 1 to 24 lowercase letters, digits and hyphens, starting with a letter"
 
 
 @dataclasses.dataclass(eq=False)
@@ -42,10 +42,10 @@ class Entry:
     def folder(self):
         return HOME / self.name
 
-    def cells(self, scenario_names):
-        """The cells that this entry has in these scenarios."""
+    def points(self, scenario_names):
+        """The points that this entry has in these scenarios."""
         return [
-            Cell(self, scenario, setting)
+            Point(self, scenario, setting)
             for scenario in scenario_names
             if scenario not in self.cannot
             for setting in (self.grid if scenario in scenarios.CHARTS else [DEFAULT])
@@ -53,8 +53,8 @@ class Entry:
 
 
 @dataclasses.dataclass(frozen=True)
-class Cell:
-    """One setting of an entry in one scenario. One call of rumormill makes all its runs."""
+class Point:
+    """One setting of an entry in one scenario, measured by a single rumormill invocation."""
 
     entry: Entry
     scenario: str
@@ -64,25 +64,33 @@ class Cell:
         return f"{self.entry.name}, {self.scenario}, {self.setting}"
 
     def options(self):
-        """The options of rumormill that decide the result."""
+        """The rumormill options that determine the result."""
         entry = self.entry
         if self.scenario == scenarios.LOAD_TEST:
-            nodes = [f"--libraries={entry.command}"] if entry.command else ["--on=sim", f"--protocol={entry.protocol}"]
+            nodes = (
+                [f"--libraries={entry.command}"]
+                if entry.command
+                else ["--on=sim", f"--protocol={entry.protocol}"]
+            )
             options = [f"--threshold={scenarios.LOAD_THRESHOLD}", *nodes]
         else:
             nodes = f"--library={entry.command}" if entry.command else f"--protocol={entry.protocol}"
             options = ["--on=sim", f"--repetitions={scenarios.SEEDS}", nodes]
         if entry.fidelity:
             options.append(f"--set=fidelity={entry.fidelity}")
-        return options + [f"--set=node.{pair}" for pair in sorted(assignments(entry.node | entry.grid[self.setting]))]
+        return options + [
+            f"--set=node.{pair}" for pair in sorted(assignments(entry.node | entry.grid[self.setting]))
+        ]
 
     def scenario_hash(self):
         return short_hash([scenarios.content(self.scenario), self.options()])
 
 
 def assignments(settings):
-    """Settings in the form KEY=VALUE."""
-    return [f"{key}={str(value).lower() if isinstance(value, bool) else value}" for key, value in settings.items()]
+    """Formats settings as KEY=VALUE."""
+    return [
+        f"{key}={str(value).lower() if isinstance(value, bool) else value}" for key, value in settings.items()
+    ]
 
 
 def load(names=()):
@@ -107,33 +115,39 @@ def read(name):
 
 def type_problems(keys):
     types = {field.name: field.type for field in dataclasses.fields(Entry) if field.name != "name"}
-    words = {str: "a text", list: "a list of texts", dict: "a table", bool: "true or false"}
+    words = {str: "a string", list: "a list of strings", dict: "a table", bool: "true or false"}
     for key, value in keys.items():
         if key not in types:
             yield f"`{key}` is unknown: use {', '.join(types)}"
-        elif not isinstance(value, types[key]) or isinstance(value, list) and not all(isinstance(item, str) for item in value):
+        elif (
+            not isinstance(value, types[key])
+            or isinstance(value, list)
+            and not all(isinstance(item, str) for item in value)
+        ):
             yield f"`{key}` must be {words[types[key]]}"
 
 
 def problems(entry):
     if not NAME.fullmatch(entry.name):
-        yield f"the name of the folder {NAME_RULE}"
+        yield f"the folder name {NAME_RULE}"
     for key in ["version", "tuned_by", "transport", "package", "pinned_in"]:
         if not getattr(entry, key):
             yield f"`{key}` is missing"
     if entry.link and not re.fullmatch(r"https://[\w./@%+-]+", entry.link):
-        yield "`link` must be an address that begins with https://"
+        yield "`link` must be an https:// URL"
+
     if bool(entry.command) == bool(entry.protocol):
         yield "give either `command` or `protocol`"
     if entry.pinned_in.rpartition("/")[2] not in PIN_FILES:
         yield f"`pinned_in` must be one of {', '.join(PIN_FILES)}"
     if not is_pinned(entry):
         yield f"{entry.pinned_in} does not pin {entry.package} to exactly the version {entry.version}"
+
     for scenario in entry.cannot:
         if scenario not in scenarios.ALL:
-            yield f"{scenario} is no scenario: use {', '.join(scenarios.ALL)}"
+            yield f"unknown scenario {scenario}: use {', '.join(scenarios.ALL)}"
     if not all(isinstance(reason, str) and reason.strip() for reason in entry.cannot.values()):
-        yield "each scenario in `cannot` needs a sentence with the reason"
+        yield "each scenario in `cannot` needs a reason"
     yield from grid_problems(entry)
 
 
@@ -145,8 +159,10 @@ def grid_problems(entry):
     for name, settings in [("node", entry.node), *entry.grid.items()]:
         if not NAME.fullmatch(name):
             yield f"the setting `{name}` {NAME_RULE}"
-        if not isinstance(settings, dict) or not all(re.fullmatch(r"\w+=[\w.%/+-]+", pair) for pair in assignments(settings)):
-            yield f'`{name}` must be a table with one number or word for each key, such as {{ interval = "1s" }}'
+        if not isinstance(settings, dict) or not all(
+            re.fullmatch(r"\w+=[\w.%/+-]+", pair) for pair in assignments(settings)
+        ):
+            yield f'`{name}` must be a table of numbers or words, such as {{ interval = "1s" }}'
 
 
 def is_pinned(entry):

@@ -1,4 +1,4 @@
-"""Measures cells with `rumormill run` and `rumormill load`, one on each core."""
+"""Measures points with `rumormill run` and `rumormill load`, one on each core."""
 
 import concurrent.futures
 import json
@@ -15,50 +15,59 @@ from .common import LeagueError, short_hash
 WITH_RESULT = (0, 1, 3)
 
 
-def renew(cells):
-    """Replaces each file of results as soon as all its cells are measured. A failed cell leaves its file as it is."""
+def renew(points):
+    """Replaces each results file once all its points are measured. A failure leaves the file untouched."""
     measured = {}
-    for cell, runs in measure_all(cells):
-        measured[cell] = runs
-        siblings = cell.entry.cells([cell.scenario])
+    for point, runs in measure_all(points):
+        measured[point] = runs
+        siblings = point.entry.points([point.scenario])
         if all(sibling in measured for sibling in siblings):
-            results.write(cell.entry, cell.scenario, [run for sibling in siblings for run in measured[sibling]])
+            results.write(
+                point.entry, point.scenario, [run for sibling in siblings for run in measured[sibling]]
+            )
 
 
-def measure_all(cells):
-    """Yields each cell with its runs. If cells fail, it raises an error after all others."""
+def measure_all(points):
+    """Yields each point with its runs. Failures are raised only after all other points have finished."""
     programs.rumormill()
-    toolchains = {entry: build(entry) for entry in dict.fromkeys(cell.entry for cell in cells)}
-    begun = time.monotonic()
+    toolchains = {entry: build(entry) for entry in dict.fromkeys(point.entry for point in points)}
+
+    started_at = time.monotonic()
     failed = []
     pool = pool_of_cores()
     try:
-        futures = {pool.submit(measure, cell, toolchains[cell.entry]): cell for cell in cells}
+        futures = {pool.submit(measure, point, toolchains[point.entry]): point for point in points}
         for number, future in enumerate(concurrent.futures.as_completed(futures), 1):
-            cell = futures[future]
-            progress = f"[{number}/{len(cells)}, {(time.monotonic() - begun) / 60:.1f} min]"
+            point = futures[future]
+            progress = f"[{number}/{len(points)}, {(time.monotonic() - started_at) / 60:.1f} min]"
             try:
                 runs = future.result()
             except LeagueError as error:
                 print(progress, error, flush=True)
-                failed.append(cell)
+                failed.append(point)
             else:
-                print(progress, cell, flush=True)
-                yield cell, runs
+                print(progress, point, flush=True)
+                yield point, runs
     finally:
         pool.shutdown(wait=False, cancel_futures=True)
+
     if failed:
-        raise LeagueError(f"{len(failed)} of {len(cells)} cells failed, first {failed[0]}: repair the entry, or give a reason in `cannot`")
+        raise LeagueError(
+            f"{len(failed)} of {len(points)} points failed, first {failed[0]}: "
+            "fix the entry, or give a reason in `cannot`"
+        )
 
 
 def pool_of_cores():
-    """A thread on each core. rumormill and a library answer each other in turn, which is faster on one core."""
+    """Pins one thread to each core. rumormill and a library run in lockstep, which is faster on one core."""
     if not hasattr(os, "sched_getaffinity"):
         return concurrent.futures.ThreadPoolExecutor(os.cpu_count())
     cores = queue.SimpleQueue()
     for core in os.sched_getaffinity(0):
         cores.put(core)
-    return concurrent.futures.ThreadPoolExecutor(cores.qsize(), initializer=lambda: os.sched_setaffinity(0, [cores.get()]))
+    return concurrent.futures.ThreadPoolExecutor(
+        cores.qsize(), initializer=lambda: os.sched_setaffinity(0, [cores.get()])
+    )
 
 
 def build(entry):
@@ -66,40 +75,59 @@ def build(entry):
     if entry.build:
         print(f"Building {entry.name}", flush=True)
         programs.output(f"the build of {entry.name}", ["sh", "-c", entry.build], entry.folder)
-    return programs.output(f"the toolchain of {entry.name}", ["sh", "-c", entry.toolchain], entry.folder).strip()
+    return programs.output(
+        f"the toolchain of {entry.name}", ["sh", "-c", entry.toolchain], entry.folder
+    ).strip()
 
 
-def measure(cell, toolchain):
-    command, read = (["load"], read_load_test) if cell.scenario == scenarios.LOAD_TEST else (["run", "--jobs=1"], read_runs)
-    origin = dict(setting=cell.setting, version=cell.entry.version, toolchain=toolchain, scenario_hash=cell.scenario_hash())
+def measure(point, toolchain):
+    command, read = (
+        (["load"], read_load_test)
+        if point.scenario == scenarios.LOAD_TEST
+        else (["run", "--jobs=1"], read_runs)
+    )
+    origin = {
+        "setting": point.setting,
+        "version": point.entry.version,
+        "toolchain": toolchain,
+        "scenario_hash": point.scenario_hash(),
+    }
+
     with tempfile.TemporaryDirectory() as home:
         out = pathlib.Path(home, "result")
-        arguments = [*command, scenarios.file(cell.scenario), *cell.options(), "--quiet", "--out", out]
-        programs.output(cell, [programs.rumormill(), *arguments], cell.entry.folder, WITH_RESULT)
-        return [results.Run(**origin, **fields) for fields in read(cell, out)]
+        arguments = [*command, scenarios.file(point.scenario), *point.options(), "--quiet", "--out", out]
+        programs.output(point, [programs.rumormill(), *arguments], point.entry.folder, WITH_RESULT)
+        return [results.Run(**origin, **fields) for fields in read(point, out)]
 
 
-def read_runs(cell, directory):
+def read_runs(point, directory):
     summary = json.loads((directory / "summary.json").read_text())
-    names = scenarios.ALL[cell.scenario]
+    names = scenarios.ALL[point.scenario]
     if any(row["conditions"] and row["conditions"]["model_of"] for row in summary["rows"]):
-        raise LeagueError(f"{cell}: the protocol {cell.entry.protocol} is a model, but the league only measures real code: use `command`")
+        raise LeagueError(
+            f"{point}: {point.entry.protocol} is a model, but the league needs real code: use `command`"
+        )
+
     for run in summary["runs"]:
         if run["verdict"] != "valid":
-            raise LeagueError(f"{cell}: the run is {run['verdict'] or 'unfinished'}. {run['warnings'][0]['text']}")
-        metrics = {name: to_saved_unit(name, run["metrics"][name]) for name in names if name in run["metrics"]}
+            raise LeagueError(
+                f"{point}: the run is {run['verdict'] or 'unfinished'}. {run['warnings'][0]['text']}"
+            )
+        metrics = {
+            name: to_saved_unit(name, run["metrics"][name]) for name in names if name in run["metrics"]
+        }
         for name in {"detection", "convergence"}.intersection(names) - metrics.keys():
-            raise LeagueError(f"{cell}: the run has no {name}")
-        yield dict(
-            loss=float(run["point"].get("network.loss", 0)),
-            seed=run["seed"],
-            commit=summary["machine"]["commit"],
-            event_hash=run["event_hash"],
-            verdict=run["verdict"],
-            warnings=sorted({warning["code"] for warning in run["warnings"]}),
-            metrics=metrics,
-            bounds=[name for name in names if name in run.get("lower_bounds", [])],
-        )
+            raise LeagueError(f"{point}: the run has no {name}")
+        yield {
+            "loss": float(run["point"].get("network.loss", 0)),
+            "seed": run["seed"],
+            "commit": summary["machine"]["commit"],
+            "event_hash": run["event_hash"],
+            "verdict": run["verdict"],
+            "warnings": sorted({warning["code"] for warning in run["warnings"]}),
+            "metrics": metrics,
+            "bounds": [name for name in names if name in run.get("lower_bounds", [])],
+        }
 
 
 def to_saved_unit(name, value):
@@ -111,30 +139,40 @@ def to_saved_unit(name, value):
 
 
 def steps_hash(steps):
-    """Hashes `superseded` under its former name. The steps aren't saved, so another key would mean repeating every load test."""
-    return short_hash([{"skipped" if name == "superseded" else name: value for name, value in step.items()} for step in steps])
+    """Hashes `superseded` under its former name.
+
+    The steps aren't saved, so changing the key would mean rerunning every load test.
+    """
+    return short_hash(
+        [
+            {"skipped" if name == "superseded" else name: value for name, value in step.items()}
+            for step in steps
+        ]
+    )
 
 
 def read_load_test(_cell, directory):
     result = json.loads((directory / "load.json").read_text())
     [variant] = result["variants"]
     rate = variant["sustained_writes_per_second"]
+
     steps = [
         {
             "sustained": step["offered_per_second"],
             "convergence-p99": (step["convergence_p99"] or {"us": 0})["us"],
             "bandwidth": round(step["bandwidth_bytes_per_second"], 4),
-            "superseded": round(step["superseded_share"] or 0, 4),
+            "superseded": round(step["superseded_fraction"] or 0, 4),
         }
         for step in variant["steps"]
     ]
-    yield dict(
-        loss=0.0,
-        seed=result["seed"],
-        commit=result["machine"]["commit"],
-        event_hash=steps_hash(steps),
-        verdict=variant["limited_by"],
-        warnings=[] if variant["confirmed"] else ["unconfirmed"],
-        metrics=next((step for step in reversed(steps) if step["sustained"] == rate), {"sustained": rate}),
-        bounds=[],
-    )
+
+    yield {
+        "loss": 0.0,
+        "seed": result["seed"],
+        "commit": result["machine"]["commit"],
+        "event_hash": steps_hash(steps),
+        "verdict": variant["limited_by"],
+        "warnings": [] if variant["confirmed"] else ["unconfirmed"],
+        "metrics": next((step for step in reversed(steps) if step["sustained"] == rate), {"sustained": rate}),
+        "bounds": [],
+    }

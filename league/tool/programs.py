@@ -25,18 +25,21 @@ def rumormill():
         name = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "release/rumormill"
     path = shutil.which(name)
     if not path:
-        raise LeagueError(f"{name} is no program: set RUMORMILL to the path of rumormill")
+        raise LeagueError(f"{name} is not an executable: set RUMORMILL to the path of rumormill")
     return os.path.abspath(path)
 
 
 def output(subject, arguments, directory=ROOT, codes=(0,), text=""):
-    """Runs a program with this input, and returns its output. An exit code outside of `codes` is an error about `subject`."""
+    """Runs a program with `text` as input and returns its output. Its exit code must be in `codes`."""
     pipe = subprocess.PIPE
     with lock:
         if stopped.is_set():
             raise LeagueError("interrupted")
-        process = subprocess.Popen(arguments, cwd=directory, stdin=pipe, stdout=pipe, stderr=pipe, errors="replace", process_group=0)
+        process = subprocess.Popen(
+            arguments, cwd=directory, stdin=pipe, stdout=pipe, stderr=pipe, errors="replace", process_group=0
+        )
         running.add(process)
+
     printed, errors = process.communicate(text)
     with lock:
         running.remove(process)
@@ -46,7 +49,7 @@ def output(subject, arguments, directory=ROOT, codes=(0,), text=""):
 
 
 def stop_all():
-    """Ends the programs that run, and starts no more."""
+    """Terminates all running programs and prevents new ones from starting."""
     with lock:
         stopped.set()
         for process in running:

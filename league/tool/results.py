@@ -13,9 +13,9 @@ class Run:
     setting: str
     loss: float
     seed: int
-    # Of the library.
+    # The library's version.
     version: str
-    # Of rumormill.
+    # rumormill's commit.
     commit: str
     toolchain: str
     scenario_hash: str
@@ -33,7 +33,9 @@ class Run:
         for field in dataclasses.fields(self):
             if not isinstance(getattr(self, field.name), field.type):
                 raise TypeError(f"`{field.name}` has the wrong type")
-        if not self.metrics or not all(math.isfinite(value) and value >= 0 for value in self.metrics.values()):
+        if not self.metrics or not all(
+            math.isfinite(value) and value >= 0 for value in self.metrics.values()
+        ):
             raise ValueError("a metric is missing, negative or not finite")
 
 
@@ -49,41 +51,47 @@ def write(entry, scenario, runs):
     draft.replace(path)
 
 
-def read(cell):
-    """The saved runs of a cell."""
-    path = file(cell.entry, cell.scenario)
+def read(point):
+    """The saved runs of a point."""
+    path = file(point.entry, point.scenario)
     try:
         runs = [Run(**json.loads(line)) for line in path.read_text().splitlines()] if path.exists() else []
     except (ValueError, TypeError, OverflowError) as error:
         raise LeagueError(f"{path.relative_to(ROOT)} is damaged, so measure it again: {error}") from error
-    return [run for run in runs if run.setting == cell.setting]
+    return [run for run in runs if run.setting == point.setting]
 
 
-def is_current(cell):
-    """Whether a cell has all its runs, from the present version and scenario."""
-    runs = read(cell)
-    seeds = 1 if cell.scenario == scenarios.LOAD_TEST else scenarios.SEEDS
-    is_complete = sorted(run.loss for run in runs) == sorted(scenarios.losses(cell.scenario) * seeds)
-    return is_complete and {(run.version, run.scenario_hash) for run in runs} == {(cell.entry.version, cell.scenario_hash())}
+def is_current(point):
+    """Whether a point has all its runs, from the current version and scenario."""
+    runs = read(point)
+    seeds = 1 if point.scenario == scenarios.LOAD_TEST else scenarios.SEEDS
+    is_complete = sorted(run.loss for run in runs) == sorted(scenarios.losses(point.scenario) * seeds)
+    return is_complete and {(run.version, run.scenario_hash) for run in runs} == {
+        (point.entry.version, point.scenario_hash())
+    }
 
 
-def is_pending(cell):
-    """Whether a cell awaits its first measurement. The entry has to opt in, so that lost results still fail the checks."""
-    return cell.entry.pending and not file(cell.entry, cell.scenario).exists()
+def is_pending(point):
+    """Whether a point awaits its first measurement. This is opt-in, so that lost results still fail."""
+    return point.entry.pending and not file(point.entry, point.scenario).exists()
 
 
-def skip_pending(cells):
-    """Prints a NOT RUN line for each pending cell, and returns the others."""
-    for cell in filter(is_pending, cells):
-        print(f"NOT RUN: {cell}: not yet measured. {advice(cell)}")
-    return [cell for cell in cells if not is_pending(cell)]
+def skip_pending(points):
+    """Prints a NOT RUN line for each pending point, and returns the others."""
+    for point in filter(is_pending, points):
+        print(f"NOT RUN: {point}: not yet measured. {hint(point)}")
+    return [point for point in points if not is_pending(point)]
 
 
-def outdated(cells):
-    """A sentence for each file that does not fit its entry."""
-    return list(dict.fromkeys(f"Results are missing or outdated. {advice(cell)}" for cell in cells if not is_current(cell)))
+def outdated(points):
+    """Returns a message for each missing or outdated results file."""
+    return list(
+        dict.fromkeys(
+            f"Results are missing or outdated. {hint(point)}" for point in points if not is_current(point)
+        )
+    )
 
 
-def advice(cell):
-    command = "charts" if cell.scenario in scenarios.CHARTS else "tables"
-    return f"Run league/run {command} {cell.entry.name} --scenario {cell.scenario}"
+def hint(point):
+    command = "charts" if point.scenario in scenarios.CHARTS else "tables"
+    return f"Run league/run {command} {point.entry.name} --scenario {point.scenario}"

@@ -1,4 +1,4 @@
-"""The scenarios in league/scenarios, and the metrics that the league keeps of each."""
+"""The scenarios in league/scenarios, and the metrics that the league saves for each."""
 
 import tomllib
 
@@ -11,30 +11,33 @@ LOAD_THRESHOLD = "convergence-p99 <= 5s"
 # The unit in which each metric is saved, by its name in `rumormill keys metrics`.
 METRICS = {
     "bandwidth": "B/s",
-    "bandwidth-across": "B",
+    "bandwidth-cross-zone": "B",
     "convergence": "us",
     "delivery-p99": "us",
     "undelivered": "",
     "superseded": "%",
     "detection": "us",
-    "detection-one-p99": "us",
-    "unnoticed": "",
+    "detection-per-observer-p99": "us",
+    "undetected": "",
     "false-positives": "",
-    "false-positives-several": "",
+    "false-positives-multi-observer": "",
 }
 
 WORKLOADS = ["services", "config", "blocks"]
 # These scenarios run with each setting of a grid.
 CHARTS = {
-    "crash": ["bandwidth", "detection", "unnoticed", "false-positives"],
-    "pauses": ["detection", "false-positives", "false-positives-several"],
-    **dict.fromkeys(WORKLOADS, ["bandwidth", "convergence", "delivery-p99", "undelivered", "superseded", "false-positives"]),
+    "crash": ["bandwidth", "detection", "undetected", "false-positives"],
+    "pauses": ["detection", "false-positives", "false-positives-multi-observer"],
+    **dict.fromkeys(
+        WORKLOADS,
+        ["bandwidth", "convergence", "delivery-p99", "undelivered", "superseded", "false-positives"],
+    ),
 }
 # These run with the default settings. A load test has metrics of its own.
 TABLES = {
     LOAD_TEST: [],
-    "mass-crash": ["detection", "detection-one-p99", "unnoticed", "false-positives"],
-    "zones": ["bandwidth-across", "convergence", "undelivered"],
+    "mass-crash": ["detection", "detection-per-observer-p99", "undetected", "false-positives"],
+    "zones": ["bandwidth-cross-zone", "convergence", "undelivered"],
     "thousand": ["bandwidth", "detection"],
 }
 ALL = CHARTS | TABLES
@@ -52,5 +55,5 @@ def content(name):
 
 
 def losses(name):
-    """The shares of lost packets with which a scenario runs."""
+    """The packet loss rates at which a scenario runs."""
     return content(name).get("matrix", {}).get("network.loss", [0])

@@ -8,23 +8,40 @@ from . import page, programs
 from .common import ROOT, LeagueError
 
 GUIDE = ROOT / "docs/guide/league.md"
-PANDOC = ["pandoc", "--from=gfm", "--standalone", "-Vlang=en", "-Vmaxwidth=60em", "-Vfontsize=16px", "-Vmainfont=system-ui, sans-serif"]
+PANDOC = [
+    "pandoc",
+    "--from=gfm",
+    "--standalone",
+    "-Vlang=en",
+    "-Vmaxwidth=60em",
+    "-Vfontsize=16px",
+    "-Vmainfont=system-ui, sans-serif",
+]
 
 
 def write(directory, entries):
     if not shutil.which("pandoc"):
         raise LeagueError("the site needs the program pandoc: install it")
-    names = {page.PAGE: "index.html", GUIDE: "submit.html"} | {page.entry_file(entry): f"entry-{entry.name}.html" for entry in entries}
+
+    names = {page.PAGE: "index.html", GUIDE: "submit.html"} | {
+        page.entry_file(entry): f"entry-{entry.name}.html" for entry in entries
+    }
     directory.mkdir(parents=True, exist_ok=True)
     for source, name in names.items():
-        text = re.sub(r"(?<=\]\()(?!https://)[^)#]+", lambda link: address(source.parent / link[0], names, directory), source.read_text())
+        text = re.sub(
+            r"(?<=\]\()(?!https://)[^)#]+",
+            lambda link, base=source.parent: address(base / link[0], names, directory),
+            source.read_text(),
+        )
         title = text.partition("\n")[0].removeprefix("# ")
-        (directory / name).write_text(programs.output(name, [*PANDOC, f"--metadata=pagetitle:{title}"], text=text))
-    print(f"Made {directory / 'index.html'}")
+        (directory / name).write_text(
+            programs.output(name, [*PANDOC, f"--metadata=pagetitle:{title}"], text=text)
+        )
+    print(f"Wrote {directory / 'index.html'}")
 
 
 def address(path, names, directory):
-    """The address of a file in the site. Charts are copied. Other files stay in the repository, which GitHub's workflows name."""
+    """A file's URL within the site. Charts are copied, and other files link to the repository."""
     path = path.resolve()
     if path in names:
         return names[path]

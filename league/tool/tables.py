@@ -18,7 +18,7 @@ LOAD_UNITS = {"sustained": "writes/s", "convergence-p99": "us", "bandwidth": "B/
 
 
 def plain(text):
-    """A stranger's text as one line, without HTML, links and the borders of cells."""
+    """Flattens untrusted text to one line, and escapes HTML, links and column separators."""
     return " ".join(text.split()).replace("<", "&lt;").replace("[", "&#91;").replace("|", "&#124;")
 
 
@@ -28,13 +28,17 @@ def table(head, rows, alignment="--:"):
 
 
 def figure(runs, name, unit):
-    """The mean of a metric with three digits. Times and bytes have their standard deviation, and counts their range."""
+    """Formats a metric's mean to three digits, with its standard deviation or, for counts, its range."""
     values = [run.metrics[name] for run in runs if name in run.metrics]
     if not values:
         return "–"
+
     mean = float(f"{statistics.mean(values):.3g}")
-    factor, symbol = max((multiple for multiple in MULTIPLES[unit] if multiple[0] <= mean), default=MULTIPLES[unit][0])
+    factor, symbol = max(
+        (multiple for multiple in MULTIPLES[unit] if multiple[0] <= mean), default=MULTIPLES[unit][0]
+    )
     text = f"{mean / factor:,g} {symbol}".strip()
+
     if any(name in run.bounds for run in runs):
         return f"&gt; {text}"
     if unit == "%" or len(set(values)) == 1:
@@ -45,12 +49,12 @@ def figure(runs, name, unit):
     return f"{text} ±{percent}%" if percent else text
 
 
-def of_cells(scenario, heading, named_cells):
-    """A row for each pair of a name and a cell, and for each loss."""
+def of_points(scenario, heading, named_points):
+    """A table with one row per (name, point) pair and loss rate."""
     rows = []
     if scenario == scenarios.LOAD_TEST:
-        for name, cell in named_cells:
-            [run] = results.read(cell)
+        for name, point in named_points:
+            [run] = results.read(point)
             figures = [figure([run], *metric) for metric in LOAD_UNITS.items()]
             if not run.metrics.get("sustained"):
                 figures[0] = "no rate"
@@ -58,25 +62,31 @@ def of_cells(scenario, heading, named_cells):
                 figures[0] += ", not confirmed"
             rows.append([name, *figures, plain(run.verdict)])
         return table([heading, *LOAD_UNITS, "limited by"], rows)
+
     for loss in scenarios.losses(scenario):
-        for name, cell in named_cells:
-            runs = [run for run in results.read(cell) if run.loss == loss]
+        for name, point in named_points:
+            runs = [run for run in results.read(point) if run.loss == loss]
             figures = [figure(runs, metric, scenarios.METRICS[metric]) for metric in scenarios.ALL[scenario]]
             rows.append([f"{name}, {100 * loss:g}% loss" if loss else name, *figures])
     return table([heading, *scenarios.ALL[scenario]], rows)
 
 
 def of_defaults(scenario, entries):
-    cells = [cell for entry in entries for cell in entry.cells([scenario]) if cell.setting == DEFAULT and not results.is_pending(cell)]
-    return of_cells(scenario, "default settings", [(cell.entry.name, cell) for cell in cells])
+    points = [
+        point
+        for entry in entries
+        for point in entry.points([scenario])
+        if point.setting == DEFAULT and not results.is_pending(point)
+    ]
+    return of_points(scenario, "default settings", [(point.entry.name, point) for point in points])
 
 
-def left_out(scenario, entries):
+def omitted(scenario, entries):
     """A list of the entries that have no results for a scenario, with their reasons."""
     names = {}
     for entry in entries:
         if scenario in entry.cannot:
             names.setdefault(plain(entry.cannot[scenario]), []).append(entry.name)
-        elif any(map(results.is_pending, entry.cells([scenario]))):
+        elif any(map(results.is_pending, entry.points([scenario]))):
             names.setdefault("Not yet measured.", []).append(entry.name)
     return "\n".join(f"- Without {' and '.join(group)}: {reason}" for reason, group in names.items())

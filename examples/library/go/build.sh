@@ -3,15 +3,16 @@
 #
 #   examples/library/go/build.sh SOURCES OUT [--repair | FILE...]
 #
-# SOURCES is a checkout of one of these. The sources stay as they are:
-#   https://github.com/hashicorp/memberlist, with --repair also with the repair of found.md
+# SOURCES is a checkout of one of these, and is left unmodified:
+#   https://github.com/hashicorp/memberlist, where --repair applies the fix from found.md
 #   https://github.com/hashicorp/serf
 #   https://github.com/moby/moby, for Docker Swarm's NetworkDB
 #   https://github.com/grafana/loki, for the key-value store and the ring of dskit
-# With GO111MODULE=off, it is the directory of Debian's package, such as /usr/share/gocode/src/github.com/hashicorp/memberlist. Then GOPATH
-# needs the libraries that it imports.
+# With GO111MODULE=off, it is the directory of Debian's package, such as
+# /usr/share/gocode/src/github.com/hashicorp/memberlist. Then GOPATH needs the libraries that it imports.
 #
-# For any other library, the FILEs are your adapter. SOURCES can also be a module of your own whose go.mod requires the library.
+# For any other library, the FILEs are your adapter. SOURCES can also be a module of your own whose go.mod
+# requires the library.
 set -euo pipefail
 
 main() {
@@ -30,6 +31,7 @@ main() {
     copy=$home/src/$library
     mkdir -p "$copy"
     cp -r "$sources/." "$copy"
+
     if [[ ${3:-} == --repair ]]; then
         repair "$here/repair"
         files=()
@@ -46,6 +48,7 @@ main() {
             *) files+=("$entries/memberlist/memberlist.go") ;;
         esac
     fi
+
     mkdir "$copy/rumormill"
     cp "$here/rumormill.go" "${files[@]}" "$copy/rumormill"
     cd "$copy"
@@ -58,8 +61,9 @@ main() {
     go build -trimpath -overlay "$home/overlay.json" -o "$out" ./rumormill
 }
 
-# Changes some files of Go's runtime, only for this build. All random numbers then come from rumormill's seed, also those of `crypto/rand`,
-# maps, `select` and timers. Go does not interrupt goroutines that run for long, and a goroutine that waits for a mutex lets time pass.
+# Patches Go's runtime for this build only, so that all randomness comes from rumormill's seed, including that
+# of `crypto/rand`, maps, `select` and timers. It also disables preemption, and lets virtual time advance
+# while a goroutine waits for a mutex.
 seed_runtime() {
     local std file edits
     std=$(go env GOROOT)/src
@@ -68,7 +72,7 @@ seed_runtime() {
         mkdir -p "$home/std/${file%/*}"
         sed -E "$edits" "$std/$file" >"$home/std/$file"
         if cmp -s "$std/$file" "$home/std/$file"; then
-            echo "build.sh: $(go version) has another $file, so its random numbers cannot come from a seed" >&2
+            echo "build.sh: cannot patch $file of $(go version) to seed its random numbers" >&2
             return 1
         fi
         printf ', "%s": "%s"' "$std/$file" "$home/std/$file" >>"$home/overlay.json"
@@ -84,26 +88,27 @@ END
     echo '}}' >>"$home/overlay.json"
 }
 
-# dskit always opens real sockets. Its configuration gets two fields, which replace net.ListenTCP and net.DialTimeout.
+# dskit always opens real sockets. Its configuration gets two fields, which replace net.ListenTCP and
+# net.DialTimeout.
 open_transport() {
     sed -i -e 's/^type TCPTransportConfig struct {/&\n\tListener net.Listener\n\tDial func(string, string, time.Duration) (net.Conn, error)/' \
         -e 's/tcpLn, err = net.ListenTCP("tcp", tcpAddr)/tcpLn = config.Listener/' \
         -e 's/conn, err = net.DialTimeout(/conn, err = t.cfg.Dial(/' "$1"
     if [[ $(grep -c -e 'Dial func' -e 'tcpLn = config.Listener' -e 't.cfg.Dial(' "$1") != 3 ]]; then
-        echo "build.sh: this version of dskit opens its sockets in another way" >&2
+        echo "build.sh: cannot patch the TCP transport of this dskit version" >&2
         return 1
     fi
 }
 
-# Adds the last ping to `suspectNode`. Its function for the end of a suspicion gets another condition, and the suspicion is shorter by the
-# time of the ping.
+# Patches `suspectNode` to send a last ping when a suspicion expires, and shortens the suspicion by that
+# ping's timeout.
 repair() {
     cp "$1/last_ping.go" "$copy"
     sed -i -e 's/^\tmax := time.Duration(m.config.SuspicionMaxTimeoutMult) \* min$/&\n\tmin, max = min-m.config.ProbeTimeout, max-m.config.ProbeTimeout/' \
         -e '/fn := func(numConfirmations int)/,/^\t}$/{/nodeLock.Unlock()/,/if timeout {/s/if timeout {/if timeout \&\& !m.answersLastPing(state, changeTime) {/}' \
         "$copy/state.go"
     if [[ $(grep -c -e 'min-m.config.ProbeTimeout' -e 'answersLastPing' "$copy/state.go") != 2 ]]; then
-        echo "build.sh: this version of memberlist has another suspectNode, so the repair does not fit" >&2
+        echo "build.sh: cannot patch suspectNode in this memberlist version" >&2
         return 1
     fi
 }

@@ -61,7 +61,7 @@ type Node struct {
 }
 
 // Run runs nodes until rumormill ends. start creates a node, and must not wait for others. purpose can be nil. It names the purpose of a packet
-// or of bytes on a connection, by which results split the traffic: probe, ack, indirect, news, delta, full-state, heartbeat, other and more.
+// or of bytes on a connection, by which results split the traffic: probe, ack, indirect, updates, delta, full-state, heartbeat, other and more.
 func Run(start func(*Node) Member, purpose func(data []byte, isPacket bool) string) {
 	if purpose == nil {
 		purpose = func([]byte, bool) string { return "other" }

@@ -79,7 +79,7 @@ func purpose(data []byte, isPacket bool) string {
 	if isKnown {
 		return name
 	} else if isPacket {
-		return "news"
+		return "updates"
 	}
 	return "members"
 }

@@ -64,7 +64,7 @@ pub enum UserCommand {
 }
 
 impl NodeHandle {
-    /// Sends a datagram. Results split the traffic by `cause`: probe, ack, news, delta, heartbeat, other and more.
+    /// Sends a datagram. Results split the traffic by `cause`: probe, ack, updates, delta, heartbeat, other and more.
     pub fn send(&self, to: usize, data: &[u8], cause: &str) {
         if to == self.id {
             self.packets.put((to, data.to_vec()));

@@ -1,16 +1,17 @@
 #!/usr/bin/env bash
-# Repeats the runs whose results the documents quote, and replaces these results in bench-results/.
+# Regenerates the results in bench-results/ that the documentation quotes.
 #
-#   scripts/remake-results.sh [NAME...]     repeats the named runs, or all
-#   scripts/remake-results.sh --list        lists the names, with a description and the time on two cores
-#   scripts/remake-results.sh --quick       runs all of them at a small size to check that they work; keeps no results
+#   scripts/regenerate-results.sh [NAME...]   regenerates the named results, or all
+#   scripts/regenerate-results.sh --list      lists the names, with a description and the time on two cores
+#   scripts/regenerate-results.sh --quick     smoke-tests all of them at a small size, without saving
 #
-# RUMORMILL names the program. Without it the script builds one. The tables of docs/results/measurements.md come from these results. A
-# test compares them and prints the correct table (cargo test -p rumormill-report published).
+# RUMORMILL names the program. Without it the script builds one. The tables of docs/results/measurements.md
+# come from these results. A test compares them and prints the correct table (cargo test -p rumormill-report
+# published).
 #
-# The script saves each run's result.json, plus summary.json if there are several. For compare-10000 it also saves the chart data.
-# Simulated nodes give the same values on any machine, except for metrics about the machine itself. Real nodes need a
-# machine that runs nothing else.
+# The script saves each run's result.json, plus summary.json if there are several. For compare-10000 it also
+# saves the chart data. Simulated nodes give the same values on any machine, except for metrics about the
+# machine itself. Real nodes need a machine that runs nothing else.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -19,7 +20,7 @@ RESULTS="
 compare-10000 6 full state, deltas and digests at 10,000 nodes
 sizes-and-rates 3 the first chart of the README
 state 8 full state, deltas and digests by size, compression and kind of digest
-detection 1 detection and false alarms against loss, 1,000 nodes
+detection 1 detection latency and false positives vs. loss, 1,000 nodes
 epidemics 1 rounds of push and push-pull with three kinds of calls
 backends 3 the same scenario in virtual time and on real nodes
 real-10000 10 10,000 real nodes: idle, with writes and with crashes (needs 10,100 open files)
@@ -39,24 +40,27 @@ main() {
             return
             ;;
         --quick) quick=1 && shift ;;
-        -*) echo "usage: scripts/remake-results.sh [--list | --quick] [NAME...]" >&2 && return 2 ;;
+        -*) echo "usage: scripts/regenerate-results.sh [--list | --quick] [NAME...]" >&2 && return 2 ;;
     esac
+
     local names=("$@") name
     ((${#names[@]} > 0)) || mapfile -t names < <(grep . <<<"$RESULTS" | cut -d' ' -f1)
     for name in "${names[@]}"; do
-        grep -q "^$name " <<<"$RESULTS" || { echo "remake-results: there is no result named $name; --list shows all names" >&2; return 2; }
+        grep -q "^$name " <<<"$RESULTS" || { echo "regenerate-results: there is no result named $name; --list shows all names" >&2; return 2; }
     done
+
     if [[ -z ${RUMORMILL:-} ]]; then
         cargo build --release --quiet -p rumormill
         RUMORMILL=target/release/rumormill
     fi
+
     scratch=$(mktemp -d)
     trap "rm -rf '$scratch'" EXIT
     for name in "${names[@]}"; do
-        local begun=$SECONDS
+        local started_at=$SECONDS
         directory=bench-results/$name
         "${name//-/_}"
-        printf '%s: %d s\n' "$name" "$((SECONDS - begun))"
+        printf '%s: %d s\n' "$name" "$((SECONDS - started_at))"
     done
 }
 
@@ -64,36 +68,36 @@ compare_10000() {
     local nodes=10000
     [[ -z $quick ]] || nodes=20
     run compare --nodes "$nodes" --on sim
-    keep_all scenario.toml '*/scenario.toml' 'histograms/*.hlog' '*/histograms/*.hlog' '*/series.csv' '*/convergence.csv'
+    save_all scenario.toml '*/scenario.toml' 'histograms/*.hlog' '*/histograms/*.hlog' '*/series.csv' '*/convergence.csv'
 }
 
 sizes_and_rates() {
     local nodes=10,100,1k chart=docs/images/sizes-and-rates.svg
     [[ -z $quick ]] || { nodes=10,20 && chart=$scratch/chart.svg; }
     run compare --on sim --nodes "$nodes" --rate 0.1,1,10,100
-    keep summary.json scenario.toml summary.csv
+    save summary.json scenario.toml summary.csv
     "$RUMORMILL" report "$scratch/run" --plot "$chart" --metric bandwidth \
         --title 'Full state grows with the nodes, and deltas with the writes' >/dev/null
 }
 
 state() {
     run run "$directory/scenario.toml" --on sim --repetitions 1 ${quick:+--set matrix.nodes=[20] --duration 20s}
-    keep_all
+    save_all
 }
 
 detection() {
     run run "$directory/scenario.toml" --on sim ${quick:+--nodes 40 --duration 65s --repetitions 1}
-    keep_all
+    save_all
 }
 
 epidemics() {
     run run "$directory/scenario.toml" ${quick:+--set repetitions=5}
-    keep_all
+    save_all
 }
 
 backends() {
     run compare "$directory/scenario.toml" --backends sim,local --clock real --fidelity quic ${quick:+--nodes 40 --duration 115s}
-    keep_all
+    save_all
 }
 
 real_10000() {
@@ -103,7 +107,7 @@ real_10000() {
         # shellcheck disable=SC2086
         run run --preset "$preset" --nodes "$nodes" --duration 30s $options
         directory=$results/$preset
-        keep_run result.json scenario.toml
+        save_run result.json scenario.toml
     done <<END
 idle --clock real
 writes
@@ -111,7 +115,7 @@ crash
 END
 }
 
-# The real nodes have their own results. So a change of the model needs only the simulated ones again, which take a second.
+# Real nodes have separate results, so a change to the model only needs the quick simulated runs.
 cassandra() {
     cassandra_with simulated --protocol cassandra --on sim --repetitions 1
 }
@@ -129,7 +133,7 @@ cassandra_with() {
     for nodes in 6 12; do
         run run "$scenarios/scenario.toml" "$@" --nodes "$nodes"
         directory=$scenarios/$name-$nodes
-        keep_run result.json
+        save_run result.json
     done
 }
 
@@ -141,7 +145,7 @@ real_load() {
         # shellcheck disable=SC2086
         run load --nodes 20 --set workload.write_bytes=256 --threshold 'convergence-p99 <= 5s' --duration 10s "$rates" $options
         directory=$results/$name
-        keep load.json
+        save load.json
     done <<END
 rumormill --rate=2500
 chitchat --rate=640 --program chitchat
@@ -156,26 +160,27 @@ library() {
         [[ -z $quick ]] || nodes=20
         run compare "$scenarios/crash.toml" --protocols memberlist --libraries ./ml --nodes "$nodes" --repetitions 1
         directory=$scenarios/$nodes
-        keep_all
+        save_all
     done
 }
 
-# run ARGUMENT...: runs the program and writes the result to a temporary directory. Results that are not valid (exit code 3)
-# are kept as well, and the tests of the documents report them.
+# run ARGUMENT...: runs the program with a temporary result directory. Invalid results (exit code 3) are saved
+# too, because the documentation tests report them.
 run() {
     local code=0
     rm -rf "$scratch/run"
     "$RUMORMILL" "$@" --quiet --out "$scratch/run" >/dev/null || code=$?
-    ((code == 0 || code == 3)) || { echo "remake-results: rumormill $* ended with exit code $code" >&2; return 1; }
+    ((code == 0 || code == 3)) || { echo "regenerate-results: rumormill $* exited with code $code" >&2; return 1; }
 }
 
-# keep_from SOURCE PATTERN...: copies the matching files to the result's directory in bench-results/, with their relative paths.
-keep_from() {
+# save_from SOURCE PATTERN...: copies the matching files to the result's directory in bench-results/, with
+# their relative paths.
+save_from() {
     local source=$1 pattern file target
     shift
     for pattern in "$@"; do
         for file in "$source"/$pattern; do
-            [[ -f $file ]] || { echo "remake-results: the run did not write $pattern" >&2; return 1; }
+            [[ -f $file ]] || { echo "regenerate-results: the run did not write $pattern" >&2; return 1; }
             [[ -z $quick ]] || continue
             target=$directory/${file#"$source"/}
             mkdir -p "$(dirname "$target")"
@@ -184,20 +189,20 @@ keep_from() {
     done
 }
 
-# keep PATTERN...: saves files of the last command.
-keep() {
-    keep_from "$scratch/run" "$@"
+# save PATTERN...: saves files of the last command.
+save() {
+    save_from "$scratch/run" "$@"
 }
 
-# keep_run PATTERN...: saves files of its only run, as a bare run directory.
-keep_run() {
-    keep_from "$scratch/run"/*-r1 "$@"
+# save_run PATTERN...: saves files of its only run, as a bare run directory.
+save_run() {
+    save_from "$scratch/run"/*-r1 "$@"
 }
 
-# keep_all [PATTERN...]: replaces the summary and all runs, and saves these files as well.
-keep_all() {
+# save_all [PATTERN...]: replaces the summary and all runs, and saves these files as well.
+save_all() {
     [[ -n $quick ]] || rm -rf "$directory"/*-r[0-9]*/
-    keep summary.json '*/result.json' "$@"
+    save summary.json '*/result.json' "$@"
 }
 
 main "$@"
