@@ -176,9 +176,9 @@ impl BenchNode {
                     let reply = if wave.offers { Body::Graft } else { Body::Prune };
                     self.answers.push_back((to, Answer::Message(reply)));
                 }
-                Body::AskReceipt => {
+                Body::FlowAckRequest => {
                     let arrived_at_us = (self.now.nanos() / 1_000) as u32;
-                    self.answers.push_back((to, Answer::Message(Body::Receipt { arrived_at_us })));
+                    self.answers.push_back((to, Answer::Message(Body::FlowAck { arrived_at_us })));
                 }
                 _ => {}
             },

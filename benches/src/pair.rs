@@ -41,7 +41,7 @@ impl Default for PairTemplate {
             endpoint: authority.endpoint_config(),
             credentials: Box::new(move |node| credentials[node.index()].clone()),
             identify,
-            book: roster.map(|contact| contact.address).into(),
+            address_book: roster.map(|contact| contact.address).into(),
         };
         Self { quic, warm: Arc::new(WarmBoot::new(roster.to_vec(), Vec::new())) }
     }

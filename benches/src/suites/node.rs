@@ -19,7 +19,7 @@ pub fn all() -> Vec<Benchmark> {
     let mut benchmarks = vec![
         Benchmark::new("probe/send", send_probe),
         Benchmark::new("probe/answer", answer_probe),
-        Benchmark::new("members/rotate a partner", rotate_partner),
+        Benchmark::new("members/rotate a partner", rotate_neighbor),
         Benchmark::new("members/40 new updates", merge_new_updates),
         Benchmark::new("members/40 known updates", || receive(messages::updates(40, 1))),
         Benchmark::new("members/known table of 8192", || receive(messages::members(8_192))),
@@ -42,12 +42,12 @@ fn sync_for_a_second(strategy: SyncStrategy) -> impl FnMut() {
     let mut node = BenchNode::syncing(Config { rotate_every: NEVER, ..Config::from(strategy) }, MEMBERS);
     let mut entries = messages::writes(WRITES, Values::Json);
     move || {
-        let (partner, _) = node.last_probe();
+        let (neighbor, _) = node.last_probe();
         let applied_before = node.applied_writes();
-        let mut sent = node.receive(partner, Body::Exchange);
+        let mut sent = node.receive(neighbor, Body::Exchange);
         for entry in &mut entries {
             entry.dot.counter = node.version(entry.dot.writer) + 1;
-            sent += node.receive(partner, Body::Delta { complete: false, entries: vec![entry.clone()] });
+            sent += node.receive(neighbor, Body::Delta { complete: false, entries: vec![entry.clone()] });
             sent += node.run_for(Duration::from_secs(1) / WRITES);
         }
 
@@ -58,18 +58,18 @@ fn sync_for_a_second(strategy: SyncStrategy) -> impl FnMut() {
 
 /// An idle node sends one probe in two protocol periods.
 fn send_probe() -> impl FnMut() {
-    let (mut node, _) = node_and_partner();
+    let (mut node, _) = node_and_neighbor();
     move || assert_eq!(node.tick() + node.tick(), 1, "the node sends one probe")
 }
 
 fn answer_probe() -> impl FnMut() {
-    let (mut node, _) = node_and_partner();
-    let (partner, probe) = node.last_probe();
-    move || assert_eq!(node.receive(partner, probe.clone()), 1, "the node sends only an ack")
+    let (mut node, _) = node_and_neighbor();
+    let (neighbor, probe) = node.last_probe();
+    move || assert_eq!(node.receive(neighbor, probe.clone()), 1, "the node sends only an ack")
 }
 
 /// The time between two rotations passes, with all its probes.
-fn rotate_partner() -> impl FnMut() -> usize {
+fn rotate_neighbor() -> impl FnMut() -> usize {
     let interval = Config::default().rotate_every;
     let mut node = BenchNode::warm(MEMBERS, interval);
     move || node.run_for(interval)
@@ -77,49 +77,49 @@ fn rotate_partner() -> impl FnMut() -> usize {
 
 /// The node receives new incarnations of members, and passes them on to all partners.
 fn merge_new_updates() -> impl FnMut() {
-    let (mut node, partner) = node_and_partner();
+    let (mut node, neighbor) = node_and_neighbor();
     let mut incarnation = 1;
     move || {
         incarnation += 1;
-        let sent = node.receive(partner, messages::updates(40, incarnation)) + node.flush();
+        let sent = node.receive(neighbor, messages::updates(40, incarnation)) + node.flush();
         assert!(sent > 1, "the node sends more than a probe");
     }
 }
 
 /// The node receives the same message again and again.
 fn receive(body: Body) -> impl FnMut() -> usize {
-    let (mut node, partner) = node_and_partner();
-    move || node.receive(partner, body.clone())
+    let (mut node, neighbor) = node_and_neighbor();
+    move || node.receive(neighbor, body.clone())
 }
 
 /// The node writes values, and pushes them along the tree.
 fn write() -> impl FnMut() {
-    let (mut node, _) = node_and_partner();
+    let (mut node, _) = node_and_neighbor();
     let entries = messages::writes(10, Values::Json);
     move || assert!(node.write(&entries) > 1, "the node sends more than a probe")
 }
 
 /// The node receives the next write of 100 members, and passes the writes on.
 fn merge_delta() -> impl FnMut() {
-    let (mut node, partner) = node_and_partner();
+    let (mut node, neighbor) = node_and_neighbor();
     let mut entries = messages::writes(100, Values::Json);
     move || {
         for entry in &mut entries {
             entry.dot.counter += 1;
         }
         let applied_before = node.applied_writes();
-        node.receive(partner, Body::Delta { complete: true, entries: entries.clone() });
+        node.receive(neighbor, Body::Delta { complete: true, entries: entries.clone() });
         node.flush();
         assert_eq!(node.applied_writes() - applied_before, entries.len(), "all writes are new");
     }
 }
 
 fn create_digest() -> impl FnMut() -> usize {
-    let (mut node, partner) = node_and_partner();
+    let (mut node, neighbor) = node_and_neighbor();
     move || {
-        assert!(node.receive(partner, Body::AskDigest) > 0, "the node sends a digest");
+        assert!(node.receive(neighbor, Body::DigestRequest) > 0, "the node sends a digest");
         // An empty delta ends the exchange, so the next one can begin.
-        node.receive(partner, Body::Delta { complete: true, entries: Vec::new() })
+        node.receive(neighbor, Body::Delta { complete: true, entries: Vec::new() })
     }
 }
 
@@ -129,8 +129,8 @@ fn compare_digest() -> impl FnMut() -> usize {
     receive(Body::Digest(Digest { first: 0, end: u32::MAX, versions: versions.into() }))
 }
 
-fn node_and_partner() -> (BenchNode, NodeId) {
+fn node_and_neighbor() -> (BenchNode, NodeId) {
     let node = BenchNode::warm(MEMBERS, NEVER);
-    let (partner, _) = node.last_probe();
-    (node, partner)
+    let (neighbor, _) = node.last_probe();
+    (node, neighbor)
 }

@@ -53,7 +53,7 @@ fn record_writes(scenario: &Scenario) {
     let mut at = Time::ZERO + scenario.phases.warm_up;
     let key = Key::from("k0");
     for writer in (0..WRITES).map(NodeId) {
-        let number = recorder.intend(writer, at, &key, Some(VALUE_BYTES));
+        let number = recorder.schedule_write(writer, at, &key, Some(VALUE_BYTES));
         let dot = Dot { writer, counter: 1 };
         recorder.event(TimedEvent { at, node: writer, event: Event::Wrote { number, dot }, delivery: None });
         assert!(!recorder.settled(), "the recorder waits for the write");

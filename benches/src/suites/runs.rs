@@ -50,6 +50,6 @@ fn run(scenario: Scenario, backend: Arc<dyn Backend>) -> impl FnMut() {
     move || {
         let result = variant.measure(&mut Silent).expect("the scenario can run").variant;
         assert!(result.convergence.pairs_us.count > 0, "writes arrive");
-        assert_eq!(result.convergence.unconverged_writes, 0, "all nodes get all writes");
+        assert_eq!(result.convergence.undelivered_writes, 0, "all nodes get all writes");
     }
 }

@@ -97,8 +97,10 @@ impl Protocol for Mine {
                 self.take(me, counter, key, value);
             }
             (Command::Delete { number, .. }, Some(_)) => {
-                self.outputs
-                    .push_back(Output::Event(Event::Refused { number, refusal: Refusal::Unsupported }));
+                self.outputs.push_back(Output::Event(Event::Rejected {
+                    number,
+                    rejection: RejectReason::Unsupported,
+                }));
             }
             _ => {}
         }
@@ -113,8 +115,8 @@ impl Protocol for Mine {
     fn handle_message(&mut self, now: Time, from: NodeId, Gossip(writes): Gossip) {
         let Some((status, _, heard)) = self.members.get_mut(&from) else { return };
         *heard = now;
-        let is_news = mem::replace(status, Status::Alive) != Status::Alive;
-        if is_news {
+        let is_new_update = mem::replace(status, Status::Alive) != Status::Alive;
+        if is_new_update {
             self.outputs.push_back(Output::Event(Event::Alive(from)));
         }
         writes.into_iter().for_each(|(counter, key, value)| self.take(from, counter, key, value));
@@ -137,8 +139,8 @@ impl Protocol for Mine {
                 }
                 (same, _) => (same, Event::Alive(to)),
             };
-            let is_news = mem::replace(status, then) != then;
-            if is_news {
+            let is_new_update = mem::replace(status, then) != then;
+            if is_new_update {
                 self.outputs.push_back(Output::Event(event));
             }
             let channel = Channel::Stream;
@@ -181,7 +183,7 @@ impl View for Mine {
         self.members.get(&member).map_or(Status::Unknown, |(status, ..)| *status)
     }
 
-    fn life(&self, _: NodeId) -> u32 {
+    fn generation_of(&self, _: NodeId) -> u32 {
         0
     }
 

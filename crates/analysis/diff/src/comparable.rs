@@ -11,13 +11,13 @@ use rumormill_report::{
 };
 use rumormill_scenario::{KeyDifference, Protocols, differences};
 
-use crate::{ComparedCell, Sides};
+use crate::{ComparedPoint, Sides};
 
 /// Some results are not valid, so they are not compared. Has one line per result.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NotValid(pub Vec<String>);
+pub struct InvalidResults(pub Vec<String>);
 
-impl NotValid {
+impl InvalidResults {
     /// The reasons, followed by the status.
     pub fn layout(&self) -> Layout {
         let reasons = self.0.iter().map(|reason| Fact::new("not compared", reason)).collect();
@@ -34,33 +34,36 @@ impl NotValid {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SettingDifferences {
     /// The variants, the protocol and its settings. A comparison judges their effect.
-    pub of_nodes: Vec<String>,
+    pub node_settings: Vec<String>,
     /// The cluster, the network, the workload and the way of measuring. With any of them, a comparison judges nothing.
-    pub of_experiment: Vec<String>,
+    pub experiment_settings: Vec<String>,
     /// The keys that differ only because the programs of both sides have other defaults.
-    pub of_defaults: Vec<String>,
+    pub default_settings: Vec<String>,
 }
 
 /// Pairs the cells and the variants of both sides, and removes those without a partner. Returns all differences.
-pub(crate) fn pair(sides: &mut Sides<Vec<ComparedCell>>, protocols: &Protocols) -> SettingDifferences {
+pub(crate) fn pair(sides: &mut Sides<Vec<ComparedPoint>>, protocols: &Protocols) -> SettingDifferences {
     let mut found = SettingDifferences::default();
     if let ([only], many) | (many, [only]) = (&mut sides.old[..], &mut sides.new[..]) {
         // The most similar cell becomes the partner.
-        many.sort_by_cached_key(|cell| {
-            differences(only.scenario_toml(), cell.scenario_toml(), false, [""; 2], protocols).len()
+        many.sort_by_cached_key(|compared_point| {
+            differences(only.scenario_toml(), compared_point.scenario_toml(), false, [""; 2], protocols).len()
         });
     }
-    let cells = sides.as_ref().map(|cells| cells.iter().map(|cell| cell.name.clone()).collect());
-    let cells = Partners::new(&cells, "cell", &mut found.of_experiment);
-    sides.old.retain_mut(|cell| rename(&mut cell.name, &cells.old));
-    sides.new.retain_mut(|cell| rename(&mut cell.name, &cells.new));
+    let points = sides
+        .as_ref()
+        .map(|points| points.iter().map(|compared_point| compared_point.name.clone()).collect());
+    let points = NamePairs::new(&points, "cell", &mut found.experiment_settings);
+    sides.old.retain_mut(|compared_point| rename(&mut compared_point.name, &points.old));
+    sides.new.retain_mut(|compared_point| rename(&mut compared_point.name, &points.new));
     for old in &mut sides.old {
         let Some(new) = sides.new.iter_mut().find(|new| new.name == old.name) else { continue };
-        let names =
-            Sides { old: &*old, new: &*new }.map(|cell| cell.variant_names().map(str::to_owned).collect());
-        let variants = Partners::new(&names, "variant", &mut found.of_nodes);
-        for (cell, names) in [(&mut *old, &variants.old), (&mut *new, &variants.new)] {
-            cell.runs
+        let names = Sides { old: &*old, new: &*new }
+            .map(|compared_point| compared_point.variant_names().map(str::to_owned).collect());
+        let variants = NamePairs::new(&names, "variant", &mut found.node_settings);
+        for (compared_point, names) in [(&mut *old, &variants.old), (&mut *new, &variants.new)] {
+            compared_point
+                .runs
                 .iter_mut()
                 .for_each(|run| run.variants.retain_mut(|variant| rename(&mut variant.name, names)));
         }
@@ -69,12 +72,12 @@ pub(crate) fn pair(sides: &mut Sides<Vec<ComparedCell>>, protocols: &Protocols) 
         } else if old.epidemic.is_some() && new.epidemic.is_some() {
             let all =
                 differences(old.scenario_toml(), new.scenario_toml(), false, ["in OLD", "in NEW"], protocols);
-            found.of_experiment.extend(all.into_iter().map(|difference| difference.text));
+            found.experiment_settings.extend(all.into_iter().map(|difference| difference.text));
         } else {
-            found.of_experiment.push("only one side is an epidemic".to_owned());
+            found.experiment_settings.push("only one side is an epidemic".to_owned());
         }
     }
-    for lines in [&mut found.of_nodes, &mut found.of_experiment, &mut found.of_defaults] {
+    for lines in [&mut found.node_settings, &mut found.experiment_settings, &mut found.default_settings] {
         let mut seen = BTreeSet::new();
         lines.retain(|line| seen.insert(line.clone()));
     }
@@ -82,13 +85,13 @@ pub(crate) fn pair(sides: &mut Sides<Vec<ComparedCell>>, protocols: &Protocols) 
 }
 
 /// For each side, the name of the pair to which each name belongs.
-pub(crate) type Partners = Sides<BTreeMap<String, String>>;
+pub(crate) type NamePairs = Sides<BTreeMap<String, String>>;
 
-impl Partners {
+impl NamePairs {
     /// Equal names are partners, and the others pair in their order. Adds a line for each name without a partner.
     pub(crate) fn new(names: &Sides<Vec<String>>, noun: &str, lines: &mut Vec<String>) -> Self {
         let is_common = |name: &&String| names.iter().all(|side| side.contains(name));
-        let mut partners = names.as_ref().map(|side| {
+        let mut name_pairs = names.as_ref().map(|side| {
             side.iter().filter(is_common).map(|name| (name.clone(), name.clone())).collect::<BTreeMap<_, _>>()
         });
         let others = names.as_ref().map(|side| side.iter().filter(|name| !is_common(name)));
@@ -98,17 +101,19 @@ impl Partners {
             } else {
                 format!("{old} → {new}")
             };
-            partners.old.insert(old.clone(), both.clone());
-            partners.new.insert(new.clone(), both);
+            name_pairs.old.insert(old.clone(), both.clone());
+            name_pairs.new.insert(new.clone(), both);
         }
-        for (side, all, paired) in [("OLD", &names.old, &partners.old), ("NEW", &names.new, &partners.new)] {
+        for (side, all, paired) in
+            [("OLD", &names.old, &name_pairs.old), ("NEW", &names.new, &name_pairs.new)]
+        {
             lines.extend(
                 all.iter()
                     .filter(|name| !paired.contains_key(*name))
                     .map(|name| format!("only {side} has the {noun} {name}")),
             );
         }
-        partners
+        name_pairs
     }
 }
 
@@ -126,7 +131,7 @@ impl SettingDifferences {
             .unwrap_or_default();
         let changed = old.changed_settings.as_deref().zip(new.changed_settings.as_deref());
         let has_other_protocol = all.iter().any(|difference| difference.path == "protocol");
-        let count_before = self.of_experiment.len();
+        let count_before = self.experiment_settings.len();
 
         // Each variant has its own strategy and warm-up, whatever the common scenario says.
         let paired = paired_replication(old, new);
@@ -142,27 +147,27 @@ impl SettingDifferences {
         }
         // Other node settings may need another warm-up.
         if has_same_strategies
-            && !all.iter().any(KeyDifference::is_of_nodes)
+            && !all.iter().any(KeyDifference::is_node_setting)
             && let Some(sides) = paired.iter().find(|sides| sides.old.warm_up_us != sides.new.warm_up_us)
         {
             let [old, new] = [sides.old, sides.new].map(|side| units::duration_us(side.warm_up_us));
-            self.of_experiment.push(format!("phases.warm_up is {old} in OLD and {new} in NEW"));
+            self.experiment_settings.push(format!("phases.warm_up is {old} in OLD and {new} in NEW"));
         }
 
         for difference in all {
             let is_default = changed.is_some_and(|(old, new)| difference.is_changed_default([old, new]));
             let lines = match is_default {
                 // Each protocol has its own keys.
-                true if has_other_protocol && difference.is_of_nodes() => continue,
-                true => &mut self.of_defaults,
-                false if difference.is_of_nodes() => &mut self.of_nodes,
-                false => &mut self.of_experiment,
+                true if has_other_protocol && difference.is_node_setting() => continue,
+                true => &mut self.default_settings,
+                false if difference.is_node_setting() => &mut self.node_settings,
+                false => &mut self.experiment_settings,
             };
             lines.push(if is_secret(&difference.path) { difference.path } else { difference.text });
         }
         // List the differences between the results only if the scenarios show none. That keeps the list short.
-        if self.of_experiment.len() == count_before {
-            self.of_experiment.extend(run_differences(old, new));
+        if self.experiment_settings.len() == count_before {
+            self.experiment_settings.extend(run_differences(old, new));
         }
     }
 }
@@ -177,31 +182,35 @@ fn paired_replication<'a>(old: &'a RunResult, new: &'a RunResult) -> Vec<Sides<&
 }
 
 /// Checks that all runs of both results are valid.
-pub(crate) fn check_verdicts(old: &[ComparedCell], new: &[ComparedCell]) -> Result<(), NotValid> {
+pub(crate) fn check_verdicts(old: &[ComparedPoint], new: &[ComparedPoint]) -> Result<(), InvalidResults> {
     let mut lines = Vec::new();
-    for (side, cells) in [("OLD", old), ("NEW", new)] {
-        for cell in cells {
-            let seeds = cell.runs.iter().enumerate();
+    for (side, points) in [("OLD", old), ("NEW", new)] {
+        for compared_point in points {
+            let seeds = compared_point.runs.iter().enumerate();
             let clusters = seeds.flat_map(|(index, run)| {
                 run.variants.iter().map(move |variant| (index, variant.name.as_str(), &variant.verdict))
             });
-            let epidemic = cell.epidemic.iter().map(|run| (0, EpidemicRun::VARIANT, &run.verdict));
+            let epidemic = compared_point.epidemic.iter().map(|run| (0, EpidemicRun::VARIANT, &run.verdict));
 
             for (index, variant, Verdict { status, reasons, .. }) in clusters.chain(epidemic) {
                 if !status.is_valid() {
                     let why: String =
                         reasons.iter().map(|reason| format!(" {}: {}", reason.code, reason.text)).collect();
-                    lines.push(format!("{side} {variant}{} is {status}.{why}", run_name(cell, index)));
+                    lines.push(format!(
+                        "{side} {variant}{} is {status}.{why}",
+                        run_name(compared_point, index)
+                    ));
                 }
             }
         }
     }
-    if lines.is_empty() { Ok(()) } else { Err(NotValid(lines)) }
+    if lines.is_empty() { Ok(()) } else { Err(InvalidResults(lines)) }
 }
 
-fn run_name(cell: &ComparedCell, index: usize) -> String {
-    let name = if cell.name.is_empty() { String::new() } else { format!(" {}", cell.name) };
-    if cell.runs.len() > 1 { format!("{name} repetition {}", index + 1) } else { name }
+fn run_name(compared_point: &ComparedPoint, index: usize) -> String {
+    let name =
+        if compared_point.name.is_empty() { String::new() } else { format!(" {}", compared_point.name) };
+    if compared_point.runs.len() > 1 { format!("{name} repetition {}", index + 1) } else { name }
 }
 
 fn run_differences(old: &RunResult, new: &RunResult) -> Vec<String> {
@@ -225,7 +234,10 @@ fn run_differences(old: &RunResult, new: &RunResult) -> Vec<String> {
 
 /// The conditions of an experiment that change its metrics.
 fn conditions(variant: &VariantResult) -> [(&'static str, String); 7] {
-    let interval = variant.bandwidth.reduction.map(|reduction| reduction.used_interval_us.to_string());
+    let interval = variant
+        .bandwidth
+        .interval_adjustment
+        .map(|interval_adjustment| interval_adjustment.used_interval_us.to_string());
     [
         ("the number of nodes", variant.nodes.to_string()),
         ("the backend", variant.backend.map_or("none".into(), |backend| backend.to_string())),

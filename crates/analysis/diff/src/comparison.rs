@@ -8,7 +8,7 @@ use rumormill_scenario::Protocols;
 use serde::Serialize;
 
 use crate::{
-    ComparedCell, Diff, Finding, NotValid, SettingDifferences, Sides, comparable, regression, report,
+    ComparedPoint, Diff, Finding, InvalidResults, SettingDifferences, Sides, comparable, regression, report,
     thresholds,
 };
 
@@ -38,7 +38,7 @@ pub enum Conclusion {
     /// A metric became worse, or a threshold failed.
     Regression,
     /// Two settings were compared without thresholds. Only the user can weigh a better metric against a worse one.
-    NotJudged,
+    NotEvaluated,
     /// The results differ in the cluster, the network or the workload.
     NotComparable,
     /// The results differ, but there are too few runs to tell a change from noise.
@@ -53,7 +53,7 @@ impl Conclusion {
     pub(crate) const fn status(self, has_thresholds: bool) -> Status {
         match self {
             Self::NoRegression if has_thresholds => Status::Pass,
-            Self::NoRegression | Self::NotJudged => Status::Ok,
+            Self::NoRegression | Self::NotEvaluated => Status::Ok,
             Self::Regression => Status::Fail,
             Self::NotComparable | Self::TooFewRuns => Status::Invalid,
         }
@@ -74,7 +74,7 @@ pub struct Comparison {
     /// The differences between the scenarios.
     pub settings: SettingDifferences,
     /// The runs, in pairs of cells and variants.
-    pub sides: Sides<Vec<ComparedCell>>,
+    pub sides: Sides<Vec<ComparedPoint>>,
     pub(crate) both_sides: Report,
 }
 
@@ -84,13 +84,13 @@ impl Comparison {
     /// # Errors
     /// If a result is not valid.
     pub fn of_results(
-        sides: &Sides<Vec<ComparedCell>>,
+        sides: &Sides<Vec<ComparedPoint>>,
         criteria: &Criteria,
         protocols: &Protocols,
-    ) -> Result<Self, NotValid> {
+    ) -> Result<Self, InvalidResults> {
         let mut comparison = Self::new(sides.clone(), criteria, protocols)?;
-        if !comparison.settings.of_experiment.is_empty() {
-            comparison.withhold_judgment(Conclusion::NotComparable);
+        if !comparison.settings.experiment_settings.is_empty() {
+            comparison.skip_evaluation(Conclusion::NotComparable);
         }
         Ok(comparison)
     }
@@ -101,39 +101,39 @@ impl Comparison {
     /// # Errors
     /// If a result is not valid.
     pub fn of_settings(
-        sides: &Sides<Vec<ComparedCell>>,
+        sides: &Sides<Vec<ComparedPoint>>,
         criteria: &Criteria,
         protocols: &Protocols,
-    ) -> Result<Self, NotValid> {
+    ) -> Result<Self, InvalidResults> {
         let mut comparison = Self::new(sides.clone(), criteria, protocols)?;
         if !criteria.is_explicit() {
-            comparison.withhold_judgment(Conclusion::NotJudged);
+            comparison.skip_evaluation(Conclusion::NotEvaluated);
         }
         Ok(comparison)
     }
 
-    fn withhold_judgment(&mut self, conclusion: Conclusion) {
+    fn skip_evaluation(&mut self, conclusion: Conclusion) {
         self.conclusion = conclusion;
         self.status = conclusion.status(false);
         self.thresholds.clear();
     }
 
     fn new(
-        mut sides: Sides<Vec<ComparedCell>>,
+        mut sides: Sides<Vec<ComparedPoint>>,
         criteria: &Criteria,
         protocols: &Protocols,
-    ) -> Result<Self, NotValid> {
+    ) -> Result<Self, InvalidResults> {
         comparable::check_verdicts(&sides.old, &sides.new)?;
         let mut settings = comparable::pair(&mut sides, protocols);
-        let variants = sides.as_ref().map(|cells| kinds_of_nodes(cells));
-        if settings.of_nodes.is_empty() && variants.old != variants.new {
+        let variants = sides.as_ref().map(|points| kinds_of_nodes(points));
+        if settings.node_settings.is_empty() && variants.old != variants.new {
             settings
-                .of_nodes
+                .node_settings
                 .push(format!("the variant is {} in OLD and {} in NEW", variants.old, variants.new));
         }
-        let diff = regression::judge(&sides, criteria);
+        let diff = regression::evaluate(&sides, criteria);
         let both_sides = report::collect(&sides);
-        let thresholds = thresholds::judge(criteria, &diff, &sides, &both_sides.summary);
+        let thresholds = thresholds::evaluate(criteria, &diff, &sides, &both_sides.summary);
         let is_undecided =
             thresholds.is_empty() && diff.rows.iter().any(|row| row.finding == Finding::TooFewRuns);
         let conclusion =
@@ -144,8 +144,9 @@ impl Comparison {
 }
 
 /// The sync strategies or the protocols of all variants.
-fn kinds_of_nodes(cells: &[ComparedCell]) -> String {
-    let variants = cells.iter().flat_map(|cell| &cell.runs).flat_map(|run| &run.variants);
+fn kinds_of_nodes(points: &[ComparedPoint]) -> String {
+    let variants =
+        points.iter().flat_map(|compared_point| &compared_point.runs).flat_map(|run| &run.variants);
     let kinds = variants.map(|variant| {
         variant
             .replication

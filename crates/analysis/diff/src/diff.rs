@@ -24,7 +24,7 @@ pub struct Diff {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ComparedMetric {
     /// The cell of the matrix. Empty without a matrix.
-    pub cell: String,
+    pub point: String,
     /// Name of the variant.
     pub variant: String,
     /// The metric. Files contain its path in a variant of `result.json`.
@@ -73,7 +73,7 @@ pub enum Finding {
     TooFewRuns,
     /// Listed only for information, or hidden behind a lower bound.
     #[display("not judged")]
-    NotJudged,
+    NotEvaluated,
 }
 
 impl Diff {
@@ -85,9 +85,9 @@ impl Diff {
 
 impl ComparedMetric {
     /// A row that isn't judged yet.
-    pub(crate) fn new(cell: &str, variant: &str, metric: Metric, Sides { old, new }: Sides<Value>) -> Self {
+    pub(crate) fn new(point: &str, variant: &str, metric: Metric, Sides { old, new }: Sides<Value>) -> Self {
         Self {
-            cell: cell.to_owned(),
+            point: point.to_owned(),
             variant: variant.to_owned(),
             metric,
             old: old.number,
@@ -98,7 +98,7 @@ impl ComparedMetric {
             new_is_bound: new.is_lower_bound,
             change: Some((new.number - old.number) / old.number.abs()).filter(|change| change.is_finite()),
             p_value: None,
-            finding: Finding::NotJudged,
+            finding: Finding::NotEvaluated,
         }
     }
 

@@ -36,15 +36,18 @@ impl Comparison {
 
     fn layout_of(&self, summary: &Summary, is_shown: fn(Finding) -> bool) -> Layout {
         let mut layout = Layout::without_figures(summary);
-        let differing = self.settings.of_experiment.iter().chain(&self.settings.of_nodes);
+        let differing = self.settings.experiment_settings.iter().chain(&self.settings.node_settings);
         layout.conditions.extend(differing.map(|line| Fact::new("differs", line)));
-        layout.conditions.extend(self.settings.of_defaults.iter().map(|line| Fact::new("default", line)));
+        layout
+            .conditions
+            .extend(self.settings.default_settings.iter().map(|line| Fact::new("default", line)));
         layout.conditions.push(Fact::new("rule", rule(&self.diff)));
 
         // The informational metrics have long names and no finding, so a table of their own keeps both narrow.
-        for is_judged in [true, false] {
-            let table = self
-                .table(summary, |finding| is_shown(finding) && (finding != Finding::NotJudged) == is_judged);
+        for is_evaluated in [true, false] {
+            let table = self.table(summary, |finding| {
+                is_shown(finding) && (finding != Finding::NotEvaluated) == is_evaluated
+            });
             if !table.is_empty() {
                 layout.blocks.push(Block::Table(table));
             }
@@ -63,7 +66,7 @@ impl Comparison {
             self.diff.rows.iter().any(|row| row.finding == finding && row.direction() == Finding::Worse)
         };
         let has_other_window =
-            self.settings.of_experiment.iter().any(|line| line.starts_with("phases.measure "));
+            self.settings.experiment_settings.iter().any(|line| line.starts_with("phases.measure "));
 
         let (result, hint) = match self.conclusion {
             Conclusion::NoRegression if is_worse(Finding::TooFewRuns) => {
@@ -88,18 +91,18 @@ impl Comparison {
     fn table(&self, summary: &Summary, is_shown: impl Fn(Finding) -> bool) -> Table {
         let rows: Vec<_> =
             self.diff.rows.iter().filter(|row| is_nonzero(row) && is_shown(row.finding)).collect();
-        let has_findings = rows.iter().any(|row| row.finding != Finding::NotJudged);
+        let has_findings = rows.iter().any(|row| row.finding != Finding::NotEvaluated);
         let mut table = if has_findings {
             Table::new("", ["old", "new", "change", "finding"])
         } else {
             Table::new("not judged", ["old", "new", "change"])
         };
 
-        for section in rows.chunk_by(|a, b| (&a.cell, &a.variant) == (&b.cell, &b.variant)) {
-            let ComparedMetric { cell, variant, .. } = section[0];
-            let sides = self.summary_rows(summary, cell, variant);
+        for section in rows.chunk_by(|a, b| (&a.point, &a.variant) == (&b.point, &b.variant)) {
+            let ComparedMetric { point, variant, .. } = section[0];
+            let sides = self.summary_rows(summary, point, variant);
             let names: Vec<_> = sides.iter().map(|side| side.name()).collect();
-            table.heading(&marked(&row_name(cell, variant), &names, &summary.warnings));
+            table.heading(&marked(&row_name(point, variant), &names, &summary.warnings));
 
             for row in section {
                 let mut cells = figures(row);
@@ -111,11 +114,13 @@ impl Comparison {
     }
 
     /// Both sides of a pair in the summary.
-    fn summary_rows<'a>(&self, summary: &'a Summary, cell: &str, variant: &str) -> Vec<&'a Row> {
+    fn summary_rows<'a>(&self, summary: &'a Summary, compared_point: &str, variant: &str) -> Vec<&'a Row> {
         let mut rows = Vec::new();
-        for (side, cells) in [("old", &self.sides.old), ("new", &self.sides.new)] {
-            let found = cells.iter().find(|other| other.name == cell);
-            rows.extend(found.and_then(|cell| summary.rows.get(find_row(summary, side, cell, variant)?)));
+        for (side, points) in [("old", &self.sides.old), ("new", &self.sides.new)] {
+            let found = points.iter().find(|other| other.name == compared_point);
+            rows.extend(found.and_then(|compared_point| {
+                summary.rows.get(find_row(summary, side, compared_point, variant)?)
+            }));
         }
         rows
     }
@@ -126,7 +131,7 @@ impl Conclusion {
         let text = match self {
             Self::NoRegression => "no regression",
             Self::Regression => "regression or failed threshold",
-            Self::NotJudged => "not judged: --across needs --threshold or --only to pass or fail",
+            Self::NotEvaluated => "not judged: --across needs --threshold or --only to pass or fail",
             Self::TooFewRuns => "undecided: too few runs to tell a change from noise",
             Self::NotComparable => "not comparable: the cluster, network or workload differs",
         };
@@ -149,7 +154,7 @@ fn finding(row: &ComparedMetric, conclusion: Conclusion) -> String {
         Finding::Worse | Finding::Better if conclusion == Conclusion::NotComparable => {
             if row.new > row.old { "higher" } else { "lower" }.to_owned()
         }
-        Finding::NotJudged => String::new(),
+        Finding::NotEvaluated => String::new(),
         finding => finding.to_string(),
     }
 }

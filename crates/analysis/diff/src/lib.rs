@@ -18,8 +18,8 @@ mod statistics;
 mod thresholds;
 
 pub use across::split;
-pub use comparable::{NotValid, SettingDifferences};
+pub use comparable::{InvalidResults, SettingDifferences};
 pub use comparison::{Comparison, Conclusion, Criteria};
 pub use diff::{ComparedMetric, Diff, Finding};
 pub use load::{LoadComparison, LoadDiff, RateChange};
-pub use sides::{ComparedCell, Sides};
+pub use sides::{ComparedPoint, Sides};

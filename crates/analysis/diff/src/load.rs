@@ -11,7 +11,7 @@ use rumormill_report::{
 };
 use serde::Serialize;
 
-use crate::{Conclusion, Finding, NotValid, Sides, comparable::Partners};
+use crate::{Conclusion, Finding, InvalidResults, Sides, comparable::NamePairs};
 
 /// The smallest change of a simulated edge that counts. The search narrows it only to 10 %.
 const SIMULATED_EFFECT: f64 = 0.15;
@@ -20,7 +20,8 @@ const SIMULATED_EFFECT: f64 = 0.15;
 const REAL_EFFECT: f64 = 0.25;
 
 /// Two tests are judged if they differ only in these keys. The link and the CPU are a part of a node's capacity.
-const KEYS_OF_NODES: [&str; 4] = ["node.", "network.rate=", "network.down=", "cluster.cpu_per_packet="];
+const KEYS_OF_NODES: [&str; 4] =
+    ["node.", "network.rate=", "network.downlink_rate=", "cluster.cpu_per_packet="];
 
 /// Two load tests, with their differences and the conclusion.
 #[derive(Clone, Debug)]
@@ -73,10 +74,10 @@ impl LoadComparison {
         new: &LoadResult,
         min_effect: Option<f64>,
         thresholds: &[RateThreshold],
-    ) -> Result<Self, NotValid> {
+    ) -> Result<Self, InvalidResults> {
         if !old.finished || !new.finished {
             let side = if old.finished { "new" } else { "old" };
-            return Err(NotValid(vec![format!("The {side} load test ended early.")]));
+            return Err(InvalidResults(vec![format!("The {side} load test ended early.")]));
         }
 
         let tests = Sides { old, new };
@@ -86,7 +87,7 @@ impl LoadComparison {
             name: name.clone(),
             old: pair.old.sustained_writes_per_second,
             new: pair.new.sustained_writes_per_second,
-            finding: if reasons.is_empty() { finding(*pair, min_effect) } else { Finding::NotJudged },
+            finding: if reasons.is_empty() { finding(*pair, min_effect) } else { Finding::NotEvaluated },
         });
         let diff = LoadDiff {
             variants: changes.collect(),
@@ -98,7 +99,7 @@ impl LoadComparison {
         let mut layout = layout(tests, &pairs, &diff);
         let mut conclusion = Conclusion::NotComparable;
         if diff.reasons.is_empty() {
-            layout.thresholds = judge(thresholds, &pairs, &diff.variants);
+            layout.thresholds = evaluate(thresholds, &pairs, &diff.variants);
             conclusion = Conclusion::from_thresholds(&layout.thresholds);
         }
         layout.status = conclusion.status(!thresholds.is_empty());
@@ -109,12 +110,12 @@ impl LoadComparison {
 
 fn pairs(tests: Sides<&LoadResult>) -> Vec<Pair<'_>> {
     let names = tests.map(|test| test.variants.iter().map(VariantLoad::label).collect());
-    let partners = Partners::new(&names, "variant", &mut Vec::new());
+    let name_pairs = NamePairs::new(&names, "variant", &mut Vec::new());
 
     let mut pairs = Vec::new();
     for new in &tests.new.variants {
-        let Some(name) = partners.new.get(&new.label()) else { continue };
-        let old = tests.old.variants.iter().find(|old| partners.old.get(&old.label()) == Some(name));
+        let Some(name) = name_pairs.new.get(&new.label()) else { continue };
+        let old = tests.old.variants.iter().find(|old| name_pairs.old.get(&old.label()) == Some(name));
         pairs.extend(old.map(|old| (name.clone(), Sides { old, new })));
     }
     pairs
@@ -136,14 +137,14 @@ fn incomparable(tests: Sides<&LoadResult>, pairs: &[Pair<'_>]) -> Vec<String> {
         .collect();
 
     for (side, test, other) in [("OLD", tests.old, tests.new), ("NEW", tests.new, tests.old)] {
-        let settings = only_in(test, other).into_iter().filter(|setting| !is_of_nodes(setting));
+        let settings = only_in(test, other).into_iter().filter(|setting| !is_node_setting(setting));
         let points = &cluster_points(test) - &cluster_points(other);
         reasons.extend(settings.chain(points).map(|setting| format!("only {side} has {setting}")));
     }
     reasons
 }
 
-fn is_of_nodes(setting: &str) -> bool {
+fn is_node_setting(setting: &str) -> bool {
     KEYS_OF_NODES.iter().any(|key| setting.starts_with(key))
 }
 
@@ -171,14 +172,14 @@ fn finding(Sides { old, new }: Sides<&VariantLoad>, min_effect: Option<f64>) -> 
 
     // A test that found no bottleneck says nothing about higher rates.
     let is_open_ended =
-        lower.limited_by == Bottleneck::None || matches!(lower.cause, Some(Cause::Spoiled { .. }));
-    if is_open_ended { Finding::NotJudged } else { finding }
+        lower.limited_by == Bottleneck::None || matches!(lower.cause, Some(Cause::Invalidated { .. }));
+    if is_open_ended { Finding::NotEvaluated } else { finding }
 }
 
 /// Whether the range in which one cluster breaks lies below that of another. The middles must differ by `min_effect`,
 /// and neither may lie in the other range.
 fn lies_below(one: &VariantLoad, other: &VariantLoad, min_effect: f64) -> bool {
-    let [[low, high], [other_low, other_high]] = [one, other].map(|variant| match variant.breaks_between {
+    let [[low, high], [other_low, other_high]] = [one, other].map(|variant| match variant.breaking_point {
         Some(edge) if variant.confirmed => edge,
         _ => [variant.sustained_writes_per_second; 2],
     });
@@ -187,7 +188,11 @@ fn lies_below(one: &VariantLoad, other: &VariantLoad, min_effect: f64) -> bool {
     middle < other_middle * (1.0 - min_effect) && middle < other_low && high < other_middle
 }
 
-fn judge(thresholds: &[RateThreshold], pairs: &[Pair<'_>], changes: &[RateChange]) -> Vec<ThresholdResult> {
+fn evaluate(
+    thresholds: &[RateThreshold],
+    pairs: &[Pair<'_>],
+    changes: &[RateChange],
+) -> Vec<ThresholdResult> {
     let rows = pairs.iter().map(|(_, pair)| pair.new).zip(changes);
     let selects =
         |threshold: &RateThreshold, row: &VariantLoad| row.point.is_selected(&row.name, &threshold.selector);
@@ -218,15 +223,16 @@ fn layout(tests: Sides<&LoadResult>, pairs: &[Pair<'_>], diff: &LoadDiff) -> Lay
     let mut conditions = describe_clusters(&clusters);
     conditions.extend(diff.reasons.iter().map(|reason| Fact::new("differs", reason)));
     for (side, settings) in [("OLD", &diff.old_settings), ("NEW", &diff.new_settings)] {
-        let of_nodes = settings.iter().filter(|setting| is_of_nodes(setting));
-        conditions.extend(of_nodes.map(|setting| Fact::new("differs", format!("only {side} has {setting}"))));
+        let node_settings = settings.iter().filter(|setting| is_node_setting(setting));
+        conditions
+            .extend(node_settings.map(|setting| Fact::new("differs", format!("only {side} has {setting}"))));
     }
 
     let warnings = warnings(tests);
     let labels = pairs.iter().map(|(name, Sides { old, new })| {
         marked(name, &[format!("old {}", old.label()), format!("new {}", new.label())], &warnings)
     });
-    let edge = |row: &VariantLoad| Some(row.breaks_between?.map(rate).join("–"));
+    let edge = |row: &VariantLoad| Some(row.breaking_point?.map(rate).join("–"));
 
     let mut table = Table::with_labels("variant", labels);
     table.column(["old", "writes/s"], pairs.iter().map(|(_, pair)| Some(pair.old.sustained())));
@@ -248,13 +254,13 @@ fn layout(tests: Sides<&LoadResult>, pairs: &[Pair<'_>], diff: &LoadDiff) -> Lay
     }
 }
 
-/// The warnings of both tests, one per code.
+/// The warnings of both tests, one per problem.
 fn warnings(tests: Sides<&LoadResult>) -> Vec<Warning> {
     let mut merged: Vec<Warning> = Vec::new();
     for (side, test) in [("old", tests.old), ("new", tests.new)] {
         for warning in &test.warnings {
             let rows = warning.rows.iter().map(|row| format!("{side} {row}"));
-            match merged.iter_mut().find(|known| known.code == warning.code) {
+            match merged.iter_mut().find(|known| known.reports(&warning.code, &warning.text)) {
                 Some(known) => {
                     known.varies |= warning.varies || known.text != warning.text;
                     known.rows.extend(rows);

@@ -10,13 +10,13 @@ use rumormill_metrics::{
 };
 
 use crate::{
-    ComparedCell, ComparedMetric, Criteria, Diff, Finding, Sides,
+    ComparedMetric, ComparedPoint, Criteria, Diff, Finding, Sides,
     samples::{Samples, seeded_runs},
     statistics::benjamini_hochberg,
 };
 
 /// The metrics of a cluster that are judged by default. Latencies are means, because medians jump in whole hops.
-const JUDGED: [MetricSpec; 9] = [
+const EVALUATED: [MetricSpec; 9] = [
     bandwidth::WIRE,
     convergence::T100_MEAN,
     detection::ALL_DEAD_MEAN,
@@ -35,17 +35,17 @@ const TOLERANCE: f64 = 0.05;
 const SIGNIFICANCE: f64 = 0.05;
 
 /// Compares the cells and variants that have the same name.
-pub(crate) fn judge(sides: &Sides<Vec<ComparedCell>>, criteria: &Criteria) -> Diff {
+pub(crate) fn evaluate(sides: &Sides<Vec<ComparedPoint>>, criteria: &Criteria) -> Diff {
     let mut diff = Diff {
         repetitions: [usize::MAX; 2],
         min_effect: criteria.min_effect.unwrap_or(TOLERANCE),
         significance: SIGNIFICANCE,
         rows: Vec::new(),
     };
-    let judged = judged_metrics(criteria);
+    let judged = evaluated_metrics(criteria);
     for old in &sides.old {
         if let Some(new) = sides.new.iter().find(|new| new.name == old.name) {
-            diff.add_cell(Sides { old, new }, &judged, criteria);
+            diff.add_point(Sides { old, new }, &judged, criteria);
         }
     }
 
@@ -60,13 +60,13 @@ pub(crate) fn judge(sides: &Sides<Vec<ComparedCell>>, criteria: &Criteria) -> Di
     diff
 }
 
-fn judged_metrics(criteria: &Criteria) -> Vec<Metric> {
+fn evaluated_metrics(criteria: &Criteria) -> Vec<Metric> {
     if !criteria.only.is_empty() {
         return criteria.only.clone();
     }
     let of_epidemics =
         metrics().iter().filter(|metric| metric.family == Family::Epidemic && metric.is_compared());
-    JUDGED.map(MetricSpec::metric).into_iter().chain(of_epidemics.cloned()).collect()
+    EVALUATED.map(MetricSpec::metric).into_iter().chain(of_epidemics.cloned()).collect()
 }
 
 /// The judged metrics, followed by those of thresholds and by others that help to explain a change.
@@ -94,14 +94,15 @@ pub(crate) fn is_tail(metric: &Metric) -> bool {
 }
 
 impl Diff {
-    fn add_cell(&mut self, cells: Sides<&ComparedCell>, judged: &[Metric], criteria: &Criteria) {
-        if let Some(epidemics) = cells.map(|cell| cell.epidemic.as_ref().map(|run| &run.epidemic)).transpose()
+    fn add_point(&mut self, points: Sides<&ComparedPoint>, judged: &[Metric], criteria: &Criteria) {
+        if let Some(epidemics) =
+            points.map(|compared_point| compared_point.epidemic.as_ref().map(|run| &run.epidemic)).transpose()
         {
             self.count_runs(epidemics.map(|epidemic| epidemic.repetitions as usize));
             for metric in listed_metrics(judged, criteria, metrics().iter().cloned()) {
                 let Some(samples) = Samples::of_epidemics(&metric, epidemics) else { continue };
                 self.add_row(
-                    ComparedMetric::new(&cells.old.name, EpidemicRun::VARIANT, metric, samples.means),
+                    ComparedMetric::new(&points.old.name, EpidemicRun::VARIANT, metric, samples.means),
                     &samples,
                     judged,
                 );
@@ -109,8 +110,8 @@ impl Diff {
             return;
         }
 
-        for name in cells.old.variant_names() {
-            let runs = seeded_runs(cells, name);
+        for name in points.old.variant_names() {
+            let runs = seeded_runs(points, name);
             self.count_runs(runs.as_ref().map(Vec::len));
 
             let all: Vec<_> = runs.iter().flatten().map(|(_, run)| (*run).clone()).collect();
@@ -118,7 +119,7 @@ impl Diff {
             for metric in listed_metrics(judged, criteria, measured) {
                 let Some(samples) = Samples::of_clusters(&metric, &runs) else { continue };
                 self.add_row(
-                    ComparedMetric::new(&cells.old.name, name, metric, samples.means),
+                    ComparedMetric::new(&points.old.name, name, metric, samples.means),
                     &samples,
                     judged,
                 );
@@ -134,10 +135,10 @@ impl Diff {
     /// Adds a row with the finding that holds unless its test turns out to be significant.
     fn add_row(&mut self, mut row: ComparedMetric, samples: &Samples, judged: &[Metric]) {
         row.finding = match samples.p_value {
-            _ if !judged.contains(&row.metric) => Finding::NotJudged,
+            _ if !judged.contains(&row.metric) => Finding::NotEvaluated,
             _ if row.old == row.new => Finding::Same,
             None => Finding::TooFewRuns,
-            Some(_) if samples.is_order_unknown => Finding::NotJudged,
+            Some(_) if samples.is_order_unknown => Finding::NotEvaluated,
             Some(_) if samples.is_all_or_nothing => row.direction(),
             Some(p_value) => {
                 row.p_value = Some(p_value);

@@ -3,16 +3,20 @@
 use rumormill_metrics::{Measurement, RunResult};
 use rumormill_report::{Collector, Report, Status, Summary, are_histograms_of, summary::Invocation};
 
-use crate::{ComparedCell, Comparison, Sides, sides::row_name};
+use crate::{ComparedPoint, Comparison, Sides, sides::row_name};
 
 /// The summary of both sides, without a judgment.
-pub(crate) fn collect(sides: &Sides<Vec<ComparedCell>>) -> Report {
+pub(crate) fn collect(sides: &Sides<Vec<ComparedPoint>>) -> Report {
     let mut plan = Vec::new();
     let mut runs = Vec::new();
-    for (side, cells) in [("old", &sides.old), ("new", &sides.new)] {
-        for cell in cells {
-            for run in measurements(cell) {
-                plan.push((cell.point.clone(), side_name(side, cell, run.variant()), run.seed()));
+    for (side, points) in [("old", &sides.old), ("new", &sides.new)] {
+        for compared_point in points {
+            for run in measurements(compared_point) {
+                plan.push((
+                    compared_point.point.clone(),
+                    side_name(side, compared_point, run.variant()),
+                    run.seed(),
+                ));
                 runs.push(run);
             }
         }
@@ -29,9 +33,14 @@ pub(crate) fn collect(sides: &Sides<Vec<ComparedCell>>) -> Report {
 }
 
 /// The row of one side of a pair.
-pub(crate) fn find_row(summary: &Summary, side: &str, cell: &ComparedCell, variant: &str) -> Option<usize> {
-    let name = side_name(side, cell, variant);
-    summary.rows.iter().position(|row| row.variant == name && row.point == cell.point)
+pub(crate) fn find_row(
+    summary: &Summary,
+    side: &str,
+    compared_point: &ComparedPoint,
+    variant: &str,
+) -> Option<usize> {
+    let name = side_name(side, compared_point, variant);
+    summary.rows.iter().position(|row| row.variant == name && row.point == compared_point.point)
 }
 
 impl Comparison {
@@ -43,15 +52,15 @@ impl Comparison {
         summary.status = self.status;
         summary.thresholds.clone_from(&self.thresholds);
 
-        for cell in &self.sides.new {
-            for variant in cell.variant_names() {
-                let name = row_name(&cell.name, variant);
+        for compared_point in &self.sides.new {
+            for variant in compared_point.variant_names() {
+                let name = row_name(&compared_point.name, variant);
                 let checks = self
                     .thresholds
                     .iter()
                     .flat_map(|result| &result.checks)
                     .filter(|check| check.row == name);
-                if let Some(row) = find_row(summary, "new", cell, variant) {
+                if let Some(row) = find_row(summary, "new", compared_point, variant) {
                     summary.rows[row].status =
                         checks.map(|check| Status::from_passed(check.passed)).max().unwrap_or_default();
                 }
@@ -62,16 +71,17 @@ impl Comparison {
 }
 
 /// The name of a variant in the summary.
-fn side_name(side: &str, cell: &ComparedCell, variant: &str) -> String {
-    if cell.variant_names().count() > 1 { format!("{side} {variant}") } else { side.to_owned() }
+fn side_name(side: &str, compared_point: &ComparedPoint, variant: &str) -> String {
+    if compared_point.variant_names().count() > 1 { format!("{side} {variant}") } else { side.to_owned() }
 }
 
 /// Splits a cell into its runs again.
-fn measurements(cell: &ComparedCell) -> Vec<Measurement> {
-    let mut all = Vec::from_iter(cell.epidemic.clone().map(Measurement::Epidemic));
-    for run in &cell.runs {
+fn measurements(compared_point: &ComparedPoint) -> Vec<Measurement> {
+    let mut all = Vec::from_iter(compared_point.epidemic.clone().map(Measurement::Epidemic));
+    for run in &compared_point.runs {
         for variant in &run.variants {
-            let record = cell.records.iter().find(|record| are_histograms_of(&record.histograms, variant));
+            let record =
+                compared_point.records.iter().find(|record| are_histograms_of(&record.histograms, variant));
             let result = RunResult {
                 verdict: variant.verdict.clone(),
                 variants: vec![variant.clone()],

@@ -5,7 +5,7 @@ use rumormill_protocol::Unit;
 use rumormill_report::summary::Value;
 
 use crate::{
-    ComparedCell, Sides,
+    ComparedPoint, Sides,
     statistics::{SampleMean, paired_t_test, welch_t_test},
 };
 
@@ -28,9 +28,9 @@ pub(crate) struct Samples {
 }
 
 /// The runs of a variant, ordered by seed. If enough seeds are on both sides, the others are left out.
-pub(crate) fn seeded_runs<'a>(cells: Sides<&'a ComparedCell>, name: &str) -> Sides<SeededRuns<'a>> {
-    let all = cells.map(|cell| {
-        let runs = cell
+pub(crate) fn seeded_runs<'a>(points: Sides<&'a ComparedPoint>, name: &str) -> Sides<SeededRuns<'a>> {
+    let all = points.map(|compared_point| {
+        let runs = compared_point
             .runs
             .iter()
             .filter_map(|run| Some((run.seed, run.variants.iter().find(|variant| variant.name == name)?)));

@@ -5,7 +5,7 @@ use rumormill_report::summary::Point;
 
 /// The runs of one cell of a matrix, or of a scenario without a matrix.
 #[derive(Clone, Debug, Default)]
-pub struct ComparedCell {
+pub struct ComparedPoint {
     /// The name by which the cells of both sides are paired. Empty outside a sweep.
     pub name: String,
     /// The values of the swept parameters.
@@ -19,33 +19,34 @@ pub struct ComparedCell {
 }
 
 /// The name of a variant in a cell.
-pub(crate) fn row_name(cell: &str, variant: &str) -> String {
-    if cell.is_empty() { variant.to_owned() } else { format!("{cell}, {variant}") }
+pub(crate) fn row_name(compared_point: &str, variant: &str) -> String {
+    if compared_point.is_empty() { variant.to_owned() } else { format!("{compared_point}, {variant}") }
 }
 
-impl ComparedCell {
+impl ComparedPoint {
     /// Groups runs by their point and their seed.
     pub fn group(runs: impl IntoIterator<Item = (Point, Measurement)>) -> Vec<Self> {
-        let mut cells: Vec<Self> = Vec::new();
+        let mut points: Vec<Self> = Vec::new();
         for (point, run) in runs {
-            let position = cells.iter().position(|cell| cell.point == point).unwrap_or_else(|| {
-                cells.push(Self { name: point.to_string(), point, ..Self::default() });
-                cells.len() - 1
-            });
-            let cell = &mut cells[position];
+            let position =
+                points.iter().position(|compared_point| compared_point.point == point).unwrap_or_else(|| {
+                    points.push(Self { name: point.to_string(), point, ..Self::default() });
+                    points.len() - 1
+                });
+            let compared_point = &mut points[position];
 
             match run {
-                Measurement::Epidemic(run) => cell.epidemic = Some(run),
+                Measurement::Epidemic(run) => compared_point.epidemic = Some(run),
                 Measurement::Cluster(run, record) => {
-                    cell.records.push(record);
-                    match cell.runs.iter_mut().find(|other| other.seed == run.seed) {
+                    compared_point.records.push(record);
+                    match compared_point.runs.iter_mut().find(|other| other.seed == run.seed) {
                         Some(same_seed) => same_seed.variants.extend(run.variants),
-                        None => cell.runs.push(*run),
+                        None => compared_point.runs.push(*run),
                     }
                 }
             }
         }
-        cells
+        points
     }
 
     /// The names of the variants.

@@ -5,15 +5,15 @@ use rumormill_protocol::Unit;
 use rumormill_report::summary::{Check, Summary, ThresholdResult, Value};
 
 use crate::{
-    ComparedCell, ComparedMetric, Criteria, Diff, Sides, regression::is_tail, report::find_row,
+    ComparedMetric, ComparedPoint, Criteria, Diff, Sides, regression::is_tail, report::find_row,
     sides::row_name,
 };
 
 /// The user's thresholds, followed by a failed one for each metric that regressed and has none.
-pub(crate) fn judge(
+pub(crate) fn evaluate(
     criteria: &Criteria,
     diff: &Diff,
-    sides: &Sides<Vec<ComparedCell>>,
+    sides: &Sides<Vec<ComparedPoint>>,
     summary: &Summary,
 ) -> Vec<ThresholdResult> {
     let mut results: Vec<_> =
@@ -25,7 +25,7 @@ pub(crate) fn judge(
     for rows in regressions.chunk_by(|left, right| left.metric == right.metric) {
         let metric = &rows[0].metric;
         let checks = rows.iter().map(|row| {
-            Check::new(row_name(&row.cell, &row.variant), false, Some(row.means().new), metric.unit)
+            Check::new(row_name(&row.point, &row.variant), false, Some(row.means().new), metric.unit)
         });
         results.push(ThresholdResult::new(&format!("{} must not regress", metric.name), checks.collect()));
     }
@@ -38,19 +38,20 @@ pub(crate) fn judge(
 fn unmeasured(
     metric: &Metric,
     diff: &Diff,
-    sides: &Sides<Vec<ComparedCell>>,
+    sides: &Sides<Vec<ComparedPoint>>,
     summary: &Summary,
 ) -> Option<ThresholdResult> {
     let compared: Vec<_> = diff.rows.iter().filter(|row| row.metric == *metric).collect();
 
     let mut checks = Vec::new();
-    for cell in &sides.old {
-        for variant in cell.variant_names() {
-            let was_measured = find_row(summary, "old", cell, variant)
+    for compared_point in &sides.old {
+        for variant in compared_point.variant_names() {
+            let was_measured = find_row(summary, "old", compared_point, variant)
                 .is_some_and(|index| summary.rows[index].values.get(metric).is_some());
-            let is_compared = compared.iter().any(|row| row.cell == cell.name && row.variant == variant);
+            let is_compared =
+                compared.iter().any(|row| row.point == compared_point.name && row.variant == variant);
             if !is_compared && (was_measured || compared.is_empty()) {
-                checks.push(Check::new(row_name(&cell.name, variant), false, None, metric.unit));
+                checks.push(Check::new(row_name(&compared_point.name, variant), false, None, metric.unit));
             }
         }
     }
@@ -59,7 +60,7 @@ fn unmeasured(
 
 /// Whether a threshold decides about this row. One for a median, such as `convergence <= +20%`, also covers the mean.
 fn has_threshold(row: &ComparedMetric, criteria: &Criteria, results: &[ThresholdResult]) -> bool {
-    let name = row_name(&row.cell, &row.variant);
+    let name = row_name(&row.point, &row.variant);
     criteria.thresholds.iter().zip(results).any(|(threshold, result)| {
         let metric = threshold.metric();
         let is_median = metric.field == row.metric.field
@@ -74,30 +75,33 @@ fn has_threshold(row: &ComparedMetric, criteria: &Criteria, results: &[Threshold
 fn check(
     threshold: &Threshold,
     diff: &Diff,
-    sides: &Sides<Vec<ComparedCell>>,
+    sides: &Sides<Vec<ComparedPoint>>,
     summary: &Summary,
 ) -> ThresholdResult {
     let metric = threshold.metric();
     let mut checks = Vec::new();
-    for cell in &sides.new {
-        let before = sides.old.iter().find(|old| old.name == cell.name);
-        for variant in cell.variant_names().filter(|name| cell.point.is_selected(name, threshold.selector()))
+    for compared_point in &sides.new {
+        let before = sides.old.iter().find(|old| old.name == compared_point.name);
+        for variant in compared_point
+            .variant_names()
+            .filter(|name| compared_point.point.is_selected(name, threshold.selector()))
         {
-            let row = diff
-                .rows
-                .iter()
-                .find(|row| row.cell == cell.name && row.variant == variant && row.metric == *metric);
-            let aggregate =
-                |side, cell| summary.rows[find_row(summary, side, cell, variant)?].values.get(metric);
+            let row = diff.rows.iter().find(|row| {
+                row.point == compared_point.name && row.variant == variant && row.metric == *metric
+            });
+            let aggregate = |side, compared_point| {
+                summary.rows[find_row(summary, side, compared_point, variant)?].values.get(metric)
+            };
 
             let value = match row {
-                _ if !threshold.is_change() => aggregate("new", cell),
+                _ if !threshold.is_change() => aggregate("new", compared_point),
                 Some(row) if !is_tail(metric) => Some(change(row.means().old, row.means().new)),
-                _ => before.and_then(|old| Some(change(aggregate("old", old)?, aggregate("new", cell)?))),
+                _ => before
+                    .and_then(|old| Some(change(aggregate("old", old)?, aggregate("new", compared_point)?))),
             };
-            let unit = if threshold.is_change() { Unit::Share } else { metric.unit };
+            let unit = if threshold.is_change() { Unit::Fraction } else { metric.unit };
             let passed = value.is_some_and(|value| threshold.accepts(value.number, value.is_lower_bound));
-            checks.push(Check::new(row_name(&cell.name, variant), passed, value, unit));
+            checks.push(Check::new(row_name(&compared_point.name, variant), passed, value, unit));
         }
     }
     ThresholdResult::new(threshold, checks)

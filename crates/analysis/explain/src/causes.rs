@@ -7,9 +7,10 @@ use rumormill_metrics::{Anomaly, AnomalyKind};
 use rumormill_protocol::NodeId;
 
 use crate::{
-    DeathScope, faults,
+    FalsePositiveScope,
+    explanation::{Proof, Steps},
+    faults,
     proof::{Causes, ProvenCause},
-    story::{Proof, Steps},
     trace::{Put, RecordedRun},
 };
 
@@ -18,7 +19,7 @@ const NAMED_MAX: usize = 3;
 
 /// Adds the proven causes of an anomaly. Without a proven fault, adds those that hit nodes of the story.
 pub(crate) fn add(steps: &mut Steps, recording: &RecordedRun, causes: &Causes, anomaly: &Anomaly) {
-    let scope = DeathScope::new(anomaly, recording);
+    let scope = FalsePositiveScope::new(anomaly, recording);
     let otherwise = describe_opposite(anomaly, scope);
     for cause in &causes.all {
         let mut proof = Proof::default();
@@ -33,23 +34,23 @@ pub(crate) fn add(steps: &mut Steps, recording: &RecordedRun, causes: &Causes, a
                     change.to_owned(),
                 )
             }
-            ProvenCause::Apart(span, [node, peer]) => {
+            ProvenCause::Partitioned(span, [node, peer]) => {
                 let message = Transfer { from: *node, to: *peer, sent: span.start, arrives: None };
                 let answer = Transfer { from: *peer, to: *node, ..message };
                 proof.messages = [message, answer].iter().map(|message| steps.arrow(message)).collect();
-                proof.lasts_us = Some((span.end - span.start).as_micros() as u64);
+                proof.duration_us = Some((span.end - span.start).as_micros() as u64);
                 let text = format!("{node} and {peer} lose their messages to each other");
                 (steps.add(span.start, *node, text), "if these arrive".to_owned())
             }
-            ProvenCause::News(event, lasts) => {
-                let step = steps.add_opinion(recording, event);
+            ProvenCause::Update(event, duration) => {
+                let step = steps.add_status_change(recording, event);
                 proof.messages.extend(step.message);
                 let change = match event.delivery {
-                    Some(delivery) if !lasts.is_zero() => {
-                        proof.lasts_us = Some(lasts.as_micros() as u64);
+                    Some(delivery) if !duration.is_zero() => {
+                        proof.duration_us = Some(duration.as_micros() as u64);
                         let from = delivery.from;
                         let to = event.node;
-                        format!("if the messages of {from} to {to} are lost for {} s", lasts.as_secs())
+                        format!("if the messages of {from} to {to} are lost for {} s", duration.as_secs())
                     }
                     _ => "if this message is lost".to_owned(),
                 };
@@ -59,7 +60,7 @@ pub(crate) fn add(steps: &mut Steps, recording: &RecordedRun, causes: &Causes, a
                 proof.write = Some(*number);
                 (add_put(steps, put), "without this".to_owned())
             }
-            ProvenCause::Moment(number, put, later) => {
+            ProvenCause::WriteTime(number, put, later) => {
                 proof.write = Some(*number);
                 proof.later_us = Some(later.as_micros() as u64);
                 (add_put(steps, put), format!("if it does so {} s later", later.as_secs()))
@@ -70,7 +71,7 @@ pub(crate) fn add(steps: &mut Steps, recording: &RecordedRun, causes: &Causes, a
     }
     faults::add(steps, recording, &causes.all, &otherwise);
     for proof in steps.all.iter_mut().filter_map(|step| step.proof.as_mut()) {
-        proof.deaths = (!scope.is_whole()).then_some(scope);
+        proof.scope = (!scope.is_whole()).then_some(scope);
     }
 }
 
@@ -136,17 +137,19 @@ const fn describe_kind(kind: AnomalyKind) -> &'static str {
         AnomalyKind::RestartUnknown => "a node never learns of a restart",
         AnomalyKind::JoinUnknown => "a node never learns of a new node",
         AnomalyKind::Split => "a live node stays dead for others",
-        AnomalyKind::FalsePositive | AnomalyKind::DeathByFault => "a node in reach declares a live node dead",
-        AnomalyKind::DeathByPartition => "a live node is declared dead",
+        AnomalyKind::FalsePositive | AnomalyKind::DeclaredDeadByFault => {
+            "a node in reach declares a live node dead"
+        }
+        AnomalyKind::DeclaredDeadByPartition => "a live node is declared dead",
         AnomalyKind::MissingWrite => "a write never reaches some node",
         AnomalyKind::LostWrite => "a write disappears",
-        AnomalyKind::CrashUnnoticed => "a node overlooks a crash",
+        AnomalyKind::UndetectedCrash => "a node overlooks a crash",
         AnomalyKind::RestartMissing | AnomalyKind::SlowestWrite => "it takes at least half as long",
     }
 }
 
 /// The opposite of the anomaly. It happens if a cause is removed.
-fn describe_opposite(anomaly: &Anomaly, scope: DeathScope) -> String {
+fn describe_opposite(anomaly: &Anomaly, scope: FalsePositiveScope) -> String {
     let Anomaly { kind, node, first, nodes, write, .. } = anomaly;
     let write = write.unwrap_or_default();
     match kind {
@@ -155,13 +158,13 @@ fn describe_opposite(anomaly: &Anomaly, scope: DeathScope) -> String {
         AnomalyKind::JoinUnknown => format!("all nodes know n{node}"),
         AnomalyKind::RestartMissing => format!("all nodes know n{node} in less than half of the time"),
         AnomalyKind::Split => format!("no node considers n{node} dead at the end"),
-        AnomalyKind::CrashUnnoticed => format!("all nodes notice the crash of n{node}"),
+        AnomalyKind::UndetectedCrash => format!("all nodes notice the crash of n{node}"),
         AnomalyKind::MissingWrite if *nodes == 1 => format!("n{first} gets write {write}"),
         AnomalyKind::MissingWrite => format!("all nodes get write {write}"),
         AnomalyKind::LostWrite => format!("no node loses write {write}"),
         AnomalyKind::SlowestWrite => format!("write {write} takes less than half as long"),
-        AnomalyKind::FalsePositive | AnomalyKind::DeathByFault | AnomalyKind::DeathByPartition => {
-            scope.describe_absence(NodeId(*node))
-        }
+        AnomalyKind::FalsePositive
+        | AnomalyKind::DeclaredDeadByFault
+        | AnomalyKind::DeclaredDeadByPartition => scope.describe_absence(NodeId(*node)),
     }
 }

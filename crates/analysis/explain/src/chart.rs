@@ -1,6 +1,6 @@
 use std::fmt::Write;
 
-use crate::{Step, Story};
+use crate::{Explanation, Step};
 
 /// Maximum number of nodes in the chart. Steps of other nodes are left out.
 const NODES_MAX: usize = 8;
@@ -14,7 +14,7 @@ const TEXT_WIDTH: f64 = 250.0;
 const NODE_WIDTH: f64 = 40.0;
 
 /// The line of a lost message ends after this share of the way to its receiver.
-const LOST_LINE_SHARE: f64 = 0.8;
+const LOST_LINE_FRACTION: f64 = 0.8;
 
 /// The space at the left and at the right of a paragraph.
 const TEXT_MARGIN: f64 = 4.0;
@@ -37,8 +37,8 @@ const BOTTOM_MARGIN: f64 = 10.0;
 
 /// Draws the story as a message diagram in SVG: one vertical line for each node, and an arrow for each message.
 /// It needs no colours.
-pub fn chart(story: &Story) -> String {
-    let mut nodes = story.nodes();
+pub fn chart(explanation: &Explanation) -> String {
+    let mut nodes = explanation.nodes();
     nodes.truncate(NODES_MAX);
     nodes.sort_unstable();
     let width = TEXT_WIDTH + NODE_WIDTH * nodes.len().max(2) as f64;
@@ -48,7 +48,7 @@ pub fn chart(story: &Story) -> String {
     };
     let mut body = String::new();
     let mut y = 0.0;
-    paragraph(&mut body, &mut y, width, true, &story.headline);
+    paragraph(&mut body, &mut y, width, true, &explanation.headline);
     y += HEADLINE_GAP;
     let top = y + NODE_LINE_PADDING;
     for &node in &nodes {
@@ -56,7 +56,7 @@ pub fn chart(story: &Story) -> String {
         text(&mut body, (x, y), "text-anchor=\"middle\"", &format!("n{node}"));
     }
     y = top;
-    for step in &story.steps {
+    for step in &explanation.steps {
         let Some(x) = column(step.node) else { continue };
         y += STEP_GAP;
         draw(&mut body, step, (x, y + LINE_HEIGHT - MARK_RISE), column);
@@ -73,7 +73,7 @@ pub fn chart(story: &Story) -> String {
         let _ = write!(lines, "<line x1=\"{x}\" y1=\"{top}\" x2=\"{x}\" y2=\"{bottom}\" stroke=\"#888\"/>");
     }
     y += NOTES_GAP;
-    paragraph(&mut body, &mut y, width, false, &story.notes.join(" "));
+    paragraph(&mut body, &mut y, width, false, &explanation.notes.join(" "));
     let height = y + BOTTOM_MARGIN;
     format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {width} {height}\" width=\"{width}\" height=\"{height}\" \
@@ -101,7 +101,7 @@ fn draw(body: &mut String, step: &Step, (x, y): (f64, f64), column: impl Fn(u32)
         let _ = write!(body, "<circle cx=\"{x:.1}\" cy=\"{y}\" r=\"4\"/>");
         return;
     };
-    let end = if is_lost { from + LOST_LINE_SHARE * (to - from) } else { to };
+    let end = if is_lost { from + LOST_LINE_FRACTION * (to - from) } else { to };
     let style = if is_lost { "stroke-dasharray=\"4 3\"" } else { "marker-end=\"url(#tip)\"" };
     let above = y - ARROW_DROP;
     let _ = write!(

@@ -4,8 +4,8 @@ use rumormill_protocol::NodeId;
 use rumormill_scenario::{Direction, FaultKind, FaultWords, PlannedFault};
 
 use crate::{
+    explanation::{Proof, Steps},
     proof::ProvenCause,
-    story::{Proof, Steps},
     trace::RecordedRun,
 };
 
@@ -31,10 +31,10 @@ pub(crate) fn add(steps: &mut Steps, recording: &RecordedRun, causes: &[ProvenCa
             continue;
         }
         let hit = &fault.nodes;
-        let is_in_story = |node: &&NodeId| nodes.contains(node);
+        let is_in_explanation = |node: &&NodeId| nodes.contains(node);
         let enough = enough.map(Vec::as_slice);
-        let spared = enough.and_then(|enough| enough.iter().find(is_in_story).or(enough.first()));
-        let Some(&node) = spared.or(hit.iter().find(is_in_story)).or(hit.first()) else { continue };
+        let spared = enough.and_then(|enough| enough.iter().find(is_in_explanation).or(enough.first()));
+        let Some(&node) = spared.or(hit.iter().find(is_in_explanation)).or(hit.first()) else { continue };
         let FaultSentences { begin, end } = sentences(fault, node, hit.len() - 1);
         steps.add(begins, node, begin).proof = enough.map(|enough| Proof {
             text: format!("{}, {otherwise}", describe_change(node, enough.len(), hit.len())),
@@ -74,7 +74,7 @@ fn sentences(fault: &PlannedFault, node: NodeId, others: usize) -> FaultSentence
     if fault.kind == FaultKind::Partition
         && let Some(side) = &fault.apart
     {
-        return cut_between(fault, side);
+        return partition_between(fault, side);
     }
     let FaultWords { begins, ends, .. } = fault.kind.words();
     let begin = match (fault.kind, fault.settings.direction) {
@@ -109,7 +109,7 @@ fn sentence(node: NodeId, others: usize, singular: &str, plural: &str) -> String
 }
 
 /// The begin and the end of a partition between `side` and the other nodes of the fault.
-fn cut_between(fault: &PlannedFault, side: &[NodeId]) -> FaultSentences {
+fn partition_between(fault: &PlannedFault, side: &[NodeId]) -> FaultSentences {
     let (inside, outside): (Vec<NodeId>, Vec<NodeId>) =
         fault.nodes.iter().partition(|node| side.contains(node));
     let (senders, receivers) = match fault.settings.direction {

@@ -6,14 +6,14 @@
 
 mod causes;
 mod chart;
+mod explanation;
 mod faults;
+mod incident;
 mod members;
 mod proof;
 mod scope;
-mod story;
 mod trace;
 mod trials;
-mod trouble;
 mod uptime;
 mod writes;
 
@@ -27,10 +27,10 @@ use rumormill_metrics::{Anomaly, AnomalyKind, VariantResult};
 use rumormill_protocol::NodeId;
 
 pub use chart::chart;
+use explanation::Steps;
+pub use explanation::{Arrow, Explanation, Proof, Step};
 use proof::Causes;
-pub use scope::DeathScope;
-use story::Steps;
-pub use story::{Arrow, Proof, Step, Story};
+pub use scope::FalsePositiveScope;
 use trace::{Trace, TracedProgress};
 
 /// The time for the tests of causes that is enough in most cases.
@@ -57,7 +57,7 @@ pub fn explain(
     subject: &Subject,
     registry: &Registry,
     progress: &mut dyn Progress,
-) -> Result<(Story, VariantResult), Error> {
+) -> Result<(Explanation, VariantResult), Error> {
     let trace = Arc::new(Trace::new(subject, &variant.scenario));
     let experiment = Experiment::new(variant.scenario.clone(), vec![trace.watch(variant)])?;
     let (result, _) = experiment.measure(0, registry, &mut TracedProgress { progress, trace: &trace })?;
@@ -108,11 +108,11 @@ pub fn explain(
                 }
                 AnomalyKind::Split
                 | AnomalyKind::FalsePositive
-                | AnomalyKind::DeathByFault
-                | AnomalyKind::DeathByPartition => {
+                | AnomalyKind::DeclaredDeadByFault
+                | AnomalyKind::DeclaredDeadByPartition => {
                     members::false_positive(&mut steps, &recording, anomaly);
                 }
-                AnomalyKind::CrashUnnoticed => members::crash(&mut steps, &recording, anomaly),
+                AnomalyKind::UndetectedCrash => members::crash(&mut steps, &recording, anomaly),
                 AnomalyKind::MissingWrite => writes::narrate_missing_write(&mut steps, &recording, anomaly),
                 AnomalyKind::LostWrite => writes::narrate_lost_write(&mut steps, &recording, anomaly),
                 AnomalyKind::SlowestWrite => {
@@ -123,7 +123,7 @@ pub fn explain(
             notes.extend(causes::notes(&causes, anomaly.kind));
         }
     }
-    Ok((Story::new(headline, steps.all, &nodes, notes), metrics))
+    Ok((Explanation::new(headline, steps.all, &nodes, notes), metrics))
 }
 
 /// Whether a variant runs differently each time. Only a library can do that, and a changed run then proves nothing.

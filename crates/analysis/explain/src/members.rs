@@ -7,7 +7,7 @@ use rumormill_metrics::{Anomaly, AnomalyKind};
 use rumormill_protocol::{Event, NodeId, Time};
 
 use crate::{
-    story::{Steps, opinion},
+    explanation::{Steps, status_change},
     trace::{
         LifecycleEvent, LifecycleKind, RecordedRun, departure_time, event_subject, is_gone,
         is_suspected_or_gone,
@@ -23,7 +23,7 @@ const LAST_MESSAGES: usize = 6;
 /// Two nodes that send each other nothing for this time before the end have no contact.
 const NO_CONTACT: Duration = Duration::from_secs(30);
 /// The story names at most this many nodes that ignored the messages of a restarted member.
-const DEAF_MAX: usize = 3;
+const IGNORING_NODES_MAX: usize = 3;
 
 /// A node has stopped sending if its silence exceeds its mean gap between messages by this factor.
 const SILENCE_GAP_FACTOR: u32 = 20;
@@ -35,7 +35,7 @@ pub(crate) fn false_positive(steps: &mut Steps, recording: &RecordedRun, anomaly
     let Some(death) = recording.death(anomaly) else { return };
     let causes = causes(recording, member, death);
     for event in &causes {
-        steps.add_opinion(recording, event);
+        steps.add_status_change(recording, event);
     }
     // If a node repeats a suspicion in its own name, others count this as evidence.
     let is_echo = |event: &&TimedEvent| {
@@ -45,14 +45,14 @@ pub(crate) fn false_positive(steps: &mut Steps, recording: &RecordedRun, anomaly
             && event.event == Event::Suspected(member)
             && causes.iter().any(|cause| Some(cause.node) == from)
     };
-    if let Some(echo) = recording.opinions(member).find(is_echo) {
-        steps.add_opinion(recording, echo);
+    if let Some(echo) = recording.status_changes(member).find(is_echo) {
+        steps.add_status_change(recording, echo);
     }
     narrate_gap(steps, recording, member, causes[0].at);
     // The node of the anomaly can have learned of the death from another one.
     let earliest = causes.iter().copied().find(|cause| cause.event == death.event);
     narrate_followers(steps, recording, member, earliest.unwrap_or(death));
-    if matches!(anomaly.kind, AnomalyKind::DeathByPartition | AnomalyKind::Split) {
+    if matches!(anomaly.kind, AnomalyKind::DeclaredDeadByPartition | AnomalyKind::Split) {
         narrate_other_side(steps, recording, member, first);
     }
     narrate_return(steps, recording, member, death.at);
@@ -69,16 +69,16 @@ pub(crate) fn restart(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anom
     if let Some(stopped) = stopped {
         narrate_start(steps, recording, stopped);
         if let Some(missed) = recording
-            .opinions(member)
+            .status_changes(member)
             .filter(|event| event.at >= stopped.at)
             .find(|event| is_gone(event.event))
         {
-            steps.add_opinion(recording, missed);
+            steps.add_status_change(recording, missed);
             narrate_followers(steps, recording, member, missed);
         }
     }
     narrate_start(steps, recording, started);
-    narrate_deaf(steps, recording, anomaly, started.at);
+    narrate_ignored_messages(steps, recording, anomaly, started.at);
     narrate_return(steps, recording, member, started.at);
 }
 
@@ -90,8 +90,8 @@ pub(crate) fn crash(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomal
     narrate_start(steps, recording, crashed);
     let is_death =
         |event: &&TimedEvent| event.at >= crashed.at && matches!(event.event, Event::DeclaredDead(_));
-    if let Some(noticed) = recording.opinions(member).find(is_death) {
-        steps.add_opinion(recording, noticed);
+    if let Some(noticed) = recording.status_changes(member).find(is_death) {
+        steps.add_status_change(recording, noticed);
         narrate_followers(steps, recording, member, noticed);
     } else {
         steps.add(recording.end, unaware, format!("no node has declared {member} dead until the end"));
@@ -111,7 +111,7 @@ pub(crate) fn silence(steps: &mut Steps, recording: &RecordedRun) {
     for event in
         recording.events.iter().filter(|event| event.at >= from && event_subject(event.event).is_some())
     {
-        steps.add_opinion(recording, event);
+        steps.add_status_change(recording, event);
     }
     let mut pairs = BTreeSet::new();
     for message in recording.transfers.iter().rev().take_while(|message| message.sent >= from) {
@@ -148,8 +148,8 @@ pub(crate) fn add_lifecycle(steps: &mut Steps, recording: &RecordedRun, node: No
     for start in recording.starts.iter().filter(|start| start.node == node) {
         narrate_start(steps, recording, start);
     }
-    for event in recording.opinions(node).filter(|event| event.at >= recording.measured) {
-        steps.add(event.at, event.node, format!("{} {}", event.node, opinion(recording, event)));
+    for event in recording.status_changes(node).filter(|event| event.at >= recording.measured) {
+        steps.add(event.at, event.node, format!("{} {}", event.node, status_change(recording, event)));
     }
 }
 
@@ -174,10 +174,10 @@ pub(crate) fn causes<'a>(
     while causes.len() < 2 * HOPS_MAX {
         let before = match &current.delivery {
             Some(delivery) if delivery.from != member => {
-                recording.opinion(delivery.from, member, departure_time(current))
+                recording.status_change(delivery.from, member, departure_time(current))
             }
             Some(_) => None,
-            None => recording.opinion(current.node, member, Time(current.at.0.saturating_sub(1))),
+            None => recording.status_change(current.node, member, Time(current.at.0.saturating_sub(1))),
         };
         let Some(before) = before.filter(|event| is_suspected_or_gone(event.event) && event.at <= current.at)
         else {
@@ -222,11 +222,11 @@ fn narrate_gap(steps: &mut Steps, recording: &RecordedRun, node: NodeId, until: 
     let mean_gap = (last - first) / sent.len() as u32;
     let silent = until - last;
     if silent > SILENCE_GAP_FACTOR * mean_gap && silent > Duration::from_secs(1) {
-        let lasts = match all.len() > sent.len() {
+        let duration = match all.len() > sent.len() {
             true => format!("for at least {:.1} s", silent.as_secs_f64()),
             false => "until the end".to_owned(),
         };
-        steps.add(last, node, format!("{node} sends its last message. It then sends nothing {lasts}"));
+        steps.add(last, node, format!("{node} sends its last message. It then sends nothing {duration}"));
     }
 }
 
@@ -234,7 +234,7 @@ fn narrate_gap(steps: &mut Steps, recording: &RecordedRun, node: NodeId, until: 
 fn narrate_slowdown(steps: &mut Steps, recording: &RecordedRun, node: NodeId) {
     let mut faults = recording.faults.iter().filter(|fault| fault.nodes.contains(&node));
     let Some((begins, ends)) =
-        faults.rfind(|fault| fault.lasts.is_some()).and_then(|fault| Some((fault.at, fault.end()?)))
+        faults.rfind(|fault| fault.duration.is_some()).and_then(|fault| Some((fault.at, fault.end()?)))
     else {
         return;
     };
@@ -262,11 +262,12 @@ fn narrate_slowdown(steps: &mut Steps, recording: &RecordedRun, node: NodeId) {
 /// Tells which of the other nodes then had the same opinion last.
 fn narrate_followers(steps: &mut Steps, recording: &RecordedRun, member: NodeId, first: &TimedEvent) {
     let mut nodes = BTreeSet::from([first.node]);
-    let later = recording.opinions(member).filter(|event| event.at >= first.at && event.event == first.event);
+    let later =
+        recording.status_changes(member).filter(|event| event.at >= first.at && event.event == first.event);
     let Some(last) = later.filter(|event| nodes.insert(event.node)).last() else { return };
     let others = nodes.len() - 1;
     let rest = if others > 1 { format!(", as the last of {others} others") } else { String::new() };
-    steps.add(last.at, last.node, format!("{} {}{rest}", last.node, opinion(recording, last)));
+    steps.add(last.at, last.node, format!("{} {}{rest}", last.node, status_change(recording, last)));
 }
 
 /// Tells if the member has declared a node of the other side dead as well.
@@ -285,8 +286,8 @@ fn narrate_lasting(steps: &mut Steps, recording: &RecordedRun, member: NodeId, f
     if !is_lasting {
         return;
     }
-    let Some(death) = recording.opinion(first, member, recording.end) else { return };
-    steps.add_opinion(recording, death);
+    let Some(death) = recording.status_change(first, member, recording.end) else { return };
+    steps.add_status_change(recording, death);
     let hit =
         recording.faults.iter().filter(|fault| [first, member].iter().any(|node| fault.nodes.contains(node)));
     let ends = hit
@@ -325,7 +326,7 @@ fn narrate_lasting(steps: &mut Steps, recording: &RecordedRun, member: NodeId, f
 }
 
 /// Tells which nodes received messages of a restarted or new member, and did not consider it alive.
-fn narrate_deaf(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly, since: Time) {
+fn narrate_ignored_messages(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly, since: Time) {
     let member = NodeId(anomaly.node);
     let first = NodeId(anomaly.first);
     let mut reached = BTreeSet::new();
@@ -338,7 +339,7 @@ fn narrate_deaf(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly, s
         let to = message.to;
         messages += 1;
         reached.insert(to);
-        let belief = match recording.opinion(to, member, recording.end) {
+        let belief = match recording.status_change(to, member, recording.end) {
             // The opinion changes later, so this message says nothing about the last one.
             Some(last) if last.at >= arrives => continue,
             Some(last) if is_gone(last.event) => "still considers it dead",
@@ -348,7 +349,7 @@ fn narrate_deaf(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly, s
             _ if anomaly.kind == AnomalyKind::JoinUnknown => "does not know it",
             _ => "does not notice its restart",
         };
-        if deaf.insert(to) && deaf.len() <= DEAF_MAX {
+        if deaf.insert(to) && deaf.len() <= IGNORING_NODES_MAX {
             let text = format!("{to} receives a message of {member}, and {belief} until the end");
             steps.add_message(arrives, message, text);
         }
@@ -357,7 +358,7 @@ fn narrate_deaf(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly, s
         steps.add(since, member, format!("no message of {member} arrives until the end"));
     } else if anomaly.kind != AnomalyKind::RestartMissing && !reached.contains(&first) {
         steps.add(since, first, format!("{first} gets no message of {member} until the end"));
-    } else if deaf.len() > DEAF_MAX {
+    } else if deaf.len() > IGNORING_NODES_MAX {
         let nodes = deaf.len();
         let text =
             format!("{member} has sent {messages} messages. {nodes} nodes received some without any effect");
@@ -369,7 +370,7 @@ fn narrate_deaf(steps: &mut Steps, recording: &RecordedRun, anomaly: &Anomaly, s
 fn narrate_return(steps: &mut Steps, recording: &RecordedRun, member: NodeId, since: Time) {
     // A node that restarts itself learns of all others.
     let is_back = |event: &&TimedEvent| {
-        let before = recording.opinion(event.node, member, Time(event.at.0.saturating_sub(1)));
+        let before = recording.status_change(event.node, member, Time(event.at.0.saturating_sub(1)));
         let was_bad = before.is_some_and(|before| {
             let mut starts = recording.starts.iter().filter(|start| start.node == event.node);
             is_suspected_or_gone(before.event)
@@ -377,15 +378,15 @@ fn narrate_return(steps: &mut Steps, recording: &RecordedRun, member: NodeId, si
         });
         event.at > since && matches!(event.event, Event::Alive(_)) && was_bad
     };
-    let mut back = recording.opinions(member).filter(is_back);
+    let mut back = recording.status_changes(member).filter(is_back);
     if let Some(first) = back.next() {
-        steps.add_opinion(recording, first);
+        steps.add_status_change(recording, first);
     }
     if let Some(last) = back.last() {
         steps.add(
             last.at,
             last.node,
-            format!("{} {}, as the last node", last.node, opinion(recording, last)),
+            format!("{} {}, as the last node", last.node, status_change(recording, last)),
         );
     }
 }

@@ -11,10 +11,10 @@ use rumormill_metrics::{Anomaly, AnomalyKind, VariantResult};
 use rumormill_protocol::{NodeId, Time};
 
 use crate::{
+    incident::Incident,
     members,
     trace::{Put, RecordedRun, departure_time, event_subject},
     trials::Trials,
-    trouble::Trouble,
 };
 
 /// The number of similar runs. In each, one other message is lost.
@@ -27,7 +27,7 @@ const SINGLES_MAX: usize = 20;
 /// The largest number of lost messages that are tested.
 const LOST_MAX: usize = 400;
 /// The largest number of messages that are tested because they changed an opinion.
-const NEWS_MAX: usize = 40;
+const UPDATES_MAX: usize = 40;
 /// If more pairs of nodes prevent the anomaly, no single one is the cause.
 const PAIRS_MAX: usize = 3;
 /// If the loss of more than one in this number of news prevents the anomaly, it is chance.
@@ -49,13 +49,13 @@ pub(crate) enum ProvenCause {
     /// Lost messages. It is enough if one of them arrives.
     Lost(Vec<Transfer>),
     /// In this time, two nodes lose their messages to each other.
-    Apart(Range<Time>, [NodeId; 2]),
+    Partitioned(Range<Time>, [NodeId; 2]),
     /// A message that arrived, and changed this opinion. All messages between these nodes must be lost for this time.
-    News(TimedEvent, Duration),
+    Update(TimedEvent, Duration),
     /// Another write, with its number in the scenario.
     Write(usize, Put),
     /// The moment of the lost write itself. It would arrive if it was made this much later.
-    Moment(usize, Put, Duration),
+    WriteTime(usize, Put, Duration),
 }
 
 /// How many of the tested runs have the anomaly.
@@ -91,9 +91,9 @@ pub(crate) fn causes(
     until: Instant,
     interrupted: Interrupted,
 ) -> Result<Causes, Error> {
-    let trouble = Trouble::new(anomaly, recording, &variant.scenario);
-    let is_fast = anomaly.kind == AnomalyKind::SlowestWrite && trouble.duration() < SLOW_WRITE;
-    if is_fast || trouble.is_prevented(recording, metrics) {
+    let incident = Incident::new(anomaly, recording, &variant.scenario);
+    let is_fast = anomaly.kind == AnomalyKind::SlowestWrite && incident.duration() < SLOW_WRITE;
+    if is_fast || incident.is_prevented(recording, metrics) {
         return Ok(Causes::default());
     }
     let death = recording.false_positive(anomaly);
@@ -101,7 +101,7 @@ pub(crate) fn causes(
     let began = recording.measured + Duration::from_micros(anomaly.at_us.max(0) as u64);
     let begin = first.filter(|first| *first < began).unwrap_or(recording.measured);
     let span = begin..death.map_or(recording.end, |death| death.at);
-    let trials = Trials::new(with_writers(variant, recording), anomaly, trouble, until, interrupted);
+    let trials = Trials::new(with_writers(variant, recording), anomaly, incident, until, interrupted);
     let holders = anomaly.write.map(|number| recording.write_holders(number));
     let mut search = CauseSearch { recording, anomaly, span, holders, trials };
     let others = search.unrelated_losses();
@@ -195,7 +195,7 @@ impl CauseSearch<'_> {
             true => self.prove_pairs(&lost)?,
             false => vec![ProvenCause::Lost(preventing)],
         };
-        found.extend(self.prove_news()?);
+        found.extend(self.prove_updates()?);
         Ok(found)
     }
 
@@ -264,43 +264,43 @@ impl CauseSearch<'_> {
             return Ok(Vec::new());
         }
         let confirmed = self.confirm_important(&pairs, preventing, open)?;
-        Ok(confirmed.into_iter().map(|(pair, since)| ProvenCause::Apart(since..end, pair)).collect())
+        Ok(confirmed.into_iter().map(|(pair, since)| ProvenCause::Partitioned(since..end, pair)).collect())
     }
 
     /// Messages that changed an opinion, and that prevent the anomaly if they are lost.
-    fn prove_news(&mut self) -> Result<Vec<ProvenCause>, Error> {
+    fn prove_updates(&mut self) -> Result<Vec<ProvenCause>, Error> {
         let nodes = members::involved(self.recording, self.anomaly);
-        let mut news: Vec<TimedEvent> = Vec::new();
+        let mut updates: Vec<TimedEvent> = Vec::new();
         for event in self.recording.events.iter().filter(|event| self.span.contains(&event.at)) {
             let Some(delivery) = event.delivery else { continue };
             if event_subject(event.event).is_none() {
                 continue;
             }
-            let is_known = news.iter().any(|known| (known.at, known.node) == (event.at, event.node));
+            let is_known = updates.iter().any(|known| (known.at, known.node) == (event.at, event.node));
             let is_near = nodes.contains(&delivery.from) || nodes.contains(&event.node);
             if !is_known && is_near && self.can_matter(delivery.from, event.node, departure_time(event)) {
-                news.push(*event);
+                updates.push(*event);
             }
         }
-        news.truncate(NEWS_MAX);
+        updates.truncate(UPDATES_MAX);
         let mut found = Vec::new();
         // TCP sends a lost message again.
-        for lasts in [Duration::ZERO, TCP_TIMEOUT] {
+        for duration in [Duration::ZERO, TCP_TIMEOUT] {
             let lose = |event: &TimedEvent| {
                 let from = event.delivery.map_or(event.node, |delivery| delivery.from);
                 // Delivery times are rounded, so match a window of 5 µs on each side of the departure.
                 let left = Time(departure_time(event).0.saturating_sub(5_000));
-                let sent = left..left + Duration::from_micros(10) + lasts;
+                let sent = left..left + Duration::from_micros(10) + duration;
                 vec![Change::Packets { from, to: event.node, sent, arrive: false }]
             };
-            let preventing = self.trials.find_preventing(news.clone(), lose)?;
+            let preventing = self.trials.find_preventing(updates.clone(), lose)?;
             // If many such changes prevent the anomaly, it is only chance.
-            if CHANCE_DIVISOR * preventing.len() > news.len() {
+            if CHANCE_DIVISOR * preventing.len() > updates.len() {
                 continue;
             }
-            let confirmed = self.confirm_important(&news, preventing.clone(), lose)?;
-            news.retain(|event| !preventing.contains(event));
-            found.extend(confirmed.into_iter().map(|event| ProvenCause::News(event, lasts)));
+            let confirmed = self.confirm_important(&updates, preventing.clone(), lose)?;
+            updates.retain(|event| !preventing.contains(event));
+            found.extend(confirmed.into_iter().map(|event| ProvenCause::Update(event, duration)));
         }
         Ok(found)
     }
@@ -326,7 +326,7 @@ impl CauseSearch<'_> {
             let left = variant.scenario.phases.measure.saturating_sub(variant.scenario.writes[number].at);
             let possible = WRITE_DELAYS.into_iter().filter(|later| *later < left).collect();
             let preventing = self.trials.find_preventing(possible, later)?;
-            found.extend(preventing.first().map(|later| ProvenCause::Moment(number, put, *later)));
+            found.extend(preventing.first().map(|later| ProvenCause::WriteTime(number, put, *later)));
         }
         Ok(found)
     }
@@ -340,7 +340,7 @@ impl CauseSearch<'_> {
                 // Omit the whole fault, because its other nodes could cause a similar anomaly.
                 ProvenCause::Fault(number, _) => omit_fault(number, None),
                 ProvenCause::Write(number, _) => Change::Write { number, later: None },
-                ProvenCause::Moment(number, _, later) => Change::Write { number, later: Some(later) },
+                ProvenCause::WriteTime(number, _, later) => Change::Write { number, later: Some(later) },
                 _ => continue,
             };
             if self.trials.test_without(&change)? {

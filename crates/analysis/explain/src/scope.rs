@@ -10,7 +10,7 @@ use crate::trace::RecordedRun;
 /// The false positives of a member that a proof is about. Another fault can cause further deaths of this member, which
 /// do not refute the proof. Times are in microseconds since the start of the measured phase.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct DeathScope {
+pub struct FalsePositiveScope {
     /// Earlier deaths do not count.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub from_us: Option<i64>,
@@ -18,10 +18,10 @@ pub struct DeathScope {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until_us: Option<i64>,
     /// Whether deaths across a partition do not count.
-    pub in_reach: bool,
+    pub excludes_partitioned: bool,
 }
 
-impl DeathScope {
+impl FalsePositiveScope {
     /// The scope of an anomaly. It leaves out only deaths that the recorded run has. A fault that begins while no
     /// node considers the member dead separates earlier deaths from later ones.
     pub(crate) fn new(anomaly: &Anomaly, recording: &RecordedRun) -> Self {
@@ -30,9 +30,9 @@ impl DeathScope {
             return Self::default();
         };
         let is_across = |event: &TimedEvent| recording.separates(event.node, member, event.at);
-        let in_reach =
-            anomaly.kind != AnomalyKind::DeathByPartition && recording.false_positives(member).any(is_across);
-        let whole = Self { in_reach, ..Self::default() };
+        let excludes_partitioned = anomaly.kind != AnomalyKind::DeclaredDeadByPartition
+            && recording.false_positives(member).any(is_across);
+        let whole = Self { excludes_partitioned, ..Self::default() };
         let times: Vec<Time> = whole.deaths(recording, member).map(|event| event.at).collect();
         let mut borders: Vec<Time> =
             recording.faults.iter().map(|fault| recording.time_of(fault.at)).collect();
@@ -44,7 +44,7 @@ impl DeathScope {
         Self {
             from_us: borders.iter().rfind(|at| **at <= death.at).map(|at| recording.offset_us(*at)),
             until_us: borders.iter().find(|at| **at > death.at).map(|at| recording.offset_us(*at)),
-            in_reach,
+            excludes_partitioned,
         }
     }
 
@@ -54,7 +54,7 @@ impl DeathScope {
     }
 
     /// Whether only a part of the time counts.
-    pub(crate) const fn has_borders(self) -> bool {
+    pub(crate) const fn is_bounded(self) -> bool {
         self.from_us.is_some() || self.until_us.is_some()
     }
 
@@ -63,13 +63,13 @@ impl DeathScope {
         let span = self.from_us.unwrap_or(i64::MIN)..self.until_us.unwrap_or(i64::MAX);
         recording.false_positives(member).filter(move |event| {
             span.contains(&recording.offset_us(event.at))
-                && !(self.in_reach && recording.separates(event.node, member, event.at))
+                && !(self.excludes_partitioned && recording.separates(event.node, member, event.at))
         })
     }
 
     /// Says that a run has none of these deaths.
     pub(crate) fn describe_absence(self, member: NodeId) -> String {
-        let nobody = if self.in_reach { "no node in reach" } else { "nobody" };
+        let nobody = if self.excludes_partitioned { "no node in reach" } else { "nobody" };
         let seconds = |us: i64| us as f64 / 1e6;
         let when = match (self.from_us.map(seconds), self.until_us.map(seconds)) {
             (Some(from), Some(until)) => format!(" between {from} s and {until} s"),

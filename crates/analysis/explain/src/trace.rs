@@ -75,7 +75,7 @@ impl Trace {
             Subject::Node(node) => vec![*node],
             Subject::Write(_) => Vec::new(),
         };
-        let nodes = scenario.nodes_ever();
+        let nodes = scenario.total_nodes();
         let first_nodes = (0..nodes.min(SMALL_CLUSTER) as u32).map(NodeId);
         let followed =
             first_nodes.chain(subjects.iter().copied()).chain(scenario.plan.seeds.first().copied());
@@ -145,7 +145,7 @@ impl Trace {
             puts: recorded.puts,
             transfers: recorded.transfers,
             faults: scenario.plan.faults.clone(),
-            head_start: scenario.phases.head_start,
+            fault_lead_time: scenario.phases.fault_lead_time,
         }
     }
 }
@@ -153,11 +153,11 @@ impl Trace {
 impl Observer for Trace {
     fn launched(&self, _scenario: &Scenario, cluster: &mut dyn Cluster) {
         if self.has_packets {
-            cluster.follow(Arc::new((0..cluster.nodes() as u32).map(NodeId).collect()));
+            cluster.capture_packets(Arc::new((0..cluster.nodes() as u32).map(NodeId).collect()));
         }
     }
 
-    fn acted(&self, at: Time, node: NodeId, action: &Action) {
+    fn on_action(&self, at: Time, node: NodeId, action: &Action) {
         let mut recorded = self.lock();
         let kind = match action {
             // A node that has left ends a few seconds later.
@@ -185,7 +185,7 @@ impl Observer for Trace {
         recorded.starts.push(LifecycleEvent { at, node, kind });
     }
 
-    fn happened(&self, event: &TimedEvent) {
+    fn on_event(&self, event: &TimedEvent) {
         if !self.is_needed(event) {
             return;
         }
@@ -227,22 +227,22 @@ pub(crate) struct RecordedRun {
     /// a node that is down.
     pub(crate) transfers: Vec<Transfer>,
     pub(crate) faults: Vec<PlannedFault>,
-    pub(crate) head_start: Duration,
+    pub(crate) fault_lead_time: Duration,
 }
 
 impl RecordedRun {
     /// The last opinion that a node had of a member at this time.
-    pub(crate) fn opinion(&self, node: NodeId, member: NodeId, until: Time) -> Option<&TimedEvent> {
-        self.opinions(member).filter(|event| event.node == node && event.at <= until).last()
+    pub(crate) fn status_change(&self, node: NodeId, member: NodeId, until: Time) -> Option<&TimedEvent> {
+        self.status_changes(member).filter(|event| event.node == node && event.at <= until).last()
     }
 
     /// The time of the run at which a fault begins or ends.
     pub(crate) fn time_of(&self, at: Duration) -> Time {
-        Time((self.measured + at).0.saturating_sub(self.head_start.as_nanos() as u64))
+        Time((self.measured + at).0.saturating_sub(self.fault_lead_time.as_nanos() as u64))
     }
 
     /// All changes of opinions about a member.
-    pub(crate) fn opinions(&self, member: NodeId) -> impl Iterator<Item = &TimedEvent> {
+    pub(crate) fn status_changes(&self, member: NodeId) -> impl Iterator<Item = &TimedEvent> {
         self.events.iter().filter(move |event| event_subject(event.event) == Some(member))
     }
 
@@ -250,7 +250,7 @@ impl RecordedRun {
     pub(crate) fn has_precedent(&self, event: &TimedEvent) -> bool {
         let Some(member) = event_subject(event.event) else { return false };
         let mut holders = BTreeSet::new();
-        for before in self.opinions(member).take_while(|before| *before != event) {
+        for before in self.status_changes(member).take_while(|before| *before != event) {
             let is_same = before.event == event.event
                 || matches!((before.event, event.event), (Event::DeclaredDead(_), Event::Suspected(_)));
             if is_same && before.node != event.node {
@@ -269,7 +269,8 @@ impl RecordedRun {
 
     /// The times at which other nodes declared a member dead that was up, from the beginning of the measured phase.
     pub(crate) fn false_positives(&self, member: NodeId) -> impl Iterator<Item = &TimedEvent> {
-        let deaths = self.opinions(member).filter(|event| matches!(event.event, Event::DeclaredDead(_)));
+        let deaths =
+            self.status_changes(member).filter(|event| matches!(event.event, Event::DeclaredDead(_)));
         deaths.filter(move |event| {
             event.at >= self.measured && event.node != member && self.is_up(member, event.at)
         })
@@ -288,8 +289,8 @@ impl RecordedRun {
 
     /// The live nodes that consider a member dead at this time.
     pub(crate) fn nodes_considering_dead(&self, member: NodeId, at: Time) -> BTreeSet<NodeId> {
-        let opinions = self.opinions(member).take_while(|event| event.at <= at);
-        let last: BTreeMap<NodeId, &TimedEvent> = opinions.map(|event| (event.node, event)).collect();
+        let status_changes = self.status_changes(member).take_while(|event| event.at <= at);
+        let last: BTreeMap<NodeId, &TimedEvent> = status_changes.map(|event| (event.node, event)).collect();
         // A node that has stopped since then has forgotten its opinion.
         let has_stopped = |event: &TimedEvent| {
             self.starts.iter().any(|start| start.node == event.node && start.at > event.at && start.at <= at)
@@ -361,8 +362,8 @@ impl RecordedRun {
 /// When the message left that caused an event.
 pub(crate) fn departure_time(event: &TimedEvent) -> Time {
     let Some(delivery) = &event.delivery else { return event.at };
-    let TransitTimes { distance_us, links_us, losses_us } = delivery.times;
-    let took_us: u64 = [distance_us, links_us, losses_us].map(u64::from).iter().sum();
+    let TransitTimes { propagation_us, queueing_us, retransmission_us } = delivery.times;
+    let took_us: u64 = [propagation_us, queueing_us, retransmission_us].map(u64::from).iter().sum();
     Time(event.at.0.saturating_sub(1_000 * took_us))
 }
 
@@ -413,12 +414,12 @@ pub(crate) struct TracedProgress<'a> {
 }
 
 impl Progress for TracedProgress<'_> {
-    fn phase(&mut self, phase: Phase, lasts: Option<Duration>) {
+    fn phase(&mut self, phase: Phase, duration: Option<Duration>) {
         if phase == Phase::Measure {
             let mut recorded = self.trace.lock();
             recorded.measured = Some(recorded.now);
         }
-        self.progress.phase(phase, lasts);
+        self.progress.phase(phase, duration);
     }
 
     fn tick(&mut self, snapshot: &LiveStatus) {
@@ -449,8 +450,8 @@ mod tests {
         let dot = Dot { writer: NodeId(0), counter: 1 };
         let at_us = |us: u64| Time(1_000 * us);
         let wrote = Event::Wrote { number: 1, dot };
-        let arrival = |node, distance_us| {
-            let times = TransitTimes { distance_us, ..TransitTimes::default() };
+        let arrival = |node, propagation_us| {
+            let times = TransitTimes { propagation_us, ..TransitTimes::default() };
             let delivery = Some(Delivery { from: dot.writer, times });
             TimedEvent { at: at_us(50), node: NodeId(node), event: Event::Applied(dot), delivery }
         };

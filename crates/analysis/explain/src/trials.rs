@@ -2,14 +2,14 @@
 
 use std::{ops::Range, sync::Arc, time::Instant};
 
-use rumormill_harness::{Change, Error, Interrupted, Progress, Variant, parallel_map, room_for};
+use rumormill_harness::{Change, Error, Interrupted, Progress, Variant, max_parallel_runs, parallel_map};
 use rumormill_metrics::{Anomaly, VariantResult, statistics::fisher};
 
 use crate::{
     Subject,
+    incident::{Incident, SimilarIncident},
     proof::Frequency,
     trace::{RecordedRun, Trace, TracedProgress},
-    trouble::{Likeness, Trouble},
 };
 
 /// If all similar runs have the anomaly, this number of them confirms that a message matters.
@@ -26,13 +26,13 @@ const SEEDS_TO_GIVE_UP: u64 = 20;
 pub(crate) struct Trials<'a> {
     variant: Variant,
     anomaly: &'a Anomaly,
-    trouble: Trouble<'a>,
+    incident: Incident<'a>,
     limit: TrialLimit,
     threads: usize,
     /// Losses of messages that do not prevent the anomaly.
     similar: Vec<Change>,
     /// The trouble of runs with other seeds.
-    baseline_outcomes: Vec<Likeness>,
+    baseline_outcomes: Vec<SimilarIncident>,
     /// Whether the time was too short for a run.
     pub(crate) is_out_of_time: bool,
 }
@@ -41,18 +41,18 @@ impl<'a> Trials<'a> {
     pub(crate) fn new(
         variant: Variant,
         anomaly: &'a Anomaly,
-        trouble: Trouble<'a>,
+        incident: Incident<'a>,
         until: Instant,
         interrupted: Interrupted,
     ) -> Self {
         let limit = TrialLimit { until, interrupted, death: None };
         let similar = Vec::new();
         let baseline = Vec::new();
-        let threads = room_for(variant.memory_bytes());
+        let threads = max_parallel_runs(variant.memory_bytes());
         Self {
             variant,
             anomaly,
-            trouble,
+            incident,
             limit,
             threads,
             similar,
@@ -131,14 +131,14 @@ impl<'a> Trials<'a> {
     }
 
     /// The trouble of the run with changes, for each of these other seeds.
-    fn test_seeds(&mut self, changes: &[Change], seeds: Range<u64>) -> Result<Vec<Likeness>, Error> {
+    fn test_seeds(&mut self, changes: &[Change], seeds: Range<u64>) -> Result<Vec<SimilarIncident>, Error> {
         let seeds: Vec<u64> = seeds.collect();
-        let trouble = self.trouble.with_changes(changes);
+        let incident = self.incident.with_changes(changes);
         let runs = parallel_map(self.threads, seeds.len(), |number| {
             let mut variant = self.variant.changed(changes);
             variant.scenario.run.seed = variant.scenario.run.seed.wrapping_add(seeds[number] + 1);
             let run = self.repeat(&variant, &self.trace(&variant), self.limit.clone())?;
-            Ok(run.map(|(recording, metrics)| trouble.likeness(&recording, &metrics)))
+            Ok(run.map(|(recording, metrics)| incident.similar_incident(&recording, &metrics)))
         });
         Ok(self.collect_outcomes(runs)?.into_iter().flatten().collect())
     }
@@ -155,11 +155,11 @@ impl<'a> Trials<'a> {
         let variant = self.variant.changed(changes);
         let trace = self.trace(&variant);
         // Stop the run as soon as the same false positive happens again.
-        let stops_early = self.anomaly.kind.is_death() && self.trouble.scope.is_whole();
+        let stops_early = self.anomaly.kind.is_death() && self.incident.scope.is_whole();
         let limit = TrialLimit { death: stops_early.then(|| Arc::clone(&trace)), ..self.limit.clone() };
         Ok(match self.repeat(&variant, &trace, limit)? {
             Some((recording, metrics)) => {
-                Some(self.trouble.with_changes(changes).is_prevented(&recording, &metrics))
+                Some(self.incident.with_changes(changes).is_prevented(&recording, &metrics))
             }
             None => (stops_early && trace.has_death()).then_some(false),
         })
@@ -189,7 +189,7 @@ impl<'a> Trials<'a> {
 }
 
 /// The number of runs with a similar anomaly, and the number of all runs.
-fn hits(runs: &[Likeness]) -> (u64, u64) {
+fn hits(runs: &[SimilarIncident]) -> (u64, u64) {
     (runs.iter().filter(|run| run.is_similar).count() as u64, runs.len() as u64)
 }
 

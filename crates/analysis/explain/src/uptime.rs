@@ -49,9 +49,9 @@ mod tests {
             start(30, 1, LifecycleKind::Joins(Vec::new())),
             start(30, 2, LifecycleKind::Leaves),
         ]);
-        let life = |node| [5, 15, 25, 35].map(|at| uptime.is_up(NodeId(node), Time(at)));
-        assert_eq!(life(0), [true, true, true, true]);
-        assert_eq!(life(1), [true, false, false, true]);
-        assert_eq!(life(2), [false, false, true, false]);
+        let up_states = |node| [5, 15, 25, 35].map(|at| uptime.is_up(NodeId(node), Time(at)));
+        assert_eq!(up_states(0), [true, true, true, true]);
+        assert_eq!(up_states(1), [true, false, false, true]);
+        assert_eq!(up_states(2), [false, false, true, false]);
     }
 }

@@ -7,8 +7,8 @@ use rumormill_metrics::Anomaly;
 use rumormill_protocol::{Dot, Event, NodeId, Time, units};
 
 use crate::{
+    explanation::Steps,
     members,
-    story::Steps,
     trace::{RecordedRun, departure_time, is_gone, is_suspected_or_gone},
 };
 
@@ -44,7 +44,7 @@ pub(crate) fn narrate_missing_write(steps: &mut Steps, recording: &RecordedRun, 
     if let Some(stop) = recording.starts.iter().find(|start| start.node == writer && start.at >= made) {
         members::narrate_start(steps, recording, stop);
     }
-    narrate_ignorance(steps, recording, made, writer, lacking);
+    narrate_unknown_member(steps, recording, made, writer, lacking);
     narrate_contact(steps, recording, made, write, lacking);
     if has_fixed_paths(recording, write, &arrivals) {
         narrate_branches(steps, writer, &arrivals, number);
@@ -64,10 +64,10 @@ pub(crate) fn narrate_lost_write(steps: &mut Steps, recording: &RecordedRun, ano
     let losses: Vec<_> = recording.losses(write).collect();
     let Some(loss) = losses.iter().find(|event| event.node == first) else { return };
     if let Some(last) =
-        recording.opinion(first, writer, loss.at).filter(|last| is_suspected_or_gone(last.event))
+        recording.status_change(first, writer, loss.at).filter(|last| is_suspected_or_gone(last.event))
     {
         for event in members::causes(recording, writer, last) {
-            steps.add_opinion(recording, event);
+            steps.add_status_change(recording, event);
         }
     }
     steps.add_event(loss, &format!("loses write {number}"));
@@ -87,7 +87,7 @@ pub(crate) fn narrate_lost_write(steps: &mut Steps, recording: &RecordedRun, ano
 }
 
 /// Tells if the writer considered the other node dead, or did not know it yet.
-fn narrate_ignorance(
+fn narrate_unknown_member(
     steps: &mut Steps,
     recording: &RecordedRun,
     made: Time,
@@ -95,17 +95,17 @@ fn narrate_ignorance(
     lacking: NodeId,
 ) {
     let has_joined = recording.starts.iter().any(|start| start.node == lacking && start.at <= made);
-    let text = match recording.opinion(writer, lacking, made) {
+    let text = match recording.status_change(writer, lacking, made) {
         Some(last) if is_suspected_or_gone(last.event) => {
             for event in members::causes(recording, lacking, last) {
-                steps.add_opinion(recording, event);
+                steps.add_status_change(recording, event);
             }
             match is_gone(last.event) {
                 true => format!("{writer} still considers {lacking} dead or gone"),
                 false => format!("{writer} still suspects {lacking}"),
             }
         }
-        None if has_joined && recording.opinions(lacking).any(|event| event.node == writer) => {
+        None if has_joined && recording.status_changes(lacking).any(|event| event.node == writer) => {
             format!("{writer} does not know {lacking} yet")
         }
         _ => return,
@@ -215,8 +215,8 @@ fn narrate_arrival(steps: &mut Steps, arrival: &TimedEvent, number: u64) {
         return;
     };
     let from = delivery.from;
-    let TransitTimes { links_us, losses_us, .. } = delivery.times;
-    let waits = [(losses_us, "lost packets"), (links_us, "a full link")];
+    let TransitTimes { queueing_us, retransmission_us, .. } = delivery.times;
+    let waits = [(retransmission_us, "lost packets"), (queueing_us, "a full link")];
     let longest = waits.into_iter().max().filter(|(us, _)| *us >= WAIT_US_MIN);
     let wait = longest.map_or(String::new(), |(us, what)| {
         format!(". It has waited {} for {what}", units::duration_us(us.into()))

@@ -3,8 +3,8 @@
 use rumormill_metrics::statistics::fisher;
 
 use crate::{
-    attempt::Attempt,
-    laboratory::{Halt, Laboratory, Seeds},
+    case::TestCase,
+    runner::{Halt, Seeds, TrialRunner},
 };
 
 /// The number of seeds behind each statement.
@@ -21,10 +21,10 @@ pub(crate) const SIGNIFICANCE_LEVEL: f64 = 0.05;
 
 /// Above this p-value, more runs are unlikely to prove that the attempt is the cause. Two hits in 20 runs stay below
 /// it, because a fault that breaks a quarter of all runs often has no more hits.
-const HOPELESS_P_VALUE: f64 = 0.5;
+const FUTILITY_P_VALUE: f64 = 0.5;
 
 /// An attempt that breaks a smaller share of its runs is hard to repeat and to explain.
-const RARE_SHARE: f64 = 1.0 / 8.0;
+const RARE_FRACTION: f64 = 1.0 / 8.0;
 
 /// How many runs a test may take.
 #[derive(Clone, Copy)]
@@ -39,14 +39,14 @@ pub(crate) enum Effort {
 
 /// How often runs broke an invariant.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct BreakRate {
+pub(crate) struct ViolationRate {
     /// The number of runs that broke it.
     pub(crate) hits: u64,
     /// The number of all runs.
     pub(crate) runs: u64,
 }
 
-impl BreakRate {
+impl ViolationRate {
     pub(crate) const fn add(&mut self, other: Self) {
         self.hits += other.hits;
         self.runs += other.runs;
@@ -59,86 +59,81 @@ impl BreakRate {
 }
 
 /// Counts runs. Each item says whether its run broke the invariant.
-impl FromIterator<bool> for BreakRate {
+impl FromIterator<bool> for ViolationRate {
     fn from_iter<I: IntoIterator<Item = bool>>(runs: I) -> Self {
         let mut rate = Self::default();
-        for is_broken in runs {
-            rate.add(Self { hits: u64::from(is_broken), runs: 1 });
+        for is_violated in runs {
+            rate.add(Self { hits: u64::from(is_violated), runs: 1 });
         }
         rate
     }
 }
 
-impl Laboratory<'_> {
+impl TrialRunner<'_> {
     /// Whether an attempt breaks an invariant in significantly more runs than its baseline does, and again with new seeds.
-    pub(crate) fn proves(
-        &mut self,
-        attempt: &Attempt,
-        invariant: usize,
-        effort: Effort,
-    ) -> Result<bool, Halt> {
+    pub(crate) fn proves(&mut self, case: &TestCase, invariant: usize, effort: Effort) -> Result<bool, Halt> {
         let counts: &[u64] = match effort {
             Effort::Usual => &[FEW_SEEDS, SEEDS, 3 * SEEDS],
             Effort::Patient => &[SEEDS, 3 * SEEDS],
             Effort::Thorough => &[MANY_SEEDS],
         };
-        Ok(self.confirms(attempt, invariant, Seeds::Search, counts)?
-            && self.confirms(attempt, invariant, Seeds::Check, counts)?)
+        Ok(self.confirms(case, invariant, Seeds::Search, counts)?
+            && self.confirms(case, invariant, Seeds::Check, counts)?)
     }
 
     /// Tests an attempt with one of these numbers of runs after the other, until it is clear whether it breaks an invariant.
     pub(crate) fn confirms(
         &mut self,
-        attempt: &Attempt,
+        case: &TestCase,
         invariant: usize,
         seeds: Seeds,
         counts: &[u64],
     ) -> Result<bool, Halt> {
         for &count in counts {
-            self.test(std::slice::from_ref(attempt), seeds, count)?;
-            let rate = self.hits(attempt, invariant, seeds);
+            self.test(std::slice::from_ref(case), seeds, count)?;
+            let rate = self.hits(case, invariant, seeds);
             // Other seeds have chosen the attempt, so a few runs without a hit do not refute it.
             let is_chosen = seeds == Seeds::Check && count < SEEDS;
             if rate.hits == 0 && !is_chosen {
                 return Ok(false);
             }
-            let baseline = match attempt.baseline() {
+            let baseline = match case.baseline() {
                 Some(baseline) => {
                     self.test(std::slice::from_ref(&baseline), seeds, count)?;
                     self.hits(&baseline, invariant, seeds)
                 }
                 // A cluster without faults should never break.
-                None => BreakRate { hits: 0, runs: rate.runs },
+                None => ViolationRate { hits: 0, runs: rate.runs },
             };
             let is_more = rate.hits * baseline.runs > baseline.hits * rate.runs;
             let p_value = if is_more { rate.fisher(baseline) } else { 1.0 };
             if p_value < SIGNIFICANCE_LEVEL {
                 return Ok(true);
             }
-            if count >= SEEDS && p_value > HOPELESS_P_VALUE {
+            if count >= SEEDS && p_value > FUTILITY_P_VALUE {
                 break;
             }
         }
         Ok(false)
     }
 
-    /// Whether a smaller attempt breaks an invariant often enough to replace a find. Below [`RARE_SHARE`], it needs
+    /// Whether a smaller attempt breaks an invariant often enough to replace a find. Below [`RARE_FRACTION`], it needs
     /// at least half the rate of the find.
-    pub(crate) fn can_replace(&self, smaller: &Attempt, find: &Attempt, invariant: usize) -> bool {
-        let share = |attempt| {
-            let mut rate = self.hits(attempt, invariant, Seeds::Search);
-            rate.add(self.hits(attempt, invariant, Seeds::Check));
+    pub(crate) fn can_replace(&self, smaller: &TestCase, finding: &TestCase, invariant: usize) -> bool {
+        let fraction = |case| {
+            let mut rate = self.hits(case, invariant, Seeds::Search);
+            rate.add(self.hits(case, invariant, Seeds::Check));
             rate.hits as f64 / rate.runs.max(1) as f64
         };
-        share(smaller) >= RARE_SHARE.min(share(find) / 2.0)
+        fraction(smaller) >= RARE_FRACTION.min(fraction(finding) / 2.0)
     }
 
     /// Runs an attempt with seeds that decide nothing. If none of them breaks the invariant, it takes more.
-    pub(crate) fn measure_rate(&mut self, attempt: &Attempt, invariant: usize) -> Result<(), Halt> {
-        let attempts = std::slice::from_ref(attempt);
-        self.test(attempts, Seeds::Rate, SEEDS)?;
-        if self.hits(attempt, invariant, Seeds::Rate).hits == 0 {
-            self.test(attempts, Seeds::Rate, MANY_SEEDS)?;
+    pub(crate) fn measure_rate(&mut self, case: &TestCase, invariant: usize) -> Result<(), Halt> {
+        let cases = std::slice::from_ref(case);
+        self.test(cases, Seeds::Rate, SEEDS)?;
+        if self.hits(case, invariant, Seeds::Rate).hits == 0 {
+            self.test(cases, Seeds::Rate, MANY_SEEDS)?;
         }
         Ok(())
     }

@@ -4,8 +4,8 @@ use rumormill_metrics::{Anomaly, AnomalyKind, Threshold, VariantResult};
 use rumormill_protocol::{LIBRARY, Unreported};
 
 use crate::{
-    Written,
-    attempt::{Attempt, Checks},
+    RequiredWrites,
+    case::{Checks, TestCase},
 };
 
 /// The number of parts in `over_time` of the convergence.
@@ -36,7 +36,7 @@ pub enum Invariant {
 
 impl Invariant {
     /// The invariants that users expect from each protocol, and their names. The most important ones come first.
-    pub const USUAL: [(&str, Self); 7] = [
+    pub const DEFAULTS: [(&str, Self); 7] = [
         ("messages", Self::Messages),
         ("crashes", Self::Crashes),
         ("agreement", Self::Agreement),
@@ -48,7 +48,7 @@ impl Invariant {
 
     /// All usual invariants.
     pub fn defaults() -> Vec<Self> {
-        Self::USUAL.map(|(_, invariant)| invariant).into()
+        Self::DEFAULTS.map(|(_, invariant)| invariant).into()
     }
 
     /// The value of `--invariants` or `--threshold` that names the invariant.
@@ -56,7 +56,7 @@ impl Invariant {
         if let Self::Threshold(threshold) = self {
             return threshold.to_string();
         }
-        let usual = Self::USUAL.into_iter().find(|(_, usual)| discriminant(usual) == discriminant(self));
+        let usual = Self::DEFAULTS.into_iter().find(|(_, usual)| discriminant(usual) == discriminant(self));
         usual.map_or(LIBRARY, |(name, _)| name).to_owned()
     }
 
@@ -74,7 +74,7 @@ impl Invariant {
     }
 
     /// Whether a run with these writes breaks the invariant.
-    pub fn is_broken(&self, run: &VariantResult, written: Written) -> bool {
+    pub fn is_violated(&self, run: &VariantResult, written: RequiredWrites) -> bool {
         let members = &run.membership;
         self.applies(run)
             && match self {
@@ -96,7 +96,7 @@ impl Invariant {
                 Self::Content => run.content.is_damaged(),
                 Self::Crashes => run.detection.undetected > 0,
                 Self::Agreement => {
-                    members.wrongly_gone_pairs + members.unknown_pairs + members.old_life_pairs > 0
+                    members.false_positive_pairs + members.unknown_pairs + members.stale_generation_pairs > 0
                 }
                 // A run without a fault has no recovery, for example.
                 Self::Threshold(threshold) => threshold.is_met_by(run) == Some(false),
@@ -105,10 +105,10 @@ impl Invariant {
 
     /// The anomaly that shows how a run with these writes has broken the invariant. `None` for the content and for a
     /// threshold, which no single event breaks.
-    pub(crate) fn anomaly<'a>(&self, run: &'a VariantResult, written: Written) -> Option<&'a Anomaly> {
+    pub(crate) fn anomaly<'a>(&self, run: &'a VariantResult, written: RequiredWrites) -> Option<&'a Anomaly> {
         let kinds: &[AnomalyKind] = match self {
             Self::Messages => &[AnomalyKind::Silence],
-            Self::Crashes => &[AnomalyKind::CrashUnnoticed],
+            Self::Crashes => &[AnomalyKind::UndetectedCrash],
             Self::Agreement => &[AnomalyKind::RestartUnknown, AnomalyKind::JoinUnknown, AnomalyKind::Split],
             Self::Writes => &[AnomalyKind::MissingWrite],
             Self::Values => &[AnomalyKind::LostWrite],
@@ -141,17 +141,17 @@ impl Invariant {
     }
 
     /// The consequence of an attempt that breaks the invariant.
-    pub(crate) fn describe_violation(&self, attempt: &Attempt) -> String {
+    pub(crate) fn describe_violation(&self, case: &TestCase) -> String {
         match self {
             Self::Library => "the library fails".to_owned(),
             Self::Messages => "all nodes fall silent for good".to_owned(),
             Self::NoFalsePositives => "healthy nodes declare a healthy node dead".to_owned(),
             Self::Values => "a write disappears from healthy nodes".to_owned(),
-            Self::Writes if attempt.checks.write_after => "later writes miss some nodes".to_owned(),
+            Self::Writes if case.checks.write_after => "later writes miss some nodes".to_owned(),
             Self::Writes => "a write in that time never reaches some nodes".to_owned(),
             Self::Content => "live nodes end with different values, or lose keys".to_owned(),
             Self::Crashes => "other nodes overlook a later crash".to_owned(),
-            Self::Agreement if attempt.age.is_some() => "live nodes lose each other for minutes".to_owned(),
+            Self::Agreement if case.age.is_some() => "live nodes lose each other for minutes".to_owned(),
             Self::Agreement => "live nodes lose each other for good".to_owned(),
             Self::Threshold(threshold) => format!("runs fail the threshold {threshold}"),
         }
@@ -182,6 +182,9 @@ mod tests {
     #[test]
     fn a_run_passes_a_threshold_on_a_metric_that_it_does_not_have() {
         let threshold = Threshold::parse("recovery <= 300s", false).expect("a threshold");
-        assert!(!Invariant::Threshold(threshold).is_broken(&VariantResult::default(), Written::default()));
+        assert!(
+            !Invariant::Threshold(threshold)
+                .is_violated(&VariantResult::default(), RequiredWrites::default())
+        );
     }
 }

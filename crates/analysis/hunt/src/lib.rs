@@ -2,28 +2,28 @@
 //!
 //! A [`Hunt`] follows a finite plan. It first tests the cluster without a fault. Then it tests short faults of one
 //! node, longer ones, faults of several nodes, and random combinations. Some invariants only break with a later write
-//! or crash. These are parts of an `Attempt`, and the search leaves out what an invariant does not need. One run
+//! or crash. These are parts of an `TestCase`, and the search leaves out what an invariant does not need. One run
 //! proves nothing, so each attempt runs with many seeds, and must break an invariant in significantly more runs than
 //! without the faults.
 //!
 //! The scenario and its seed decide each step. The clock can only end the search early, and its [`Outcome`] is then never clean.
 
-mod attempt;
+mod case;
+mod describe;
 mod evidence;
-mod find;
+mod fault_space;
+mod finding;
 mod invariant;
-mod laboratory;
-mod ladder;
 mod plan;
 mod report;
+mod runner;
 mod search;
 mod shrink;
-mod words;
 
-pub use attempt::Written;
-pub use find::{DurationRate, Find, KeptFind};
+pub use case::RequiredWrites;
+pub use fault_space::kinds;
+pub use finding::{DurationRate, Finding, SavedFinding};
 pub use invariant::Invariant;
-pub use ladder::kinds;
 pub use plan::Unfinished;
 pub use report::{HuntReport, Outcome, Tested};
-pub use search::{Hunt, News};
+pub use search::{Hunt, SearchEvent};

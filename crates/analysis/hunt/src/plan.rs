@@ -6,8 +6,8 @@ use rumormill_protocol::{Purpose, generator, stream, text::list};
 use rumormill_scenario::Scenario;
 
 use crate::{
-    attempt::{Attempt, Checks},
-    ladder::Ladder,
+    case::{Checks, TestCase},
+    fault_space::FaultSpace,
 };
 
 /// The number of runs that decide whether an attempt deserves more of them.
@@ -21,7 +21,7 @@ const COMBINATIONS_PER_STEP: usize = 16;
 const MORE_NODES: usize = 32;
 
 /// In a cluster of more than twice this size, a search first tests those faults that break a cluster of this size.
-const SCOUTED_NODES: usize = 50;
+const SCREENING_NODES: usize = 50;
 
 /// The factor by which a budget exceeds the estimated time.
 const BUDGET_MARGIN: f64 = 1.5;
@@ -33,74 +33,80 @@ pub(crate) type Stage = Vec<Step>;
 pub(crate) struct Step {
     /// The faults in words, such as `long outages`.
     pub(crate) subject: &'static str,
-    pub(crate) attempts: Vec<Attempt>,
+    pub(crate) cases: Vec<TestCase>,
     /// The number of runs of each attempt.
     pub(crate) runs: u64,
     /// The requested cluster size, if the attempts use a smaller cluster to save time. Only attempts that break an
     /// invariant run again with this size.
-    pub(crate) scouts_for: Option<usize>,
+    pub(crate) screens_for: Option<usize>,
 }
 
 impl Step {
-    pub(crate) fn new(subject: &'static str, attempts: Vec<Attempt>) -> Self {
-        let mut all = attempts.clone();
-        for attempt in attempts {
+    pub(crate) fn new(subject: &'static str, cases: Vec<TestCase>) -> Self {
+        let mut all = cases.clone();
+        for case in cases {
             // After another crash, fewer than two nodes would be healthy, and could not declare each other dead.
-            if attempt.checks.crash && attempt.hit() + 3 > attempt.nodes {
-                all.push(Attempt { checks: Checks { crash: false, ..attempt.checks }, ..attempt });
+            if case.checks.crash && case.hit() + 3 > case.nodes {
+                all.push(TestCase { checks: Checks { crash: false, ..case.checks }, ..case });
             }
         }
         // The runs of an old cluster take long, and its mistakes do not depend on chance.
-        let runs = if all.iter().any(|attempt| attempt.age.is_some()) { 1 } else { SCREENING_RUNS };
-        Self { subject, attempts: all, runs, scouts_for: None }
+        let runs = if all.iter().any(|case| case.age.is_some()) { 1 } else { SCREENING_RUNS };
+        Self { subject, cases: all, runs, screens_for: None }
     }
 
     /// The step as a scout for a cluster of this size, unless it has this size.
     fn for_size(self, nodes: usize) -> Self {
-        let is_smaller = self.attempts.iter().any(|attempt| attempt.nodes != nodes);
-        Self { scouts_for: is_smaller.then_some(nodes), ..self }
+        let is_smaller = self.cases.iter().any(|case| case.nodes != nodes);
+        Self { screens_for: is_smaller.then_some(nodes), ..self }
     }
 }
 
 /// The stages for clusters of these sizes, in ascending order. The faults of the scenario come first. `is_fixed`
 /// tells whether the user chose the size.
-pub(crate) fn stages(ladder: &Ladder, scenario: &Scenario, sizes: &[usize], is_fixed: bool) -> Vec<Stage> {
+pub(crate) fn stages(
+    fault_space: &FaultSpace,
+    scenario: &Scenario,
+    sizes: &[usize],
+    is_fixed: bool,
+) -> Vec<Stage> {
     let mut stages = Vec::new();
     if !scenario.faults.is_empty() {
-        let own = Attempt::new(scenario.cluster.nodes, scenario.faults.clone());
+        let own = TestCase::new(scenario.cluster.nodes, scenario.faults.clone());
         stages.push(vec![Step::new("the faults of the scenario", vec![own])]);
     }
-    stages.extend(sizes.iter().map(|&nodes| usual_faults(ladder, nodes)));
+    stages.extend(sizes.iter().map(|&nodes| default_faults(fault_space, nodes)));
     let nodes = sizes[sizes.len() - 1];
-    stages.push(vec![Step::new("faults during an outage", ladder.pairs(nodes))]);
-    stages.push(steps("faults of several nodes", ladder.several(nodes)));
+    stages.push(vec![Step::new("faults during an outage", fault_space.pairs(nodes))]);
+    stages.push(steps("faults of several nodes", fault_space.several(nodes)));
     if !is_fixed {
-        stages.push(steps("faults in a larger cluster", ladder.singles(MORE_NODES)));
+        stages.push(steps("faults in a larger cluster", fault_space.singles(MORE_NODES)));
     }
     let mut random = generator(stream(scenario.run.seed, Purpose::Faults, None));
     for _ in 0..COMBINATIONS / COMBINATIONS_PER_STEP {
-        let combined = (0..COMBINATIONS_PER_STEP).map(|_| ladder.combination(nodes, &mut random)).collect();
+        let combined =
+            (0..COMBINATIONS_PER_STEP).map(|_| fault_space.combination(nodes, &mut random)).collect();
         stages.push(vec![Step::new("random combinations", combined)]);
     }
     stages
 }
 
 /// The faults that each cluster meets sooner or later.
-fn usual_faults(ladder: &Ladder, nodes: usize) -> Stage {
-    let mut stage = vec![Step::new("runs without a fault", vec![Attempt::new(nodes, Vec::new())])];
-    if nodes > 2 * SCOUTED_NODES {
-        let small = ladder.singles(SCOUTED_NODES).concat();
+fn default_faults(fault_space: &FaultSpace, nodes: usize) -> Stage {
+    let mut stage = vec![Step::new("runs without a fault", vec![TestCase::new(nodes, Vec::new())])];
+    if nodes > 2 * SCREENING_NODES {
+        let small = fault_space.singles(SCREENING_NODES).concat();
         stage.push(Step::new("faults in a smaller cluster", small).for_size(nodes));
     }
-    stage.extend(steps("faults of one node", ladder.singles(nodes)));
-    stage.push(Step::new("repeated restarts", ladder.repeated_restarts(nodes)));
-    stage.push(Step::new("long outages", ladder.long_outages(nodes)));
-    stage.push(Step::new("restarts in an old cluster", ladder.late_restarts(nodes)).for_size(nodes));
+    stage.extend(steps("faults of one node", fault_space.singles(nodes)));
+    stage.push(Step::new("repeated restarts", fault_space.repeated_restarts(nodes)));
+    stage.push(Step::new("long outages", fault_space.long_outages(nodes)));
+    stage.push(Step::new("restarts in an old cluster", fault_space.late_restarts(nodes)).for_size(nodes));
     stage
 }
 
-fn steps(subject: &'static str, attempts: Vec<Vec<Attempt>>) -> Stage {
-    attempts.into_iter().map(|attempts| Step::new(subject, attempts)).collect()
+fn steps(subject: &'static str, cases: Vec<Vec<TestCase>>) -> Stage {
+    cases.into_iter().map(|cases| Step::new(subject, cases)).collect()
 }
 
 /// The work that a search has left, because its budget ended or the user interrupted it.

@@ -4,25 +4,25 @@ use rumormill_harness::Error;
 use rumormill_protocol::{text::list, text::paragraph, units};
 
 use crate::{
-    Find, Invariant, Unfinished,
-    attempt::Attempt,
+    Finding, Invariant, Unfinished,
+    case::TestCase,
+    describe,
     evidence::SEEDS,
-    find::Counterexample,
-    laboratory::{Laboratory, TestedAttempt},
-    words,
+    finding::Counterexample,
+    runner::{TestedCase, TrialRunner},
 };
 
 /// The result of a search.
 #[derive(Clone, Debug)]
 pub struct HuntReport {
     /// For each broken invariant, the smallest faults that break it. The most important invariant comes first.
-    pub finds: Vec<Find>,
+    pub findings: Vec<Finding>,
     /// The invariants that no run broke.
-    pub kept: Vec<Invariant>,
+    pub held: Vec<Invariant>,
     /// The invariants that runs broke without a proven cause, with the number of these runs.
-    pub rarely_broken: Vec<(Invariant, u64)>,
+    pub rarely_violated: Vec<(Invariant, u64)>,
     /// If there is no find: a run that broke the most important of these invariants.
-    pub broken_run: Option<Find>,
+    pub failing_run: Option<Finding>,
     /// The extent of the search.
     pub tested: Tested,
     /// The work that is left. `None` if the search has come to its end.
@@ -60,9 +60,9 @@ pub struct Tested {
 impl HuntReport {
     /// The answer.
     pub fn outcome(&self) -> Outcome {
-        if !self.finds.is_empty() {
+        if !self.findings.is_empty() {
             Outcome::Found
-        } else if self.unfinished.is_none() && self.rarely_broken.is_empty() && self.tested.faults > 0 {
+        } else if self.unfinished.is_none() && self.rarely_violated.is_empty() && self.tested.faults > 0 {
             Outcome::Clean
         } else {
             Outcome::Undecided
@@ -72,60 +72,60 @@ impl HuntReport {
     /// Describes the finds, the worst first. `others` break the same invariant as the first one. `nodes` is the size
     /// of the cluster, if the user chose it.
     pub(crate) fn new(
-        laboratory: &Laboratory<'_>,
+        runner: &TrialRunner<'_>,
         found: &[Counterexample],
-        others: &[Attempt],
+        others: &[TestCase],
         nodes: Option<usize>,
         unfinished: Option<Unfinished>,
     ) -> Result<Self, Error> {
         let mut report = Self {
-            finds: Vec::new(),
-            kept: Vec::new(),
-            rarely_broken: Vec::new(),
-            broken_run: None,
+            findings: Vec::new(),
+            held: Vec::new(),
+            rarely_violated: Vec::new(),
+            failing_run: None,
             tested: Tested::default(),
             unfinished,
         };
         for counterexample in found {
-            let others = if report.finds.is_empty() { others } else { &[] };
-            report.finds.push(counterexample.to_find(laboratory, others)?);
+            let others = if report.findings.is_empty() { others } else { &[] };
+            report.findings.push(counterexample.to_finding(runner, others)?);
         }
-        let has_size = |tested: &&TestedAttempt| nodes.is_none_or(|nodes| tested.attempt.nodes == nodes);
-        let relevant: Vec<_> = laboratory.tested.iter().filter(has_size).collect();
+        let has_size = |tested: &&TestedCase| nodes.is_none_or(|nodes| tested.case.nodes == nodes);
+        let relevant: Vec<_> = runner.tested.iter().filter(has_size).collect();
         let mut different = Vec::new();
         for tested in relevant.iter().filter(|tested| !tested.runs.is_empty()) {
             // List each set of faults once. The search repeats attempts with fewer checks.
-            if tested.attempt.faults.is_empty() || different.contains(&&tested.attempt.faults) {
+            if tested.case.faults.is_empty() || different.contains(&&tested.case.faults) {
                 continue;
             }
-            different.push(&tested.attempt.faults);
-            report.tested.together = report.tested.together.max(tested.attempt.faults.len());
+            different.push(&tested.case.faults);
+            report.tested.together = report.tested.together.max(tested.case.faults.len());
             // Several faults can hit the same node.
-            report.tested.hit = report.tested.hit.max(tested.attempt.hit().min(tested.attempt.nodes));
-            for fault in &tested.attempt.faults {
+            report.tested.hit = report.tested.hit.max(tested.case.hit().min(tested.case.nodes));
+            for fault in &tested.case.faults {
                 report.tested.kinds.insert(fault.kind.name());
                 report.tested.longest = report.tested.longest.max(fault.ends_after().unwrap_or_default());
             }
         }
         report.tested.faults = different.len();
         report.tested.runs = relevant.iter().map(|tested| tested.runs.len()).sum();
-        for (number, invariant) in laboratory.invariants.iter().enumerate() {
+        for (number, invariant) in runner.invariants.iter().enumerate() {
             let hits =
-                |tested: &TestedAttempt| tested.runs.values().filter(|run| run.broken[number]).count() as u64;
+                |tested: &TestedCase| tested.runs.values().filter(|run| run.violated[number]).count() as u64;
             let Some(first) = relevant.iter().find(|tested| hits(tested) > 0) else {
                 if report.tested.runs > 0 {
-                    report.kept.push(invariant.clone());
+                    report.held.push(invariant.clone());
                 }
                 continue;
             };
             if found.iter().all(|found| found.invariant != number) {
                 report
-                    .rarely_broken
+                    .rarely_violated
                     .push((invariant.clone(), relevant.iter().map(|tested| hits(tested)).sum()));
             }
-            if found.is_empty() && report.broken_run.is_none() {
-                let example = Counterexample { invariant: number, attempt: first.attempt.clone() };
-                report.broken_run = Some(example.to_broken_run(laboratory)?);
+            if found.is_empty() && report.failing_run.is_none() {
+                let example = Counterexample { invariant: number, case: first.case.clone() };
+                report.failing_run = Some(example.to_failing_run(runner)?);
             }
         }
         Ok(report)
@@ -135,7 +135,7 @@ impl HuntReport {
 impl fmt::Display for HuntReport {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut say = |first, text: &str| out.write_str(&paragraph(first, text));
-        let Some((first, others)) = self.finds.split_first() else {
+        let Some((first, others)) = self.findings.split_first() else {
             let headline = match (self.outcome(), &self.unfinished) {
                 (Outcome::Clean, _) => "Nothing found, and the search has finished its plan.".to_owned(),
                 (_, Some(unfinished)) => format!("Undecided. {unfinished}"),
@@ -152,12 +152,12 @@ impl fmt::Display for HuntReport {
             say("", &self.invariants())?;
             return say("", &self.tested.to_string());
         };
-        say("", &first.sentence)?;
+        say("", &first.description)?;
         if first.durations.len() > 1 {
             let mut durations = "  lasts       ".to_owned();
             let mut hits = format!("  of {SEEDS} seeds ");
             for row in &first.durations {
-                durations += &format!("{:>6}", words::time(row.lasts));
+                durations += &format!("{:>6}", describe::time(row.duration));
                 hits += &format!("{:>6}", row.hits);
             }
             write!(out, "\n{durations}\n{hits}\n\n")?;
@@ -166,8 +166,8 @@ impl fmt::Display for HuntReport {
         if !first.others.is_empty() {
             say("", &format!("The same happens if {}.", first.others.join(", or if ")))?;
         }
-        for find in others {
-            say("Also: ", &find.sentence)?;
+        for finding in others {
+            say("Also: ", &finding.description)?;
         }
         say("", &self.invariants())?;
         say("", &self.tested.to_string())?;
@@ -181,13 +181,13 @@ impl fmt::Display for HuntReport {
 impl HuntReport {
     /// The invariants that held, and those that may be broken.
     fn invariants(&self) -> String {
-        let kept: Vec<_> = self.kept.iter().map(ToString::to_string).collect();
+        let held: Vec<_> = self.held.iter().map(ToString::to_string).collect();
         let mut text =
-            if kept.is_empty() { String::new() } else { format!("In all runs, {}. ", list(&kept)) };
-        for (invariant, runs) in &self.rarely_broken {
-            let broken = invariant.describe_violation(&Attempt::new(0, Vec::new()));
+            if held.is_empty() { String::new() } else { format!("In all runs, {}. ", list(&held)) };
+        for (invariant, runs) in &self.rarely_violated {
+            let violated = invariant.describe_violation(&TestCase::new(0, Vec::new()));
             let runs = format!("{} of {} runs", units::count(*runs), units::count(self.tested.runs as u64));
-            text += &format!("In {runs}, {broken}. No fault is proven to be the cause. ");
+            text += &format!("In {runs}, {violated}. No fault is proven to be the cause. ");
         }
         text
     }
@@ -206,7 +206,7 @@ impl fmt::Display for Tested {
             units::count(self.runs as u64),
             units::count(self.faults as u64),
             list(&kinds),
-            words::time(self.longest),
+            describe::time(self.longest),
             self.together,
             if self.hit == 1 { "1 node".to_owned() } else { format!("{} nodes", self.hit) }
         )

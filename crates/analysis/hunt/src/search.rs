@@ -15,12 +15,12 @@ use tracing::info;
 
 use crate::{
     HuntReport, Invariant, Unfinished,
-    attempt::{Attempt, AttemptSize},
-    evidence::{BreakRate, Effort, FEW_SEEDS, SEEDS},
-    find::Counterexample,
-    laboratory::{Halt, Laboratory, Seeds, TestedAttempt, is_find},
-    ladder::Ladder,
+    case::{TestCase, TestCaseSize},
+    evidence::{Effort, FEW_SEEDS, SEEDS, ViolationRate},
+    fault_space::FaultSpace,
+    finding::Counterexample,
     plan::{self, Stage, Step},
+    runner::{Halt, Seeds, TestedCase, TrialRunner, is_finding},
     shrink::{simplifications, smaller_clusters},
 };
 
@@ -37,7 +37,7 @@ const EARLY_WRITE_TIME: Duration = Duration::from_secs(1);
 const SUSPECTS: usize = 2;
 
 /// The number of runs that a find typically needs for its proof, its shrinking and its rates.
-const RUNS_OF_A_FIND: f64 = 300.0;
+const RUNS_PER_FINDING: f64 = 300.0;
 
 /// The position of [`Invariant::Library`], if the nodes are a library.
 const LIBRARY_INDEX: usize = 0;
@@ -57,13 +57,13 @@ pub struct Hunt<'a> {
     /// The longest duration of the search. It does not change the plan.
     pub budget: Duration,
     /// Whether the search follows the whole plan after a find. Otherwise it only finishes the present stage.
-    pub goes_on: bool,
+    pub keep_going: bool,
     /// Whether the user wants to end the search.
     pub interrupted: Interrupted,
 }
 
 /// The progress of a search.
-pub enum News<'a> {
+pub enum SearchEvent<'a> {
     /// The share of the budget that has passed, and the time since the start.
     Progress(f64, Duration),
     /// A fault that breaks an invariant. It can still become smaller.
@@ -73,13 +73,13 @@ pub enum News<'a> {
 /// A running search.
 struct FaultSearch<'a> {
     hunt: &'a Hunt<'a>,
-    laboratory: Laboratory<'a>,
+    runner: TrialRunner<'a>,
     /// By the position of the invariant, the smallest attempt that is proven to break it.
-    found: BTreeMap<usize, Attempt>,
+    found: BTreeMap<usize, TestCase>,
     /// Other single faults that break the same invariant as the worst find.
-    others: Vec<Attempt>,
+    others: Vec<TestCase>,
     begun: Instant,
-    on_news: &'a mut dyn FnMut(News<'_>),
+    on_event: &'a mut dyn FnMut(SearchEvent<'_>),
 }
 
 /// The first run, which has no fault.
@@ -96,16 +96,16 @@ impl Hunt<'_> {
         scenario.node.kind == NodeKind::Library || nodes > Some(QUICK_NODES_MAX)
     }
 
-    /// Searches, and calls `on_news` with the progress.
+    /// Searches, and calls `on_event` with the progress.
     ///
     /// # Errors
     /// If the cluster cannot run without a fault, or if none of the invariants applies to it.
-    pub fn run(&self, on_news: &mut dyn FnMut(News<'_>)) -> Result<HuntReport, Error> {
+    pub fn run(&self, on_event: &mut dyn FnMut(SearchEvent<'_>)) -> Result<HuntReport, Error> {
         let scenario = self.conditions.clone().finish()?;
         let begun = Instant::now();
         let is_over = interrupt_at(begun + self.budget, &self.interrupted);
         let mut base = self.base(&scenario)?;
-        let FirstRun { sizes, outcome } = self.try_out(&base, &is_over)?;
+        let FirstRun { sizes, outcome } = self.smoke_test(&base, &is_over)?;
         let mut invariants = self.invariants.clone();
         let mut failure = None;
         match outcome {
@@ -116,7 +116,7 @@ impl Hunt<'_> {
                     return Err(Error::BadInput(problem));
                 }
             }
-            Some(Err(Error::Library(first))) if is_find(&first) => {
+            Some(Err(Error::Library(first))) if is_finding(&first) => {
                 invariants.clear();
                 failure = Some(first);
             }
@@ -131,14 +131,14 @@ impl Hunt<'_> {
             base.add_write(EARLY_WRITE_TIME);
         }
         let special = self.registry.special_nodes(&base.clone().finish()?);
-        let ladder = Ladder {
+        let fault_space = FaultSpace {
             kinds: self.kinds.clone(),
             special: special.clone(),
             is_slow: Self::is_slow(&scenario, self.nodes),
         };
-        let stages = plan::stages(&ladder, &scenario, &sizes, self.nodes.is_some());
-        info!(?sizes, invariants = invariants.len(), is_slow = ladder.is_slow, "the search begins");
-        let laboratory = Laboratory {
+        let stages = plan::stages(&fault_space, &scenario, &sizes, self.nodes.is_some());
+        info!(?sizes, invariants = invariants.len(), is_slow = fault_space.is_slow, "the search begins");
+        let runner = TrialRunner {
             registry: self.registry,
             base: &base,
             traits: scenario.node.traits,
@@ -148,15 +148,9 @@ impl Hunt<'_> {
             tested: Vec::new(),
             hangs: BTreeMap::new(),
         };
-        let mut search = FaultSearch {
-            hunt: self,
-            laboratory,
-            found: BTreeMap::new(),
-            others: Vec::new(),
-            begun,
-            on_news,
-        };
-        let fault_free = Attempt::new(sizes[0], Vec::new());
+        let mut search =
+            FaultSearch { hunt: self, runner, found: BTreeMap::new(), others: Vec::new(), begun, on_event };
+        let fault_free = TestCase::new(sizes[0], Vec::new());
         let ended = match failure {
             Some(failure) => search.repeat_first_run(&fault_free, Error::Library(failure)),
             None => search.follow(&stages),
@@ -165,11 +159,11 @@ impl Hunt<'_> {
     }
 
     /// Runs the cluster once without a fault. Later attempts that cannot run are left out, so a wrong scenario must fail here.
-    fn try_out(&self, base: &ScenarioBuilder, is_over: &Interrupted) -> Result<FirstRun, Error> {
+    fn smoke_test(&self, base: &ScenarioBuilder, is_over: &Interrupted) -> Result<FirstRun, Error> {
         let mut sizes = self.nodes.map_or_else(|| NODES.to_vec(), |nodes| vec![nodes]);
         let traits = base.clone().finish()?.node.traits;
         let experiment = loop {
-            let fault_free = Attempt::new(sizes[0], Vec::new());
+            let fault_free = TestCase::new(sizes[0], Vec::new());
             match rumormill_sim::simulated(fault_free.scenario(base, &traits)?, self.registry) {
                 // Some protocols need more nodes than others.
                 Err(_) if sizes.len() > 1 => sizes.remove(0),
@@ -188,7 +182,7 @@ impl Hunt<'_> {
         base.set_faults(&[])?;
         if self.invariants.iter().any(|invariant| matches!(invariant, Invariant::Threshold(_))) {
             // Count only healthy nodes, because nodes that a fault hits cannot meet a threshold.
-            base.set("workload.counted=healthy")?;
+            base.set("workload.measured_nodes=healthy")?;
             if !scenario.has_writes() {
                 base.set("workload.writes_per_second=1")?;
             }
@@ -202,38 +196,38 @@ impl FaultSearch<'_> {
     fn follow(&mut self, stages: &[Stage]) -> Result<(), Halt> {
         for stage in stages {
             for step in stage {
-                match step.scouts_for {
-                    Some(nodes) => self.scout(step, nodes)?,
+                match step.screens_for {
+                    Some(nodes) => self.screen(step, nodes)?,
                     None => self.examine(step)?,
                 }
             }
-            if !self.hunt.goes_on && !self.found.is_empty() {
+            if !self.hunt.keep_going && !self.found.is_empty() {
                 break;
             }
         }
         if self.found.is_empty() {
             self.examine_suspects()?;
         }
-        self.compare_worst_find()
+        self.compare_worst_finding()
     }
 
     /// The library has failed in the first run, so no other invariant can be tested. It is a find if it fails again.
-    fn repeat_first_run(&mut self, fault_free: &Attempt, failure: Error) -> Result<(), Halt> {
+    fn repeat_first_run(&mut self, fault_free: &TestCase, failure: Error) -> Result<(), Halt> {
         // The first run had the first of these seeds.
-        self.laboratory.test(std::slice::from_ref(fault_free), Seeds::Rate, 1)?;
+        self.runner.test(std::slice::from_ref(fault_free), Seeds::Rate, 1)?;
         self.keep_crash(fault_free, Seeds::Rate)?;
         if self.found.is_empty() { Err(failure.into()) } else { Ok(()) }
     }
 
     /// Tests a small cluster. For each invariant, repeats the first attempt that clearly breaks it with `nodes`
     /// nodes.
-    fn scout(&mut self, step: &Step, nodes: usize) -> Result<(), Halt> {
-        self.laboratory.test(&step.attempts, Seeds::Search, step.runs)?;
-        for invariant in 0..self.laboratory.invariants.len() {
-            let hits = |attempt: &Attempt| self.laboratory.hits(attempt, invariant, Seeds::Search).hits;
-            let clear = step.attempts.iter().find(|attempt| hits(attempt) > 1);
-            if let Some(attempt) = clear.or_else(|| step.attempts.iter().find(|attempt| hits(attempt) > 0)) {
-                let wanted = Attempt { nodes, ..attempt.clone() };
+    fn screen(&mut self, step: &Step, nodes: usize) -> Result<(), Halt> {
+        self.runner.test(&step.cases, Seeds::Search, step.runs)?;
+        for invariant in 0..self.runner.invariants.len() {
+            let hits = |case: &TestCase| self.runner.hits(case, invariant, Seeds::Search).hits;
+            let clear = step.cases.iter().find(|case| hits(case) > 1);
+            if let Some(case) = clear.or_else(|| step.cases.iter().find(|case| hits(case) > 0)) {
+                let wanted = TestCase { nodes, ..case.clone() };
                 if self.is_smaller(&wanted, invariant) {
                     self.examine(&Step::new(step.subject, vec![wanted]))?;
                 }
@@ -244,34 +238,32 @@ impl FaultSearch<'_> {
 
     /// Runs the attempts of a step a few times, and tests those that break an invariant.
     fn examine(&mut self, step: &Step) -> Result<(), Halt> {
-        self.laboratory.test(&step.attempts, Seeds::Search, step.runs)?;
-        for invariant in 0..self.laboratory.invariants.len() {
-            for attempt in &step.attempts {
-                if self.laboratory.hits(attempt, invariant, Seeds::Search).hits > 0 {
-                    self.try_to_prove(attempt, invariant)?;
+        self.runner.test(&step.cases, Seeds::Search, step.runs)?;
+        for invariant in 0..self.runner.invariants.len() {
+            for case in &step.cases {
+                if self.runner.hits(case, invariant, Seeds::Search).hits > 0 {
+                    self.try_to_prove(case, invariant)?;
                 }
             }
         }
         let elapsed = self.begun.elapsed();
-        (self.on_news)(News::Progress(elapsed.div_duration_f64(self.hunt.budget).min(1.0), elapsed));
+        (self.on_event)(SearchEvent::Progress(elapsed.div_duration_f64(self.hunt.budget).min(1.0), elapsed));
         Ok(())
     }
 
     /// Keeps an attempt if it breaks an invariant in enough runs, with as few checks as possible.
-    fn try_to_prove(&mut self, attempt: &Attempt, invariant: usize) -> Result<(), Halt> {
-        if matches!(self.laboratory.invariants[invariant], Invariant::Library) {
-            self.keep_crash(attempt, Seeds::Search)?;
+    fn try_to_prove(&mut self, case: &TestCase, invariant: usize) -> Result<(), Halt> {
+        if matches!(self.runner.invariants[invariant], Invariant::Library) {
+            self.keep_crash(case, Seeds::Search)?;
         }
-        let BreakRate { hits, runs } = self.laboratory.hits(attempt, invariant, Seeds::Search);
+        let ViolationRate { hits, runs } = self.runner.hits(case, invariant, Seeds::Search);
         let is_clear = hits == runs && !self.found.contains_key(&invariant);
-        for checks in self.laboratory.invariants[invariant].checks() {
-            if !is_clear && self.laboratory.invariants[invariant].has_unrelated_check(checks) {
+        for checks in self.runner.invariants[invariant].checks() {
+            if !is_clear && self.runner.invariants[invariant].has_unrelated_check(checks) {
                 break;
             }
-            let needed = Attempt { checks, ..attempt.clone() };
-            if self.is_smaller(&needed, invariant)
-                && self.laboratory.proves(&needed, invariant, Effort::Usual)?
-            {
+            let needed = TestCase { checks, ..case.clone() };
+            if self.is_smaller(&needed, invariant) && self.runner.proves(&needed, invariant, Effort::Usual)? {
                 return self.keep(needed, invariant);
             }
         }
@@ -279,49 +271,49 @@ impl FaultSearch<'_> {
     }
 
     /// Keeps the first attempt in which the library has crashed. One such run is enough, however rare it is.
-    fn keep_crash(&mut self, attempt: &Attempt, seeds: Seeds) -> Result<(), Halt> {
-        if !self.has_crashed(attempt, seeds) || self.found.contains_key(&LIBRARY_INDEX) {
+    fn keep_crash(&mut self, case: &TestCase, seeds: Seeds) -> Result<(), Halt> {
+        if !self.has_crashed(case, seeds) || self.found.contains_key(&LIBRARY_INDEX) {
             return Ok(());
         }
-        self.found.insert(LIBRARY_INDEX, attempt.clone());
-        let plain = Attempt { checks: Invariant::Library.checks()[0], ..attempt.clone() };
-        let is_plain = self.laboratory.proves(&plain, LIBRARY_INDEX, Effort::Usual)?;
-        self.keep(if is_plain { plain } else { attempt.clone() }, LIBRARY_INDEX)
+        self.found.insert(LIBRARY_INDEX, case.clone());
+        let plain = TestCase { checks: Invariant::Library.checks()[0], ..case.clone() };
+        let is_plain = self.runner.proves(&plain, LIBRARY_INDEX, Effort::Usual)?;
+        self.keep(if is_plain { plain } else { case.clone() }, LIBRARY_INDEX)
     }
 
-    fn has_crashed(&self, attempt: &Attempt, seeds: Seeds) -> bool {
-        let mut failures = self.laboratory.runs(attempt, seeds).filter_map(|(_, run)| run.failure.as_ref());
+    fn has_crashed(&self, case: &TestCase, seeds: Seeds) -> bool {
+        let mut failures = self.runner.runs(case, seeds).filter_map(|(_, run)| run.failure.as_ref());
         failures.any(|failure| failure.kind != DriverFailureKind::Hang)
     }
 
     /// Keeps a crash of the library that the search has not examined, because its step is not complete or was about
     /// another invariant.
     fn keep_unexamined_crash(&mut self) {
-        let mut attempts = self.laboratory.tested.iter().map(|tested| &tested.attempt);
-        let crashed = attempts.find(|attempt| {
-            let has_size = self.hunt.nodes.is_none_or(|nodes| attempt.nodes == nodes);
-            has_size && Seeds::ALL.into_iter().any(|seeds| self.has_crashed(attempt, seeds))
+        let mut cases = self.runner.tested.iter().map(|tested| &tested.case);
+        let crashed = cases.find(|case| {
+            let has_size = self.hunt.nodes.is_none_or(|nodes| case.nodes == nodes);
+            has_size && Seeds::ALL.into_iter().any(|seeds| self.has_crashed(case, seeds))
         });
-        if let Some(attempt) = crashed
+        if let Some(case) = crashed
             && !self.found.contains_key(&LIBRARY_INDEX)
         {
-            self.found.insert(LIBRARY_INDEX, attempt.clone());
+            self.found.insert(LIBRARY_INDEX, case.clone());
             self.others.clear();
         }
     }
 
     /// Gives the attempts that broke an invariant most often a thorough test.
     fn examine_suspects(&mut self) -> Result<(), Halt> {
-        for invariant in 0..self.laboratory.invariants.len() {
-            for attempt in self.suspects(invariant) {
-                if matches!(self.laboratory.invariants[invariant], Invariant::Library) {
-                    self.keep_crash(&attempt, Seeds::Search)?;
+        for invariant in 0..self.runner.invariants.len() {
+            for case in self.suspects(invariant) {
+                if matches!(self.runner.invariants[invariant], Invariant::Library) {
+                    self.keep_crash(&case, Seeds::Search)?;
                 }
                 let plain =
-                    Attempt { checks: self.laboratory.invariants[invariant].checks()[0], ..attempt.clone() };
-                for suspect in [plain, attempt] {
+                    TestCase { checks: self.runner.invariants[invariant].checks()[0], ..case.clone() };
+                for suspect in [plain, case] {
                     if !self.found.contains_key(&invariant)
-                        && self.laboratory.proves(&suspect, invariant, Effort::Thorough)?
+                        && self.runner.proves(&suspect, invariant, Effort::Thorough)?
                     {
                         self.keep(suspect, invariant)?;
                     }
@@ -332,74 +324,74 @@ impl FaultSearch<'_> {
     }
 
     /// The attempts of the wanted size whose runs broke an invariant most often.
-    fn suspects(&self, invariant: usize) -> Vec<Attempt> {
+    fn suspects(&self, invariant: usize) -> Vec<TestCase> {
         let mut suspects = Vec::new();
-        for TestedAttempt { attempt, .. } in &self.laboratory.tested {
-            let BreakRate { hits, runs } = self.laboratory.hits(attempt, invariant, Seeds::Search);
-            if hits > 0 && self.hunt.nodes.is_none_or(|nodes| attempt.nodes == nodes) {
+        for TestedCase { case, .. } in &self.runner.tested {
+            let ViolationRate { hits, runs } = self.runner.hits(case, invariant, Seeds::Search);
+            if hits > 0 && self.hunt.nodes.is_none_or(|nodes| case.nodes == nodes) {
                 // One hit in a few runs says little, so each attempt counts as if it had further runs without one.
-                suspects.push((hits as f64 / (runs + SEEDS) as f64, attempt));
+                suspects.push((hits as f64 / (runs + SEEDS) as f64, case));
             }
         }
         suspects.sort_by(|(left, _), (right, _)| right.total_cmp(left));
-        suspects.into_iter().take(SUSPECTS).map(|(_, attempt)| attempt.clone()).collect()
+        suspects.into_iter().take(SUSPECTS).map(|(_, case)| case.clone()).collect()
     }
 
     /// Keeps a proven attempt, makes it smaller as long as it still breaks the invariant, and measures its rate. The
     /// search can end at any step, so each smaller attempt replaces the find immediately.
-    fn keep(&mut self, mut attempt: Attempt, invariant: usize) -> Result<(), Halt> {
-        self.found.insert(invariant, attempt.clone());
-        let sentence = Counterexample { invariant, attempt: attempt.clone() }.sentence(&self.laboratory)?;
-        (self.on_news)(News::Found(&sentence));
+    fn keep(&mut self, mut case: TestCase, invariant: usize) -> Result<(), Halt> {
+        self.found.insert(invariant, case.clone());
+        let description = Counterexample { invariant, case: case.clone() }.description(&self.runner)?;
+        (self.on_event)(SearchEvent::Found(&description));
         loop {
-            let simpler = simplifications(&attempt, &self.laboratory.special);
+            let simpler = simplifications(&case, &self.runner.special);
             let Some(smaller) = self.keep_first_proven(simpler, invariant)? else { break };
-            attempt = smaller;
+            case = smaller;
         }
         if self.hunt.nodes.is_none() {
-            attempt = self.keep_first_proven(smaller_clusters(&attempt), invariant)?.unwrap_or(attempt);
+            case = self.keep_first_proven(smaller_clusters(&case), invariant)?.unwrap_or(case);
         }
-        self.laboratory.measure_rate(&attempt, invariant)
+        self.runner.measure_rate(&case, invariant)
     }
 
     /// Replaces the find by the first of these attempts that breaks the invariant too, and returns this attempt.
     fn keep_first_proven(
         &mut self,
-        attempts: Vec<Attempt>,
+        cases: Vec<TestCase>,
         invariant: usize,
-    ) -> Result<Option<Attempt>, Halt> {
-        let BreakRate { hits, runs } = self.laboratory.hits(&self.found[&invariant], invariant, Seeds::Check);
+    ) -> Result<Option<TestCase>, Halt> {
+        let ViolationRate { hits, runs } = self.runner.hits(&self.found[&invariant], invariant, Seeds::Check);
         // If the find itself depends on chance, a smaller one is likely to be rarer still.
         let effort = if hits < runs { Effort::Patient } else { Effort::Usual };
-        for attempt in attempts {
-            if self.laboratory.proves(&attempt, invariant, effort)?
-                && self.laboratory.can_replace(&attempt, &self.found[&invariant], invariant)
+        for case in cases {
+            if self.runner.proves(&case, invariant, effort)?
+                && self.runner.can_replace(&case, &self.found[&invariant], invariant)
             {
-                self.found.insert(invariant, attempt.clone());
-                return Ok(Some(attempt));
+                self.found.insert(invariant, case.clone());
+                return Ok(Some(case));
             }
         }
         Ok(None)
     }
 
     /// Tests the worst find with other durations, and collects other single faults that clearly break the same invariant.
-    fn compare_worst_find(&mut self) -> Result<(), Halt> {
+    fn compare_worst_finding(&mut self) -> Result<(), Halt> {
         let Some((&invariant, worst)) = self.found.first_key_value() else { return Ok(()) };
         let worst = worst.clone();
-        self.laboratory.test(&worst.durations(), Seeds::Rate, SEEDS)?;
-        let mut candidates: Vec<Attempt> = Vec::new();
-        for TestedAttempt { attempt, .. } in &self.laboratory.tested {
-            let BreakRate { hits, runs } = self.laboratory.hits(attempt, invariant, Seeds::Search);
-            let is_single = matches!(&attempt.faults[..], [only] if !only.recurs())
-                && (attempt.nodes, attempt.age) == (worst.nodes, None);
+        self.runner.test(&worst.durations(), Seeds::Rate, SEEDS)?;
+        let mut candidates: Vec<TestCase> = Vec::new();
+        for TestedCase { case, .. } in &self.runner.tested {
+            let ViolationRate { hits, runs } = self.runner.hits(case, invariant, Seeds::Search);
+            let is_single = matches!(&case.faults[..], [only] if !only.recurs())
+                && (case.nodes, case.age) == (worst.nodes, None);
             if is_single && hits > 0 && hits == runs {
-                candidates.push(Attempt { checks: worst.checks, ..attempt.clone() });
+                candidates.push(TestCase { checks: worst.checks, ..case.clone() });
             }
         }
-        candidates.sort_by_key(Attempt::size);
+        candidates.sort_by_key(TestCase::size);
         for other in candidates {
             let is_new = self.others.iter().chain([&worst]).all(|known| !known.has_same_faults(&other));
-            if is_new && self.laboratory.confirms(&other, invariant, Seeds::Check, &[FEW_SEEDS])? {
+            if is_new && self.runner.confirms(&other, invariant, Seeds::Check, &[FEW_SEEDS])? {
                 self.others.push(other);
             }
         }
@@ -407,23 +399,23 @@ impl FaultSearch<'_> {
     }
 
     /// Whether an attempt is smaller than the find for this invariant, or there is none.
-    fn is_smaller(&self, attempt: &Attempt, invariant: usize) -> bool {
+    fn is_smaller(&self, case: &TestCase, invariant: usize) -> bool {
         self.found
             .get(&invariant)
-            .is_none_or(|found| self.size(attempt, invariant) < self.size(found, invariant))
+            .is_none_or(|found| self.size(case, invariant) < self.size(found, invariant))
     }
 
     /// How large an attempt is. A check that is not about the invariant counts like a fault.
-    fn size(&self, attempt: &Attempt, invariant: usize) -> (usize, AttemptSize) {
-        let more = self.laboratory.invariants[invariant].has_unrelated_check(attempt.checks);
-        (attempt.faults.len() + usize::from(more), attempt.size())
+    fn size(&self, case: &TestCase, invariant: usize) -> (usize, TestCaseSize) {
+        let more = self.runner.invariants[invariant].has_unrelated_check(case.checks);
+        (case.faults.len() + usize::from(more), case.size())
     }
 
     fn report(
         mut self,
         ended: Result<(), Halt>,
         stages: &[Stage],
-        fault_free: &Attempt,
+        fault_free: &TestCase,
     ) -> Result<HuntReport, Error> {
         let mut unfinished = None;
         match ended {
@@ -432,35 +424,35 @@ impl FaultSearch<'_> {
             Err(Halt::Hang(run)) => {
                 self.found
                     .entry(LIBRARY_INDEX)
-                    .or_insert_with(|| self.laboratory.tested[run.attempt_index].attempt.clone());
+                    .or_insert_with(|| self.runner.tested[run.case_index].case.clone());
                 self.others.clear();
             }
             Err(Halt::Failed(error)) => return Err(error),
         }
         self.keep_unexamined_crash();
-        let found = self.found.into_iter().map(|(invariant, attempt)| Counterexample { invariant, attempt });
+        let found = self.found.into_iter().map(|(invariant, case)| Counterexample { invariant, case });
         let found: Vec<_> = found.collect();
-        HuntReport::new(&self.laboratory, &found, &self.others, self.hunt.nodes, unfinished)
+        HuntReport::new(&self.runner, &found, &self.others, self.hunt.nodes, unfinished)
     }
 
     /// The rest of the plan, and the time that all of it needs at the speed of the runs so far. `fault_free` is the
     /// attempt of the first run.
-    fn unfinished(&self, stages: &[Stage], fault_free: &Attempt) -> Unfinished {
-        let traits = &self.laboratory.traits;
+    fn unfinished(&self, stages: &[Stage], fault_free: &TestCase) -> Unfinished {
+        let traits = &self.runner.traits;
         let mut finished_cost = fault_free.cost(traits);
         let mut broken_cost = 0.0f64;
-        for TestedAttempt { attempt, runs, .. } in &self.laboratory.tested {
-            finished_cost += runs.len() as f64 * attempt.cost(traits);
-            if runs.values().any(|run| run.broken.contains(&true)) {
-                broken_cost = broken_cost.max(attempt.cost(traits));
+        for TestedCase { case, runs, .. } in &self.runner.tested {
+            finished_cost += runs.len() as f64 * case.cost(traits);
+            if runs.values().any(|run| run.violated.contains(&true)) {
+                broken_cost = broken_cost.max(case.cost(traits));
             }
         }
-        let mut left = RUNS_OF_A_FIND * broken_cost;
+        let mut left = RUNS_PER_FINDING * broken_cost;
         let mut untried = Vec::new();
         for step in stages.iter().flatten() {
-            for attempt in &step.attempts {
-                let lacking = self.laboratory.lacking_runs(attempt, step.runs);
-                left += lacking as f64 * attempt.cost(traits);
+            for case in &step.cases {
+                let lacking = self.runner.missing_runs(case, step.runs);
+                left += lacking as f64 * case.cost(traits);
                 if lacking > 0 && !untried.contains(&step.subject) {
                     untried.push(step.subject);
                 }

@@ -68,7 +68,7 @@ pub enum Cause {
         /// The name of the host. Missing for this machine.
         host: Option<String>,
         /// The use of its cores.
-        busy_share: f64,
+        busy_fraction: f64,
         /// The delay of wake-ups, p99.
         lag_us: u64,
     },
@@ -80,10 +80,10 @@ pub enum Cause {
     /// The coordinator fell behind the events of the hosts.
     Coordinator {
         /// The seconds that it needed for each second.
-        busy_share: f64,
+        busy_fraction: f64,
     },
     /// The harness spoiled each try of the step.
-    Spoiled {
+    Invalidated {
         /// The sentence of the verdict.
         reason: String,
     },
@@ -103,7 +103,7 @@ impl Cause {
             Self::Machine { .. } => Bottleneck::Machine,
             Self::Generator { .. } => Bottleneck::Generator,
             Self::Coordinator { .. } => Bottleneck::Coordinator,
-            Self::Spoiled { .. } | Self::Unknown => Bottleneck::Unknown,
+            Self::Invalidated { .. } | Self::Unknown => Bottleneck::Unknown,
         }
     }
 }
@@ -112,27 +112,27 @@ impl Cause {
 impl fmt::Display for Cause {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Resource { resource, busiest: Some(Busiest { node, share, .. }), .. } => {
-                write!(out, "{resource} ({:.0}% used on n{node})", share * 100.0)
+            Self::Resource { resource, busiest: Some(Busiest { node, fraction, .. }), .. } => {
+                write!(out, "{resource} ({:.0}% used on n{node})", fraction * 100.0)
             }
             Self::Resource { resource, .. } => write!(out, "{resource}"),
             Self::Protocol => out.write_str("protocol (faster links and CPUs don't help)"),
             Self::Threshold => out.write_str("your threshold (the cluster keeps up)"),
             Self::Superseded => out.write_str("too few keys (raise cluster.keys_per_node)"),
-            Self::Machine { host, busy_share, lag_us } => write!(
+            Self::Machine { host, busy_fraction, lag_us } => write!(
                 out,
                 "{} (CPU {:.0}%, scheduler lag p99 {})",
                 host.as_ref().map_or_else(|| "this machine".to_owned(), |name| format!("host {name}")),
-                busy_share * 100.0,
+                busy_fraction * 100.0,
                 units::duration_us(*lag_us)
             ),
             Self::Generator { late_writes } => {
                 write!(out, "load generator ({} late writes)", units::count(*late_writes))
             }
-            Self::Coordinator { busy_share } => {
-                write!(out, "coordinator ({busy_share:.1} s to record each second)")
+            Self::Coordinator { busy_fraction } => {
+                write!(out, "coordinator ({busy_fraction:.1} s to record each second)")
             }
-            Self::Spoiled { .. } => out.write_str("unknown (the machine disturbed the next step)"),
+            Self::Invalidated { .. } => out.write_str("unknown (the machine disturbed the next step)"),
             Self::Unknown => out.write_str("unknown"),
         }
     }

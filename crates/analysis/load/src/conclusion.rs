@@ -32,24 +32,33 @@ pub(crate) fn conclude(
     let sustained =
         if stepper.is_finished() { confirmed } else { confirmed.or(stepper.search.best_so_far()) };
     let cause = stepper.cause();
-    let has_edge =
-        !matches!(cause, None | Some(Cause::Superseded | Cause::Coordinator { .. } | Cause::Spoiled { .. }));
+    let has_edge = !matches!(
+        cause,
+        None | Some(Cause::Superseded | Cause::Coordinator { .. } | Cause::Invalidated { .. })
+    );
 
     // If no rate passes, the lowest one is reported, because its warnings may explain why.
-    let reported_rate = sustained.or(stepper.search.lowest_broken());
+    let reported_rate = sustained.or(stepper.search.lowest_failed());
     let steps = stepper.steps.iter().zip(&stepper.results);
     let reported: Vec<&VariantResult> = steps
         .filter(|(step, _)| {
-            Some(step.offered_per_second) == reported_rate && step.kept == sustained.is_some()
+            Some(step.offered_per_second) == reported_rate && step.passed == sustained.is_some()
         })
         .map(|(_, result)| result)
         .collect();
 
     // A load test saturates the machine on purpose, so a step's verdict doesn't invalidate the test.
     let mut verdict: Verdict = problems.into_iter().chain(stepper.disturbance()).collect();
-    for remark in reported.iter().rev().flat_map(|result| result.verdict.remarks()) {
-        if verdict.remarks().all(|known| known.code != remark.code) {
-            verdict.warnings.push(remark.clone());
+    for diagnostic in reported.iter().rev().flat_map(|result| result.verdict.diagnostics()) {
+        if verdict.diagnostics().all(|known| !known.is_same_problem(diagnostic)) {
+            verdict.warnings.push(diagnostic.clone());
+        }
+    }
+
+    let mut codes = Vec::new();
+    for diagnostic in verdict.diagnostics() {
+        if !codes.contains(&diagnostic.code) {
+            codes.push(diagnostic.code.clone());
         }
     }
 
@@ -57,13 +66,13 @@ pub(crate) fn conclude(
         name: variant.name.to_owned(),
         point: point.clone(),
         status: Status::Invalid,
-        warnings: verdict.remarks().map(|remark| remark.code.clone()).collect(),
+        warnings: codes,
         conditions: reported
             .last()
             .map(|result| Cluster::new(&variant.scenario.to_toml(), changed_settings, result)),
         backend: variant.backend.name(),
         sustained_writes_per_second: sustained.unwrap_or(0.0),
-        breaks_between: if has_edge { stepper.search.edge() } else { None },
+        breaking_point: if has_edge { stepper.search.edge() } else { None },
         confirmed: confirmed.is_some(),
         has_headline: stepper.is_finished()
             && confirmed.is_some()
@@ -85,15 +94,15 @@ pub(crate) fn conclude(
 
 fn is_intact(step: &VariantResult) -> bool {
     step.verdict.status != VerdictStatus::Invalid
-        && step.convergence.unconverged_writes == 0
+        && step.convergence.undelivered_writes == 0
         && !step.content.is_damaged()
-        && !step.verdict.remarks().any(|remark| is_sync_behind(&remark.code))
+        && !step.verdict.diagnostics().any(|diagnostic| is_sync_behind(&diagnostic.code))
 }
 
 fn error_counts(steps: &[&VariantResult]) -> ErrorCounts {
     let sum = |count: fn(&VariantResult) -> u64| steps.iter().copied().map(count).sum();
     ErrorCounts {
-        undelivered: sum(|step| step.convergence.unconverged_writes),
+        undelivered: sum(|step| step.convergence.undelivered_writes),
         lost_keys: sum(|step| step.content.lost_keys.unwrap_or(0)),
         diverged: sum(|step| step.content.diverged.unwrap_or(0)),
         false_positives: sum(|step| step.detection.false_positives),

@@ -37,7 +37,7 @@ const SIMULATED_UPLINK: &str = "10mbit";
 /// If the scenario is not valid.
 pub fn add_defaults(builder: &mut ScenarioBuilder, has_full_state: bool) -> Result<(), ScenarioError> {
     if !builder.has_value_size() {
-        builder.set_usual_size(WRITE_BYTES)?;
+        builder.set_default_size(WRITE_BYTES)?;
     }
     let scenario = builder.clone().finish()?;
     let is_simulated = scenario.run.on.has_virtual_time();
@@ -88,7 +88,7 @@ pub fn add_defaults(builder: &mut ScenarioBuilder, has_full_state: bool) -> Resu
 fn has_limited_resource(scenario: &Scenario) -> bool {
     let network = &scenario.network;
     let zones = 0..scenario.zones.len();
-    network.rate.bits_per_second.or(network.down.bits_per_second).is_some()
+    network.rate.bits_per_second.or(network.downlink_rate.bits_per_second).is_some()
         || scenario.rates().next().is_some()
         || zones.clone().any(|from| {
             zones.clone().any(|to| scenario.network_between(from, to).rate.bits_per_second.is_some())

@@ -7,7 +7,7 @@ use std::{
 
 use rumormill_harness::{Error, NEW_LOGS};
 use rumormill_report::{HTML, MARKDOWN, SUMMARY_CSV};
-use rumormill_sweep::files::{Existing, RunDirectory, inside, inventory, result::SCENARIO};
+use rumormill_sweep::files::{Existing, RunDirectory, confined, inventory, result::SCENARIO};
 
 use crate::{LoadOutcome, LoadResult};
 
@@ -34,7 +34,7 @@ pub fn find(path: &Path) -> Option<PathBuf> {
 pub fn read(file: &Path) -> Result<LoadResult, Error> {
     let unreadable =
         |why: String| Error::BadInput(format!("{} is no readable result of load: {why}", file.display()));
-    let content = inside::read_file(file).map_err(|error| unreadable(error.to_string()))?;
+    let content = confined::read_file(file).map_err(|error| unreadable(error.to_string()))?;
     serde_json::from_slice(&content).map_err(|error| unreadable(error.to_string()))
 }
 

@@ -179,7 +179,7 @@ impl LoadTest {
                 Ok(()) | Err(Error::Interrupted) if stepper.is_finished() => {}
                 Ok(()) | Err(Error::Interrupted) => problems.push(Problem::Interrupted),
                 Err(error) => {
-                    problems.push(Problem::FailedVariant);
+                    problems.push(Problem::RunFailed);
                     outcome.failure.get_or_insert(error);
                 }
             }

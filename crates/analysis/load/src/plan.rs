@@ -87,7 +87,7 @@ impl StepPlan {
         let step_id = next_step.repetition << LENGTH_BITS | next_step.length as u64;
         step.run.seed = mix(step.run.seed ^ next_step.rate.to_bits() ^ step_id);
         step.workload.writes_per_second = next_step.rate;
-        step.phases.warm_up = latency.max(step.phases.head_start);
+        step.phases.warm_up = latency.max(step.phases.fault_lead_time);
         step.phases.measure = self.measured_time(next_step, latency);
         if !has_events(&step) && !self.is_simulated {
             step.phases.cool_down = RECOVERY.max(latency * LATENCIES_MIN).min(step.phases.cool_down);
@@ -98,7 +98,7 @@ impl StepPlan {
     /// The longest time of any step.
     pub(crate) fn step_duration_max(&self) -> Duration {
         let phases = &self.scenario.phases;
-        WARM_UP_MAX.max(phases.head_start) + phases.measure.max(LONG_MAX) + phases.cool_down
+        WARM_UP_MAX.max(phases.fault_lead_time) + phases.measure.max(LONG_MAX) + phases.cool_down
     }
 
     fn measured_time(&self, next_step: NextStep, latency: Duration) -> Duration {
@@ -156,7 +156,7 @@ fn without_events(scenario: &Scenario) -> Scenario {
     quiet.workload.joins_per_second = 0.0;
     quiet.workload.leaves_per_second = 0.0;
     quiet.workload.proposals_per_second = 0.0;
-    quiet.phases.head_start = Duration::ZERO;
+    quiet.phases.fault_lead_time = Duration::ZERO;
     // Nodes that join in the long step already exist, and are silent.
     quiet.plan =
         FaultPlan { nodes: scenario.plan.nodes, seeds: scenario.plan.seeds.clone(), ..FaultPlan::default() };
@@ -182,8 +182,8 @@ impl BootScenario {
         let combined = &mut self.scenario;
         let start = combined.phases.measure + step.phases.warm_up;
         for mut fault in step.faults.iter().cloned() {
-            // Unlike other times, those of faults count from `head_start` before the measured phase.
-            fault.at += start - step.phases.head_start;
+            // Unlike other times, those of faults count from `fault_lead_time` before the measured phase.
+            fault.at += start - step.phases.fault_lead_time;
             combined.faults.push(fault);
         }
         for mut write in step.writes.iter().cloned() {

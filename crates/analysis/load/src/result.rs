@@ -72,7 +72,7 @@ pub struct VariantLoad {
     /// The range in which the cluster breaks, in writes per second. No step broke up to the first rate, and no long
     /// step was kept from the second on. Missing if the test found no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub breaks_between: Option<[f64; 2]>,
+    pub breaking_point: Option<[f64; 2]>,
     /// Whether long steps met the thresholds at the sustained rate: one in real time, and three seeds in virtual time.
     pub confirmed: bool,
     /// The kind of `cause`.
@@ -106,11 +106,11 @@ pub struct ErrorCounts {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Probe {
     /// The resource.
-    pub relief: Relief,
+    pub scaled_resource: ScaledResource,
     /// The scheduled writes per second in the whole cluster.
     pub offered_per_second: f64,
     /// Whether the cluster kept up, and met the thresholds of latency.
-    pub kept: bool,
+    pub passed: bool,
     /// The median time until all nodes had a write.
     pub convergence_p50_us: u64,
 }
@@ -118,14 +118,14 @@ pub struct Probe {
 /// Twice as much of a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Relief {
+pub enum ScaledResource {
     /// All links have twice their rate.
     Link,
     /// A packet needs half its CPU time.
     Cpu,
 }
 
-impl fmt::Display for Relief {
+impl fmt::Display for ScaledResource {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(if *self == Self::Link { "twice the link" } else { "half the CPU time" })
     }
@@ -139,7 +139,7 @@ pub struct LoadStep {
     /// The writes per second that arrived at their receivers. Superseded writes do not count.
     pub delivered_per_second: f64,
     /// Whether the step passed.
-    pub kept: bool,
+    pub passed: bool,
     /// The reasons why the step is broken. Empty if it is kept.
     pub problems: Vec<String>,
     /// The writes of the measured phase.
@@ -161,13 +161,13 @@ pub struct LoadStep {
     /// Bytes that a node sends per second, the mean of all nodes.
     pub bandwidth_bytes_per_second: f64,
     /// Share of the deliveries that arrived or were superseded.
-    pub arrived_share: f64,
+    pub arrived_fraction: f64,
     /// Share of the deliveries that a later write replaced on their way.
-    pub superseded_share: f64,
+    pub superseded_fraction: f64,
     /// Use of the busiest link. Missing if links have no limit.
-    pub link_share: Option<f64>,
+    pub link_utilization: Option<f64>,
     /// Use of the busiest simulated CPU, or of the cores of the machine with real nodes.
-    pub cpu_share: Option<f64>,
+    pub cpu_utilization: Option<f64>,
     /// Deliveries for each second of CPU time. Only real nodes have it.
     pub deliveries_per_cpu_second: Option<f64>,
     /// Whether writes arrived more slowly than they were offered.
@@ -242,14 +242,14 @@ impl LoadResult {
 
 impl VariantLoad {
     /// Whether the sustained rate is final.
-    fn has_answer(&self) -> bool {
+    fn is_conclusive(&self) -> bool {
         self.confirmed || self.status != Status::Invalid
     }
 
     fn sustained_step(&self) -> Option<&LoadStep> {
         self.steps
             .iter()
-            .rfind(|step| step.kept && step.offered_per_second == self.sustained_writes_per_second)
+            .rfind(|step| step.passed && step.offered_per_second == self.sustained_writes_per_second)
     }
 
     /// Whether the cluster may sustain more than the test found.
@@ -257,7 +257,7 @@ impl VariantLoad {
         matches!(
             self.limited_by,
             Bottleneck::Machine | Bottleneck::Generator | Bottleneck::Coordinator | Bottleneck::None
-        ) || matches!(self.cause, Some(Cause::Spoiled { .. }))
+        ) || matches!(self.cause, Some(Cause::Invalidated { .. }))
     }
 
     /// The name with the point. It is unique in a result.

@@ -19,7 +19,7 @@ const FULL_MACHINE_MARGIN: f64 = 0.6;
 const SEEDS: usize = 3;
 
 /// A second broken step confirms a broken rate if its rate is at most this factor higher.
-const WITNESS_FACTOR: f64 = 1.25;
+const CONFIRMATION_FACTOR: f64 = 1.25;
 
 /// The lowest rate of any test, in writes per second. A step has only six writes then.
 pub(crate) const RATE_MIN: f64 = 0.05;
@@ -29,13 +29,13 @@ const RISE_MIN: f64 = 1.4;
 const RISE_MAX: f64 = 4.0;
 
 /// The factor between two rising steps if no resource has a known use.
-const RISE_USUAL: f64 = 2.0;
+const RISE_DEFAULT: f64 = 2.0;
 
 /// A rising step aims at this use of the busiest resource. A larger overload takes longer to simulate, and to recover from.
-const AIMED_USE: f64 = 1.15;
+const TARGET_UTILIZATION: f64 = 1.15;
 
 /// A short step does not show whether a resource with this use or more holds out.
-const DOUBTFUL_USE: f64 = 0.9;
+const MARGINAL_UTILIZATION: f64 = 0.9;
 
 /// Absorbs floating-point errors when rates are rounded or compared.
 const ROUNDING_TOLERANCE: f64 = 1e-9;
@@ -71,7 +71,7 @@ impl NextStep {
 #[derive(Clone, Copy, Debug)]
 struct FinishedStep {
     step: NextStep,
-    is_kept: bool,
+    has_passed: bool,
     /// The use of the busiest link or CPU, from 0 to 1. `None` if neither has a limit.
     busiest_use: Option<f64>,
 }
@@ -100,25 +100,28 @@ impl RateSearch {
 
     /// Adds the outcome of a step.
     pub(crate) fn record(&mut self, step: NextStep, outcome: &LoadStep) {
-        let busiest_use = outcome.link_share.into_iter().chain(outcome.cpu_share).reduce(f64::max);
-        if !self.is_simulated && !outcome.kept && outcome.cpu_share.is_some_and(|share| share >= DOUBTFUL_USE)
+        let busiest_use =
+            outcome.link_utilization.into_iter().chain(outcome.cpu_utilization).reduce(f64::max);
+        if !self.is_simulated
+            && !outcome.passed
+            && outcome.cpu_utilization.is_some_and(|fraction| fraction >= MARGINAL_UTILIZATION)
         {
             self.margin = FULL_MACHINE_MARGIN;
         }
-        self.tried.push(FinishedStep { step, is_kept: outcome.kept, busiest_use });
+        self.tried.push(FinishedStep { step, has_passed: outcome.passed, busiest_use });
     }
 
     /// `None` if the search has ended.
     pub(crate) fn next(&self) -> Option<NextStep> {
-        let (rate, length) = match (self.tried.last(), self.lowest_broken()) {
+        let (rate, length) = match (self.tried.last(), self.lowest_failed()) {
             (None, _) => (self.first_rate, StepLength::Short),
-            (Some(last), broken) if last.step.is_long() => (self.confirm(last, broken)?, StepLength::Long),
-            (_, Some(broken)) => self.narrow(broken)?,
+            (Some(last), failed) if last.step.is_long() => (self.confirm(last, failed)?, StepLength::Long),
+            (_, Some(failed)) => self.narrow(failed)?,
             (Some(last), None) if last.step.rate >= self.max_rate => (self.max_rate, StepLength::Long),
             (Some(last), None) => {
-                let factor = last
-                    .busiest_use
-                    .map_or(RISE_USUAL, |share| (AIMED_USE / share).clamp(RISE_MIN, RISE_MAX));
+                let factor = last.busiest_use.map_or(RISE_DEFAULT, |fraction| {
+                    (TARGET_UTILIZATION / fraction).clamp(RISE_MIN, RISE_MAX)
+                });
                 (rounded(last.step.rate * factor).min(self.max_rate), StepLength::Short)
             }
         };
@@ -132,8 +135,8 @@ impl RateSearch {
     /// The highest rate that all its long steps have kept.
     pub(crate) fn answer(&self) -> Option<f64> {
         let seeds = if self.is_simulated { SEEDS } else { 1 };
-        self.highest_kept(|tried| {
-            self.at(tried.step.rate).filter(|same| same.is_kept && same.step.is_long()).count() >= seeds
+        self.highest_passed(|tried| {
+            self.at(tried.step.rate).filter(|same| same.has_passed && same.step.is_long()).count() >= seeds
         })
     }
 
@@ -141,30 +144,30 @@ impl RateSearch {
     /// steps do not count, because they can miss an overload.
     pub(crate) fn edge(&self) -> Option<[f64; 2]> {
         let is_thorough = |tried: &FinishedStep| tried.step.length != StepLength::Short;
-        let kept = self
+        let passed = self
             .tried
             .iter()
-            .filter(|tried| tried.is_kept && is_thorough(tried))
+            .filter(|tried| tried.has_passed && is_thorough(tried))
             .map(|tried| tried.step.rate)
             .fold(0.0, f64::max);
         let high = self
-            .broken()
-            .filter(|rate| *rate >= kept)
+            .failed()
+            .filter(|rate| *rate >= passed)
             .reduce(f64::min)
-            .or_else(|| self.broken().reduce(f64::max))?;
+            .or_else(|| self.failed().reduce(f64::max))?;
         // Two broken rates outweigh shorter steps that were kept above them, for example without the faults.
-        let lowest = self.lowest_broken()?;
-        let high = self.broken().filter(|rate| *rate > lowest).fold(high, f64::min);
-        Some([self.highest_kept(is_thorough).unwrap_or(0.0), high])
+        let lowest = self.lowest_failed()?;
+        let high = self.failed().filter(|rate| *rate > lowest).fold(high, f64::min);
+        Some([self.highest_passed(is_thorough).unwrap_or(0.0), high])
     }
 
     /// The highest rate of a kept step below all broken ones.
     pub(crate) fn best_so_far(&self) -> Option<f64> {
-        self.highest_kept(|_| true)
+        self.highest_passed(|_| true)
     }
 
-    pub(crate) fn lowest_broken(&self) -> Option<f64> {
-        self.broken().reduce(f64::min)
+    pub(crate) fn lowest_failed(&self) -> Option<f64> {
+        self.failed().reduce(f64::min)
     }
 
     fn at(&self, rate: f64) -> impl DoubleEndedIterator<Item = &FinishedStep> {
@@ -172,63 +175,65 @@ impl RateSearch {
     }
 
     /// The rates of the broken steps. A step was only unlucky if a later one has kept its rate.
-    fn broken(&self) -> impl Iterator<Item = f64> {
-        let rates = self.tried.iter().filter(|tried| !tried.is_kept).map(|tried| tried.step.rate);
-        rates.filter(|rate| self.at(*rate).next_back().is_some_and(|last| !last.is_kept))
+    fn failed(&self) -> impl Iterator<Item = f64> {
+        let rates = self.tried.iter().filter(|tried| !tried.has_passed).map(|tried| tried.step.rate);
+        rates.filter(|rate| self.at(*rate).next_back().is_some_and(|last| !last.has_passed))
     }
 
-    fn highest_kept(&self, counts: impl Fn(&FinishedStep) -> bool) -> Option<f64> {
-        let broken = self.lowest_broken().unwrap_or(f64::INFINITY);
+    fn highest_passed(&self, counts: impl Fn(&FinishedStep) -> bool) -> Option<f64> {
+        let failed = self.lowest_failed().unwrap_or(f64::INFINITY);
         self.tried
             .iter()
-            .filter(|tried| tried.is_kept && tried.step.rate < broken && counts(tried))
+            .filter(|tried| tried.has_passed && tried.step.rate < failed && counts(tried))
             .map(|tried| tried.step.rate)
             .reduce(f64::max)
     }
 
     /// The next step below the lowest broken rate, before any long step. `None` if no rate is kept.
-    fn narrow(&self, broken: f64) -> Option<(f64, StepLength)> {
+    fn narrow(&self, failed: f64) -> Option<(f64, StepLength)> {
         let is_short = |tried: &FinishedStep| tried.step.length == StepLength::Short;
-        let kept = self.highest_kept(|tried| {
-            !(is_short(tried) && tried.busiest_use.is_some_and(|share| share >= DOUBTFUL_USE))
+        let passed = self.highest_passed(|tried| {
+            !(is_short(tried) && tried.busiest_use.is_some_and(|fraction| fraction >= MARGINAL_UTILIZATION))
         });
-        let closer = kept.map_or_else(|| self.below(broken, 1.0 / RISE_MAX), |kept| between(kept, broken));
-        let has_witness = self.broken().filter(|rate| *rate <= WITNESS_FACTOR * broken).count() > 1;
-        let unproven = kept.filter(|kept| self.at(*kept).all(is_short));
+        let closer =
+            passed.map_or_else(|| self.below(failed, 1.0 / RISE_MAX), |passed| between(passed, failed));
+        let has_witness = self.failed().filter(|rate| *rate <= CONFIRMATION_FACTOR * failed).count() > 1;
+        let unproven = passed.filter(|passed| self.at(*passed).all(is_short));
         match closer.or(unproven) {
             Some(rate) => Some((rate, StepLength::Medium)),
-            None if !has_witness => Some((broken, StepLength::Medium)),
-            None => Some((rounded(kept? * self.margin), StepLength::Long)),
+            None if !has_witness => Some((failed, StepLength::Medium)),
+            None => Some((rounded(passed? * self.margin), StepLength::Long)),
         }
     }
 
-    /// A rate that is at most `share` times the broken rate. `None` if the search gives up: at 1 write/s, or at a
+    /// A rate that is at most `fraction` times the broken rate. `None` if the search gives up: at 1 write/s, or at a
     /// tenth of the first or lowest kept rate if that is less.
-    fn below(&self, broken: f64, share: f64) -> Option<f64> {
-        let kept = self.tried.iter().filter(|tried| tried.is_kept).map(|tried| tried.step.rate);
-        let lowest = rounded(kept.fold(self.first_rate, f64::min) / 10.0).clamp(RATE_MIN, 1.0);
-        (broken > lowest).then(|| to_two_digits(broken * share + ROUNDING_TOLERANCE, f64::floor).max(lowest))
+    fn below(&self, failed: f64, fraction: f64) -> Option<f64> {
+        let passed = self.tried.iter().filter(|tried| tried.has_passed).map(|tried| tried.step.rate);
+        let lowest = rounded(passed.fold(self.first_rate, f64::min) / 10.0).clamp(RATE_MIN, 1.0);
+        (failed > lowest)
+            .then(|| to_two_digits(failed * fraction + ROUNDING_TOLERANCE, f64::floor).max(lowest))
     }
 
     /// The rate of the next long step.
-    fn confirm(&self, last: &FinishedStep, broken: Option<f64>) -> Option<f64> {
+    fn confirm(&self, last: &FinishedStep, failed: Option<f64>) -> Option<f64> {
         match self.answer() {
-            answer if last.is_kept && answer != Some(last.step.rate) => Some(last.step.rate),
+            answer if last.has_passed && answer != Some(last.step.rate) => Some(last.step.rate),
             // A fast descent can have gone too far.
-            Some(answer) => between(answer, broken? * self.margin / PRECISION),
+            Some(answer) => between(answer, failed? * self.margin / PRECISION),
             None => {
                 let failures =
-                    self.tried.iter().filter(|tried| tried.step.is_long() && !tried.is_kept).count();
-                self.below(broken?, self.margin.powi(1 << failures.saturating_sub(2).min(8)))
+                    self.tried.iter().filter(|tried| tried.step.is_long() && !tried.has_passed).count();
+                self.below(failed?, self.margin.powi(1 << failures.saturating_sub(2).min(8)))
             }
         }
     }
 }
 
 /// The rate in the middle of a kept and a broken one. `None` if they are close enough.
-fn between(kept: f64, broken: f64) -> Option<f64> {
-    let middle = rounded((kept * broken).sqrt());
-    (broken / kept > PRECISION + ROUNDING_TOLERANCE && kept < middle && middle < broken).then_some(middle)
+fn between(passed: f64, failed: f64) -> Option<f64> {
+    let middle = rounded((passed * failed).sqrt());
+    (failed / passed > PRECISION + ROUNDING_TOLERANCE && passed < middle && middle < failed).then_some(middle)
 }
 
 pub(crate) fn rounded(rate: f64) -> f64 {
@@ -250,10 +255,14 @@ mod tests {
     fn search(max_rate: f64, capacity: f64, keeps: impl Fn(usize, NextStep) -> bool) -> RateSearch {
         let mut search = RateSearch::new(10.0, max_rate, true);
         while let Some(step) = search.next() {
-            let link_share = Some((step.rate / capacity).min(1.0));
+            let link_utilization = Some((step.rate / capacity).min(1.0));
             search.record(
                 step,
-                &LoadStep { kept: keeps(search.tried.len(), step), link_share, ..LoadStep::default() },
+                &LoadStep {
+                    passed: keeps(search.tried.len(), step),
+                    link_utilization,
+                    ..LoadStep::default()
+                },
             );
             assert!(search.tried.len() < 50, "the search ends: {search:?}");
         }
@@ -295,9 +304,9 @@ mod tests {
 
     #[test]
     fn the_search_stays_in_its_range() {
-        let all_kept = search(123.0, 1e9, |_, _| true);
-        assert_eq!((all_kept.answer(), all_kept.edge()), (Some(123.0), None));
-        let all_broken = search(1e5, 1.0, |_, _| false);
-        assert_eq!((all_broken.answer(), all_broken.lowest_broken()), (None, Some(1.0)));
+        let all_passed = search(123.0, 1e9, |_, _| true);
+        assert_eq!((all_passed.answer(), all_passed.edge()), (Some(123.0), None));
+        let all_failed = search(1e5, 1.0, |_, _| false);
+        assert_eq!((all_failed.answer(), all_failed.lowest_failed()), (None, Some(1.0)));
     }
 }

@@ -9,11 +9,11 @@ use rumormill_metrics::{Problem, Threshold, VariantResult, VerdictStatus};
 use rumormill_scenario::Scenario;
 
 use crate::{
-    bottleneck::{BrokenStep, Diagnosis, relieved, spoiled_by},
+    bottleneck::{Diagnosis, FailedStep, invalidated_by, with_scaled_resource},
     cause::Cause,
-    judge::{Breach, breaches, percentile, row},
+    evaluate::{StepFailure, failures, percentile, row},
     plan::{BootScenario, StepPlan, changes_cluster, priming},
-    result::{LoadStep, Probe, Relief, writes_per_second},
+    result::{LoadStep, Probe, ScaledResource, writes_per_second},
     search::{NextStep, RateSearch},
 };
 
@@ -39,7 +39,7 @@ pub(crate) struct Stepper {
     pub(crate) results: Vec<VariantResult>,
     /// Whether the last measurement is the last of `steps`, rather than a probe or a disturbed step.
     ended_with_step: bool,
-    broken_steps: Vec<BrokenStep>,
+    failed_steps: Vec<FailedStep>,
     pub(crate) probes: Vec<Probe>,
     /// The steps of each boot.
     pub(crate) boots: Vec<BootScenario>,
@@ -50,7 +50,7 @@ pub(crate) struct Stepper {
 /// A step of the search, or a probe.
 struct Trial {
     step: NextStep,
-    relief: Option<Relief>,
+    scaled_resource: Option<ScaledResource>,
     scenario: Scenario,
 }
 
@@ -69,7 +69,7 @@ impl Stepper {
             running: None,
             latency: Duration::ZERO,
             steps: Vec::new(),
-            broken_steps: Vec::new(),
+            failed_steps: Vec::new(),
             probes: Vec::new(),
             boots: Vec::new(),
             results: Vec::new(),
@@ -85,20 +85,24 @@ impl Stepper {
 
     /// The cluster that the next step needs. `None` if the test has ended.
     pub(crate) fn next_cluster(&self) -> Option<Scenario> {
-        let Trial { step, relief, .. } = self.next_trial()?;
+        let Trial { step, scaled_resource, .. } = self.next_trial()?;
         let cluster = self.plan.cluster_scenario(step);
-        Some(relief.map(|relief| relieved(&cluster, relief)).unwrap_or(cluster))
+        Some(
+            scaled_resource
+                .map(|scaled_resource| with_scaled_resource(&cluster, scaled_resource))
+                .unwrap_or(cluster),
+        )
     }
 
     /// The last broken step at the lowest broken rate.
-    pub(crate) fn lowest_broken(&self) -> Option<&BrokenStep> {
-        let rate = self.search.lowest_broken()?;
-        self.broken_steps.iter().rfind(|broken| broken.step.rate == rate)
+    pub(crate) fn lowest_failed(&self) -> Option<&FailedStep> {
+        let rate = self.search.lowest_failed()?;
+        self.failed_steps.iter().rfind(|failed| failed.step.rate == rate)
     }
 
     /// The reason why that step broke. `None` while probes are missing.
     pub(crate) fn cause(&self) -> Option<Cause> {
-        if let Diagnosis::Found(cause) = self.lowest_broken()?.diagnose(&self.probes) {
+        if let Diagnosis::Found(cause) = self.lowest_failed()?.diagnose(&self.probes) {
             Some(cause)
         } else {
             None
@@ -123,49 +127,57 @@ impl Stepper {
 
     fn next_trial(&self) -> Option<Trial> {
         if let Some(step) = self.search.next() {
-            return Some(Trial { step, relief: None, scenario: self.plan.step_scenario(step, self.latency) });
+            return Some(Trial {
+                step,
+                scaled_resource: None,
+                scenario: self.plan.step_scenario(step, self.latency),
+            });
         }
-        let broken = self.lowest_broken()?;
-        let Diagnosis::Needs(relief, rate) = broken.diagnose(&self.probes) else { return None };
-        let mut scenario = relieved(&broken.scenario, relief);
+        let failed = self.lowest_failed()?;
+        let Diagnosis::Needs(scaled_resource, rate) = failed.diagnose(&self.probes) else { return None };
+        let mut scenario = with_scaled_resource(&failed.scenario, scaled_resource);
         scenario.workload.writes_per_second = rate;
-        Some(Trial { step: NextStep { rate, ..broken.step }, relief: Some(relief), scenario })
+        Some(Trial {
+            step: NextStep { rate, ..failed.step },
+            scaled_resource: Some(scaled_resource),
+            scenario,
+        })
     }
 
     /// Records a finished step. Returns whether the cluster can take another one.
     fn record(
         &mut self,
-        Trial { step, relief, scenario }: Trial,
+        Trial { step, scaled_resource, scenario }: Trial,
         result: &VariantResult,
         progress: &mut dyn Progress,
     ) -> bool {
-        let breaches = breaches(step, result, &self.thresholds);
-        let row = row(step, self.boots.len() as u32, result, &breaches);
+        let failures = failures(step, result, &self.thresholds);
+        let row = row(step, self.boots.len() as u32, result, &failures);
         tracing::info!(variant = self.name, problems = ?row.problems, "{}", row.summary());
-        progress.say(&format!("{} at {}", self.label(relief), row.summary()));
-        if let Some(relief) = relief {
+        progress.notify(&format!("{} at {}", self.label(scaled_resource), row.summary()));
+        if let Some(scaled_resource) = scaled_resource {
             // More resources help only against overload, so the probe ignores other breaches.
             self.probes.push(Probe {
-                relief,
+                scaled_resource,
                 offered_per_second: step.rate,
                 convergence_p50_us: result.convergence.t100_us.including_missing().p50,
-                kept: !breaches.iter().any(Breach::is_overload),
+                passed: !failures.iter().any(StepFailure::is_overload),
             });
             return false;
         }
-        let is_reusable = (row.kept || row.recovery_us.is_some())
+        let is_reusable = (row.passed || row.recovery_us.is_some())
             && !(self.plan.is_simulated || changes_cluster(&scenario));
-        if !row.kept
-            && let Some(reason) = spoiled_by(result)
+        if !row.passed
+            && let Some(reason) = invalidated_by(result)
         {
-            progress.say(&format!("This step is spoiled. {reason}"));
+            progress.notify(&format!("This step is spoiled. {reason}"));
             self.spoiled_reasons.push(reason);
             if self.spoiled_reasons.len() <= REPEATS_MAX {
                 return is_reusable && result.verdict.status != VerdictStatus::Invalid;
             }
         }
-        if !row.kept {
-            self.broken_steps.push(BrokenStep { step, scenario, result: result.clone(), breaches });
+        if !row.passed {
+            self.failed_steps.push(FailedStep { step, scenario, result: result.clone(), failures });
         } else if !self.plan.is_simulated {
             self.note_latency(result);
         }
@@ -176,8 +188,11 @@ impl Stepper {
         is_reusable
     }
 
-    fn label(&self, relief: Option<Relief>) -> String {
-        relief.map_or_else(|| self.name.to_owned(), |relief| format!("{} with {relief}", self.name))
+    fn label(&self, scaled_resource: Option<ScaledResource>) -> String {
+        scaled_resource.map_or_else(
+            || self.name.to_owned(),
+            |scaled_resource| format!("{} with {scaled_resource}", self.name),
+        )
     }
 
     fn note_latency(&mut self, result: &VariantResult) {
@@ -224,9 +239,9 @@ impl Steps for Stepper {
             None => {}
         }
         let trial = self.next_trial()?;
-        let verb = if trial.step.is_long() && trial.relief.is_none() { "confirms" } else { "at" };
+        let verb = if trial.step.is_long() && trial.scaled_resource.is_none() { "confirms" } else { "at" };
         progress.begin(
-            &format!("{} {verb} {}", self.label(trial.relief), writes_per_second(trial.step.rate)),
+            &format!("{} {verb} {}", self.label(trial.scaled_resource), writes_per_second(trial.step.rate)),
             1,
             1,
         );

@@ -4,7 +4,7 @@ use std::fmt;
 
 use rumormill_harness::Error;
 use rumormill_metrics::{Family, Selector, Threshold};
-use rumormill_protocol::{Unit, parse_number, parse_share};
+use rumormill_protocol::{Unit, parse_fraction, parse_number};
 use rumormill_report::summary::{Point, check_selector};
 
 /// Applies to every row that has no threshold on the latency of writes.
@@ -108,7 +108,7 @@ impl RateThreshold {
 
         let value = rest.trim_start_matches('=').trim();
         let bound = if allows_change && value.starts_with(['+', '-']) {
-            RateBound::Change(parse_share(value).ok()?)
+            RateBound::Change(parse_fraction(value).ok()?)
         } else {
             let number = value.trim_end_matches("/s").trim_end_matches("writes").trim_end();
             RateBound::WritesPerSecond(parse_number(number).ok().filter(|rate| *rate >= 0.0)?)

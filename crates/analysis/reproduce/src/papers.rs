@@ -14,7 +14,7 @@ use tracing::info;
 use crate::{
     Store,
     published::{Paper, Reproduction, papers_page},
-    store::keep,
+    store::save,
 };
 
 /// The text below the title of docs/results/papers.md.
@@ -149,7 +149,7 @@ pub fn reproduce(
         let result = Reproduction { name, protocol, paper, comparisons };
         on_result(&result)?;
         if let Some(directory) = directory {
-            keep(&directory, &summary, &text)?;
+            save(&directory, &summary, &text)?;
         }
         results.push(result);
     }
@@ -170,7 +170,7 @@ fn metrics(
     progress: &mut dyn SweepProgress,
 ) -> Result<Option<Summary>, Error> {
     let name = &source.name;
-    if let Some(summary) = store.load_kept(name, &source.text)? {
+    if let Some(summary) = store.load_saved(name, &source.text)? {
         return Ok(Some(summary));
     }
     if let Some(feature) = source.missing_feature(registry) {

@@ -52,8 +52,8 @@ pub struct Published {
     /// Short name of the metric, as in `--threshold`.
     metric: String,
     /// The values of the matrix to which it belongs.
-    #[serde(default)]
-    cell: BTreeMap<String, Value>,
+    #[serde(default, rename = "cell")]
+    point: BTreeMap<String, Value>,
     /// If set, the published value is a multiple of the same metric in this cell.
     relative_to: Option<BTreeMap<String, Value>>,
     value: Option<Value>,
@@ -71,7 +71,7 @@ pub struct Published {
 #[derive(Clone, Debug)]
 pub struct Comparison {
     /// The cell of the matrix. Empty without a matrix.
-    cell: String,
+    point: String,
     label: String,
     published: String,
     measured: String,
@@ -136,21 +136,21 @@ impl Published {
 
     /// The metric in a cell, or its multiple of the metric in another cell.
     fn measured_estimate(&self, summary: &Summary, metric: &Metric) -> Option<Estimate> {
-        let cell_estimate = estimate(summary, &self.cell, metric)?;
+        let point_estimate = estimate(summary, &self.point, metric)?;
         match &self.relative_to {
-            Some(base) => cell_estimate.relative_to(&estimate(summary, base, metric)?),
-            None => Some(cell_estimate),
+            Some(base) => point_estimate.relative_to(&estimate(summary, base, metric)?),
+            None => Some(point_estimate),
         }
     }
 
     fn compare(&self, summary: &Summary) -> anyhow::Result<Comparison> {
         let metric = Metric::find(&self.metric).context("there is no such metric")?;
-        for wanted in [Some(&self.cell), self.relative_to.as_ref()].into_iter().flatten() {
+        for wanted in [Some(&self.point), self.relative_to.as_ref()].into_iter().flatten() {
             if !summary.runs.iter().any(|run| fits(&run.point, wanted)) {
-                bail!("the matrix has no cell {}", cell_label(wanted));
+                bail!("the matrix has no cell {}", point_label(wanted));
             }
         }
-        let unit = if self.relative_to.is_some() { Unit::Share } else { metric.unit };
+        let unit = if self.relative_to.is_some() { Unit::Fraction } else { metric.unit };
         let target = self.target(unit)?;
         let tolerance = self.tolerance.unwrap_or(TOLERANCE);
         let here = self.here.as_ref().map(|here| parse(here, unit)).transpose()?;
@@ -175,9 +175,9 @@ impl Published {
             Target::AtMost(most) => (format!("≤ {}", unit.show(most)), String::new()),
             Target::AtLeast(least) => (format!("≥ {}", unit.show(least)), String::new()),
         };
-        let mut cell = cell_label(&self.cell);
+        let mut point = point_label(&self.point);
         if let Some(base) = &self.relative_to {
-            cell += &format!(", relative to {}", cell_label(base));
+            point += &format!(", relative to {}", point_label(base));
         }
         let verdict = match agreement {
             Agreement::Within => format!("within{within}"),
@@ -185,7 +185,7 @@ impl Published {
             Agreement::Outside => format!("OUTSIDE{within}"),
         };
         Ok(Comparison {
-            cell,
+            point,
             label: metric.label.clone(),
             published,
             measured: measured.map_or_else(|| NO_VALUE.to_owned(), |measured| measured.shown(unit)),
@@ -211,9 +211,9 @@ fn fits(point: &Point, wanted: &BTreeMap<String, Value>) -> bool {
     wanted.iter().all(|(name, value)| point.find(name, &text(value)).is_some())
 }
 
-fn cell_label(cell: &BTreeMap<String, Value>) -> String {
+fn point_label(point: &BTreeMap<String, Value>) -> String {
     let pairs: Vec<_> =
-        cell.iter().map(|(key, value)| format!("{} {}", last_key_segment(key), text(value))).collect();
+        point.iter().map(|(key, value)| format!("{} {}", last_key_segment(key), text(value))).collect();
     pairs.join(", ")
 }
 
@@ -272,11 +272,11 @@ impl Reproduction {
     pub fn text(&self) -> String {
         let Self { name, paper, comparisons, .. } = self;
         let mut table = Table::new("", COLUMNS);
-        let mut cell = "";
+        let mut point = "";
         for comparison in comparisons {
-            if comparison.cell != cell {
-                table.heading(&comparison.cell);
-                cell = &comparison.cell;
+            if comparison.point != point {
+                table.heading(&comparison.point);
+                point = &comparison.point;
             }
             table.row(&comparison.label, comparison.cells());
         }
@@ -354,7 +354,7 @@ impl Comparison {
 
     /// The cell and the metric.
     fn name(&self) -> String {
-        if self.cell.is_empty() { self.label.clone() } else { format!("{}: {}", self.cell, self.label) }
+        if self.point.is_empty() { self.label.clone() } else { format!("{}: {}", self.point, self.label) }
     }
 }
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use rumormill_harness::Error;
 use rumormill_report::Summary;
-use rumormill_sweep::files::{Existing, RunDirectory, inside, read_text_inside, result::SCENARIO, summary};
+use rumormill_sweep::files::{Existing, RunDirectory, confined, read_text_inside, result::SCENARIO, summary};
 use toml::Table;
 
 /// The directories for metrics. Each result has its own directory below them.
@@ -15,19 +15,19 @@ pub struct Store {
     /// Whether new metrics replace earlier ones in `out`.
     pub overwrite: bool,
     /// A directory that was `out` earlier. If it is set, its metrics are used and nothing is measured.
-    pub kept: Option<PathBuf>,
+    pub saved: Option<PathBuf>,
 }
 
 impl Store {
     /// Claims the directory of each result below --out, so that an unusable directory fails before the runs.
     pub(crate) fn directories(&self, names: &[String]) -> Result<Vec<Option<RunDirectory>>, Error> {
-        let existing = if self.overwrite { Existing::Overwrite } else { Existing::Refuse };
+        let existing = if self.overwrite { Existing::Overwrite } else { Existing::Reject };
         let mut directories = Vec::new();
         for name in names {
             let place = self
                 .out
                 .as_ref()
-                .map(|home| inside::path(home, name))
+                .map(|home| confined::path(home, name))
                 .transpose()
                 .map_err(Error::bad_input)?;
             let claim = |place: PathBuf| RunDirectory::claim(Some(&place), existing, name);
@@ -37,9 +37,9 @@ impl Store {
     }
 
     /// The metrics of --kept for a result with this scenario file. `None` without --kept.
-    pub(crate) fn load_kept(&self, name: &str, scenario: &str) -> Result<Option<Summary>, Error> {
-        let Some(home) = &self.kept else { return Ok(None) };
-        let place = inside::path(home, name).map_err(Error::bad_input)?;
+    pub(crate) fn load_saved(&self, name: &str, scenario: &str) -> Result<Option<Summary>, Error> {
+        let Some(home) = &self.saved else { return Ok(None) };
+        let place = confined::path(home, name).map_err(Error::bad_input)?;
         let shown = place.display();
         let summary = summary::read(&place).map_err(|why| Error::BadInput(format!("{shown}: {why}")))?;
         let problem = match summary {
@@ -51,8 +51,8 @@ impl Store {
     }
 }
 
-/// Writes the metrics of a result, with its scenario file. [`Store::load_kept`] reads them.
-pub(crate) fn keep(directory: &RunDirectory, summary: &Summary, scenario: &str) -> Result<(), Error> {
+/// Writes the metrics of a result, with its scenario file. [`Store::load_saved`] reads them.
+pub(crate) fn save(directory: &RunDirectory, summary: &Summary, scenario: &str) -> Result<(), Error> {
     directory.write(Summary::FILE, summary.json().as_bytes())?;
     directory.write(SCENARIO, scenario.as_bytes())
 }

@@ -38,7 +38,7 @@ impl Backends<'_> {
     /// Creates the variant of a scenario on the backend that the scenario names.
     pub(crate) fn variant(self, scenario: &Scenario, registry: &Registry) -> Result<Variant, Error> {
         if scenario.run.on == BackendKind::Programs {
-            self.refuse_foreign_recipe(scenario)?;
+            self.reject_foreign_recipe(scenario)?;
             return programs::variant(scenario);
         }
         let factory = registry.named("protocol", &scenario.protocol)?;
@@ -47,7 +47,7 @@ impl Backends<'_> {
 
     /// A recipe has shell commands, and users run scenarios of other people.
     /// So only the command line can choose a file as the recipe.
-    fn refuse_foreign_recipe(self, scenario: &Scenario) -> Result<(), Error> {
+    fn reject_foreign_recipe(self, scenario: &Scenario) -> Result<(), Error> {
         let recipe = &scenario.protocol;
         let is_built_in = programs::built_in().any(|program| programs::protocol(program) == *recipe);
         if scenario.node.kind != NodeKind::Program
@@ -78,7 +78,7 @@ impl Backends<'_> {
     }
 
     /// Returns an error if an option belongs to a backend in which no variant runs.
-    pub(crate) fn refuse_stray_options(self, variants: &[Variant]) -> Result<(), Error> {
+    pub(crate) fn reject_stray_options(self, variants: &[Variant]) -> Result<(), Error> {
         let used: Vec<_> = variants.iter().map(|variant| variant.backend.name()).collect();
         if !used.contains(&BackendKind::Sim)
             && let Some(option) = self.options.first_sim_option()
@@ -94,7 +94,7 @@ impl Backends<'_> {
 }
 
 /// Returns an error if an option of fleets is given for another backend.
-fn refuse_fleet_options(backend: BackendKind, fleet: &FleetOptions) -> Result<(), Error> {
+fn reject_fleet_options(backend: BackendKind, fleet: &FleetOptions) -> Result<(), Error> {
     if backend != BackendKind::Fleet
         && let Some(option) = fleet.first_given()
     {

@@ -26,7 +26,7 @@ pub(crate) fn choose(
     options: &BackendOptions,
 ) -> Result<(), Error> {
     let matrix = builder.clone().into_matrix()?;
-    let scenarios = matrix.cells.iter().map(|cell| &cell.scenario);
+    let scenarios = matrix.points.iter().map(|point| &point.scenario);
     let real: Vec<_> = scenarios
         .filter(|scenario| scenario.epidemic.is_none() && has_real_variant || scenario.clock().is_some())
         .collect();
@@ -41,7 +41,7 @@ pub(crate) fn choose(
     } else {
         rule
     };
-    if first.names_clock {
+    if first.has_explicit_clock {
         return check_named(rule, &real);
     }
     let clock = match rule {

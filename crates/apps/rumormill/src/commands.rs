@@ -9,11 +9,11 @@ mod help;
 mod hunt;
 mod keys;
 mod load;
-mod mistakes;
 mod presets;
 mod report;
 mod reproduce;
 mod run;
+mod suggestions;
 
 use std::ffi::OsString;
 
@@ -46,7 +46,7 @@ Examples:
   rumormill run --nodes 100 --duration 30s --rate 100
   rumormill run --preset crash --nodes 200
   rumormill run --preset writes --print > writes.toml
-  rumormill run writes.toml --set node.partners=12
+  rumormill run writes.toml --set node.neighbors=12
   rumormill run --preset crash --nodes 200 --hosts a,b,c
   rumormill hunt --protocol memberlist --set node.preset=consul --nodes 50
   rumormill diff runs/before runs/after
@@ -242,7 +242,7 @@ fn read(line: &[OsString], registry: &Registry) -> Result<Request, Error> {
             ErrorKind::MissingSubcommand | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
                 Ok(Request::Text(parser.render_help().to_string()))
             }
-            _ => Err(Error::BadInput(mistakes::explain(&error, line, &parser, registry))),
+            _ => Err(Error::BadInput(suggestions::explain(&error, line, &parser, registry))),
         },
     }
 }
@@ -304,7 +304,7 @@ mod tests {
             for name in commands.split(' ') {
                 let command = parser.find_subcommand(name).expect("a command");
                 for option in options.split(' ') {
-                    assert!(mistakes::has_option(command, option), "{name} lacks --{option}");
+                    assert!(suggestions::has_option(command, option), "{name} lacks --{option}");
                 }
             }
         }

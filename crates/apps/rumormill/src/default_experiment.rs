@@ -29,12 +29,12 @@ pub(crate) fn add_crash_round(options: &RunOptions, builder: &mut ScenarioBuilde
         return Ok(());
     }
 
-    let cells = builder.clone().into_matrix()?.cells;
+    let points = builder.clone().into_matrix()?.points;
     let thresholds = LoadThresholds::parse(&builder.thresholds())?.step;
-    let is_swept = cells[0].values.iter().any(|(key, _)| key == KEY);
-    let is_needed =
-        cells.len() == 1 || thresholds.iter().any(|threshold| threshold.metric().family == Family::Detection);
-    if is_needed && !is_swept && cells.iter().any(|cell| cell.scenario.is_calm()) {
+    let is_swept = points[0].values.iter().any(|(key, _)| key == KEY);
+    let is_needed = points.len() == 1
+        || thresholds.iter().any(|threshold| threshold.metric().family == Family::Detection);
+    if is_needed && !is_swept && points.iter().any(|point| point.scenario.is_stable()) {
         builder.set(&format!("{KEY}=1"))?;
     }
     Ok(())

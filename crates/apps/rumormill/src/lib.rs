@@ -63,7 +63,7 @@ pub fn run_command_line(registry: &Registry) -> ExitCode {
     if backends::programs::serve_as_init() {
         return ExitCode::SUCCESS;
     }
-    report_refused_threads();
+    report_spawn_failures();
     let line: Vec<_> = std::env::args_os().collect();
     ExitCode::from(commands::dispatch(&line, registry).unwrap_or_else(|error| {
         output::print_error(&error.to_string());
@@ -73,7 +73,7 @@ pub fn run_command_line(registry: &Registry) -> ExitCode {
 
 /// Ends the process with an error message if the operating system refuses a thread.
 /// This needs a panic hook, because the standard library panics in this case, also inside dependencies.
-fn report_refused_threads() {
+fn report_spawn_failures() {
     let previous_hook = panic::take_hook();
     panic::set_hook(Box::new(move |info| {
         if info

@@ -27,8 +27,8 @@ impl Monitor {
     }
 
     /// Shows which fraction of a search is done.
-    pub(crate) fn share(&mut self, done: f64, elapsed: Duration) {
-        self.display.share(done, elapsed);
+    pub(crate) fn set_progress(&mut self, done: f64, elapsed: Duration) {
+        self.display.set_progress(done, elapsed);
     }
 
     /// Sets the directory for the logs of programs.
@@ -51,7 +51,7 @@ impl SweepProgress for Monitor {
         }
     }
 
-    fn batch_share(&mut self, done: f64) {
+    fn batch_progress(&mut self, done: f64) {
         self.display.hold(done);
     }
 
@@ -63,8 +63,8 @@ impl SweepProgress for Monitor {
         output::print_error(sentence);
     }
 
-    fn plan_share(&mut self, end: f64) {
-        self.display.plan_share(end);
+    fn plan_progress(&mut self, end: f64) {
+        self.display.plan_progress(end);
     }
 
     fn expect_end_in(&mut self, left: Duration) {
@@ -73,9 +73,9 @@ impl SweepProgress for Monitor {
 }
 
 impl Progress for Monitor {
-    fn phase(&mut self, phase: Phase, lasts: Option<Duration>) {
+    fn phase(&mut self, phase: Phase, duration: Option<Duration>) {
         tracing::info!(%phase, "a phase begins");
-        self.display.phase(phase, lasts);
+        self.display.phase(phase, duration);
         if let Some(live) = &self.live {
             live.phase(phase);
         }
@@ -96,8 +96,8 @@ impl Progress for Monitor {
         interruption::is_requested()
     }
 
-    fn say(&mut self, sentence: &str) {
-        self.display.say(sentence);
+    fn notify(&mut self, sentence: &str) {
+        self.display.notify(sentence);
     }
 
     fn begin(&mut self, variant: &str, index: usize, variants: usize) {

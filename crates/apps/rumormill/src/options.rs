@@ -161,7 +161,7 @@ impl RunOptions {
         protocols: &[String],
         registry: &Registry,
     ) -> Result<ScenarioBuilder, Error> {
-        self.refuse_misplaced_values()?;
+        self.reject_misplaced_values()?;
         let mut builder = new_builder(registry);
         self.source.apply(&mut builder)?;
         builder.compare(protocols)?;
@@ -216,7 +216,7 @@ impl RunOptions {
     }
 
     /// Returns an error for values that belong to another option. The errors of the scenario would not name it.
-    fn refuse_misplaced_values(&self) -> Result<(), Error> {
+    fn reject_misplaced_values(&self) -> Result<(), Error> {
         let port = self.source.file.as_ref().and_then(|file| file.to_str()?.parse::<u16>().ok());
         if self.watch.watch.is_some()
             && let Some(port) = port
@@ -238,7 +238,7 @@ impl RunOptions {
         match (self.overwrite, self.resume) {
             (true, _) => Existing::Overwrite,
             (false, true) => Existing::Resume,
-            (false, false) => Existing::Refuse,
+            (false, false) => Existing::Reject,
         }
     }
 
@@ -268,12 +268,12 @@ pub(crate) fn metrics(option: &str, names: &[String]) -> Result<Vec<Metric>, Err
 }
 
 /// Returns an error if the user gave a shared option whose value the command chooses itself.
-pub(crate) fn refuse_option<T>(option: &str, value: Option<T>, advice: &str) -> Result<(), Error> {
-    value.map_or(Ok(()), |_| Err(Error::BadInput(format!("{option} cannot be set, because {advice}"))))
+pub(crate) fn reject_option<T>(option: &str, value: Option<T>, hint: &str) -> Result<(), Error> {
+    value.map_or(Ok(()), |_| Err(Error::BadInput(format!("{option} cannot be set, because {hint}"))))
 }
 
 /// Returns an error if the scenario is an epidemic and the command needs a cluster.
-pub(crate) fn refuse_epidemic(scenario: &Scenario, command: &str) -> Result<(), Error> {
+pub(crate) fn reject_epidemic(scenario: &Scenario, command: &str) -> Result<(), Error> {
     if scenario.epidemic.is_none() {
         return Ok(());
     }

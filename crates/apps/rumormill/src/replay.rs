@@ -18,7 +18,7 @@ pub(crate) fn scenario(
 ) -> Result<Scenario, Error> {
     if variant.is_library() && registry.protocols().find(&variant.protocol).is_err() {
         // Never run a command from a result file, because the file may come from somebody else.
-        let command = variant.follows.as_deref().unwrap_or("COMMAND");
+        let command = variant.model_of.as_deref().unwrap_or("COMMAND");
         let problem = format!(
             "the result names the command that started its nodes. If you trust it, add --library {command:?} to start it again"
         );

@@ -6,7 +6,7 @@ use rumormill_harness::Error;
 use rumormill_metrics::Measurement;
 use rumormill_report::{Report, Summary, read_histograms, summary::Point};
 use rumormill_sweep::files::{
-    inside,
+    confined,
     result::{self, RESULT},
     summary,
 };
@@ -35,15 +35,15 @@ pub(crate) fn directory<'a>(path: &'a Path, command: &str) -> Result<&'a Path, E
     if path.ends_with(RESULT) || path.ends_with(Summary::FILE) {
         return Ok(parent);
     }
-    let mut advice = if parent.join(RESULT).exists() || parent.join(Summary::FILE).exists() {
+    let mut hint = if parent.join(RESULT).exists() || parent.join(Summary::FILE).exists() {
         format!("give {}", parent.display())
     } else {
         "rumormill run makes one in runs/".to_owned()
     };
     if path.extension().is_some_and(|extension| extension == "html") {
-        advice += ", or open this page in a browser";
+        hint += ", or open this page in a browser";
     }
-    Err(Error::BadInput(format!("{name} is a file, but {command} expects the directory of a run: {advice}")))
+    Err(Error::BadInput(format!("{name} is a file, but {command} expects the directory of a run: {hint}")))
 }
 
 /// The runs of a saved result, without their histograms and time series.
@@ -97,7 +97,7 @@ pub(crate) fn read_report(home: &Path) -> Result<Report, Error> {
     }
 
     for stem in report.summary.stems() {
-        let histograms = read_histograms(&stem, &|name| inside::read_if_present(home, name));
+        let histograms = read_histograms(&stem, &|name| confined::read_if_present(home, name));
         report.histograms.push(histograms.map_err(|error| unreadable(home, &error))?);
     }
     for run in report.summary.runs.iter().filter(|run| run.repetition == 1) {

@@ -49,7 +49,7 @@ pub(crate) fn measure_and_print(mut plan: Plan<'_>, options: &RunOptions) -> Res
     let location = location(directory.as_deref());
     if options.output.json {
         output::print(&report.summary.json())?;
-        monitor.say(&format!("{}  {location}", layout.status));
+        monitor.notify(&format!("{}  {location}", layout.status));
     } else {
         let hints = directory.map(|directory| hints(&report.summary, &directory, destination.path()));
         output::print_summary(&layout, hints.unwrap_or_default(), location)?;

@@ -120,10 +120,10 @@ impl VariantOptions {
         } else if sync.is_empty() {
             vec![backends.variant(scenario, registry)?]
         } else {
-            refuse_duplicates("--sync", sync.iter())?;
+            reject_duplicates("--sync", sync.iter())?;
             strategies::variants(sync, scenario, &backends.backend(scenario)?, registry)?
         };
-        backends.refuse_stray_options(&variants)?;
+        backends.reject_stray_options(&variants)?;
         variants.iter_mut().for_each(warm_up::apply);
         Ok(variants)
     }
@@ -169,7 +169,7 @@ impl VariantOptions {
             }
             variants.push(variant);
         }
-        refuse_duplicates("--protocols", variants.iter().map(|variant| variant.name))?;
+        reject_duplicates("--protocols", variants.iter().map(|variant| variant.name))?;
         let protocol_count = variants.len();
         for program in &self.programs {
             let recipe = programs::protocol(program);
@@ -179,7 +179,7 @@ impl VariantOptions {
             let name = if is_simulated { format!("{}-program", variant.name).leak() } else { variant.name };
             variants.push(Variant { name, ..variant });
         }
-        refuse_duplicates("--programs", variants.iter().map(|variant| variant.name))?;
+        reject_duplicates("--programs", variants.iter().map(|variant| variant.name))?;
         // A program can need a longer warm-up. The other variants then wait as long.
         let warm_up =
             variants.iter().map(|variant| variant.scenario.phases.warm_up).max().unwrap_or_default();
@@ -218,7 +218,7 @@ impl VariantOptions {
             let backend = backends.backend(&scenario)?;
             variants.push(Variant { name: choice.name(), ..Variant::new(scenario, factory, backend) });
         }
-        refuse_duplicates("--backends", variants.iter().map(|variant| variant.backend.to_string()))?;
+        reject_duplicates("--backends", variants.iter().map(|variant| variant.backend.to_string()))?;
         Ok(variants)
     }
 }
@@ -240,7 +240,7 @@ fn with_protocol(scenario: &Scenario, name: &str, registry: &Registry) -> Result
     scenario.map_err(|error| Error::BadInput(format!("{name}: {error}")))
 }
 
-fn refuse_duplicates<T: PartialEq + Display>(
+fn reject_duplicates<T: PartialEq + Display>(
     option: &str,
     names: impl Iterator<Item = T>,
 ) -> Result<(), Error> {

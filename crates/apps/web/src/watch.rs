@@ -103,11 +103,11 @@ impl Observer for Watch {
         *self.lock() = Watched { outline, lateness, ..Watched::default() };
     }
 
-    fn acted(&self, at: Time, node: NodeId, action: &Action) {
+    fn on_action(&self, at: Time, node: NodeId, action: &Action) {
         self.lock().changes.record_action(at, node, action);
     }
 
-    fn happened(&self, event: &TimedEvent) {
+    fn on_event(&self, event: &TimedEvent) {
         self.lock().changes.record_event(event);
     }
 

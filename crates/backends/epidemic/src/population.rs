@@ -2,11 +2,11 @@ use rumormill_protocol::Random;
 use rumormill_scenario::Spread;
 
 use crate::{
-    Course, Epidemic,
+    Epidemic, Trajectory,
     bits::BitSet,
-    course::Arrivals,
     interest::Interest,
     targets::{Targets, random_below},
+    trajectory::Arrivals,
 };
 
 /// Number of calls between two checks for an interruption. So many calls take some milliseconds.
@@ -23,7 +23,7 @@ pub(crate) struct Population<'a> {
     /// The rule for stopping. `None` if nodes never stop.
     interest: Option<Interest>,
     /// Nodes that got a useful copy since the last call of `advance`. A node can appear several times.
-    learning: Vec<u32>,
+    detector_warm_up: Vec<u32>,
     copies: u64,
     arrivals: Arrivals,
     is_interrupted: &'a dyn Fn() -> bool,
@@ -46,7 +46,7 @@ impl<'a> Population<'a> {
             knowing: BitSet::new(nodes),
             spreading: BitSet::new(nodes),
             interest: Interest::new(nodes, epidemic.stop, epidemic.k),
-            learning: Vec::new(),
+            detector_warm_up: Vec::new(),
             copies: 0,
             arrivals: Arrivals::new(nodes),
             is_interrupted,
@@ -133,7 +133,7 @@ impl<'a> Population<'a> {
         self.copies += 1;
         let needed = !self.knowing.contains(recipient);
         if needed {
-            self.learning.push(recipient);
+            self.detector_warm_up.push(recipient);
         }
         if let Some(interest) = &mut self.interest {
             interest.record_copy(sender, needed);
@@ -162,11 +162,11 @@ impl<'a> Population<'a> {
 
     /// Applies all changes at the time `now`, in rounds.
     pub(crate) fn advance(&mut self, now: f64) {
-        if self.learning.is_empty() {
+        if self.detector_warm_up.is_empty() {
             return;
         }
         let before = self.knowing.count();
-        for node in self.learning.drain(..) {
+        for node in self.detector_warm_up.drain(..) {
             if self.knowing.insert(node) {
                 self.spreading.insert(node);
             }
@@ -175,7 +175,7 @@ impl<'a> Population<'a> {
     }
 
     /// The result. `None` after an interruption.
-    pub(crate) fn into_course(self) -> Option<Course> {
-        (!self.is_given_up).then(|| self.arrivals.into_course(self.copies))
+    pub(crate) fn into_trajectory(self) -> Option<Trajectory> {
+        (!self.is_given_up).then(|| self.arrivals.into_trajectory(self.copies))
     }
 }

@@ -6,7 +6,7 @@ use rumormill_metrics::{
 };
 use rumormill_scenario::{EpidemicSettings, Scenario, Spread, Stop};
 
-use crate::{Course, Epidemic};
+use crate::{Epidemic, Trajectory};
 
 /// Runs all repetitions, or as many as finish before an interruption.
 ///
@@ -35,14 +35,17 @@ pub fn simulate(scenario: &Scenario, progress: &mut dyn Progress) -> EpidemicRun
     }
 }
 
-fn report(settings: &EpidemicSettings, nodes: u32, courses: &[Course]) -> EpidemicResult {
+fn report(settings: &EpidemicSettings, nodes: u32, courses: &[Trajectory]) -> EpidemicResult {
     let EpidemicSettings { spread, fanout, calls, stop, k, .. } = *settings;
     let stops = stop != Stop::Never;
-    let (copies_per_node, copies_error) = mean_share(courses, nodes, |course| course.copies_until_last);
-    let (traffic, traffic_error) = mean_share(courses, nodes, |course| course.copies);
+    let (copies_per_node, copies_error) =
+        mean_fraction(courses, nodes, |trajectory| trajectory.copies_until_last);
+    let (traffic, traffic_error) = mean_fraction(courses, nodes, |trajectory| trajectory.copies);
     // Count the nodes instead of subtracting from 1, which would leave a rounding error.
-    let (residue, residue_error) = mean_share(courses, nodes, |course| u64::from(nodes - course.knew));
-    let complete: Vec<f64> = courses.iter().map(|course| f64::from(course.knew == nodes)).collect();
+    let (residue, residue_error) =
+        mean_fraction(courses, nodes, |trajectory| u64::from(nodes - trajectory.informed_nodes));
+    let complete: Vec<f64> =
+        courses.iter().map(|trajectory| f64::from(trajectory.informed_nodes == nodes)).collect();
     let (complete, complete_error) = mean(&complete);
     let mut theory = theory(settings, nodes);
     theory.residue_of_traffic = (stops && spread == Spread::Push).then(|| (-traffic).exp());
@@ -53,12 +56,16 @@ fn report(settings: &EpidemicSettings, nodes: u32, courses: &[Course]) -> Epidem
         stop: stop.name().to_owned(),
         k: stops.then_some(u64::from(k)),
         repetitions: courses.len() as u64,
-        rounds_to_50: rounds(courses, |course| course.reached[0]),
-        rounds_to_90: rounds(courses, |course| course.reached[1]),
-        rounds_to_99: rounds(courses, |course| course.reached[2]),
-        rounds_to_100: rounds(courses, |course| course.reached[3]),
-        rounds_to_last: rounds(courses, |course| (course.knew > 1).then_some(course.last_arrival)),
-        rounds_to_learn: rounds(courses, |course| (course.knew > 1).then_some(course.mean_arrival)),
+        rounds_to_50: rounds(courses, |trajectory| trajectory.reached[0]),
+        rounds_to_90: rounds(courses, |trajectory| trajectory.reached[1]),
+        rounds_to_99: rounds(courses, |trajectory| trajectory.reached[2]),
+        rounds_to_100: rounds(courses, |trajectory| trajectory.reached[3]),
+        rounds_to_last: rounds(courses, |trajectory| {
+            (trajectory.informed_nodes > 1).then_some(trajectory.last_arrival)
+        }),
+        rounds_to_learn: rounds(courses, |trajectory| {
+            (trajectory.informed_nodes > 1).then_some(trajectory.mean_arrival)
+        }),
         known_by_round: known_by_round(nodes, courses),
         copies_per_node,
         residue,
@@ -75,21 +82,21 @@ fn report(settings: &EpidemicSettings, nodes: u32, courses: &[Course]) -> Epidem
 }
 
 /// The mean of a count by number of nodes, and its standard error.
-fn mean_share(courses: &[Course], nodes: u32, count: impl Fn(&Course) -> u64) -> (f64, f64) {
-    mean(&courses.iter().map(|course| count(course) as f64 / f64::from(nodes)).collect::<Vec<_>>())
+fn mean_fraction(courses: &[Trajectory], nodes: u32, count: impl Fn(&Trajectory) -> u64) -> (f64, f64) {
+    mean(&courses.iter().map(|trajectory| count(trajectory) as f64 / f64::from(nodes)).collect::<Vec<_>>())
 }
 
-fn rounds(courses: &[Course], time: fn(&Course) -> Option<f64>) -> Rounds {
+fn rounds(courses: &[Trajectory], time: fn(&Trajectory) -> Option<f64>) -> Rounds {
     Rounds::over(courses.iter().filter_map(time).collect())
 }
 
 /// The mean share of informed nodes by round. A repetition that has ended keeps its last value.
-fn known_by_round(nodes: u32, courses: &[Course]) -> Vec<f64> {
-    let rounds = courses.iter().map(|course| course.by_round.len()).max().unwrap_or(0);
+fn known_by_round(nodes: u32, courses: &[Trajectory]) -> Vec<f64> {
+    let rounds = courses.iter().map(|trajectory| trajectory.by_round.len()).max().unwrap_or(0);
     let mut known = vec![0.0; rounds];
-    for course in courses {
+    for trajectory in courses {
         for (round, known) in known.iter_mut().enumerate() {
-            *known += f64::from(*course.by_round.get(round).unwrap_or(&course.knew));
+            *known += f64::from(*trajectory.by_round.get(round).unwrap_or(&trajectory.informed_nodes));
         }
     }
     let all = f64::from(nodes) * courses.len() as f64;

@@ -1,7 +1,7 @@
 use rumormill_protocol::{Purpose, generator, mix, stream};
 use rumormill_scenario::{Calls, EpidemicSettings, NODES_MAX, Spread, Stop};
 
-use crate::{Course, clocks, population::Population};
+use crate::{Trajectory, clocks, population::Population};
 
 /// A rumor that one random node knows, and the rules for spreading it.
 ///
@@ -43,7 +43,7 @@ impl Epidemic {
     ///
     /// # Panics
     /// If a field is out of range.
-    pub fn repetition(&self, run_seed: u64, number: u64) -> Course {
+    pub fn repetition(&self, run_seed: u64, number: u64) -> Trajectory {
         self.repetition_unless(run_seed, number, &|| false).expect("there is no interruption")
     }
 
@@ -57,7 +57,7 @@ impl Epidemic {
         run_seed: u64,
         number: u64,
         is_interrupted: &dyn Fn() -> bool,
-    ) -> Option<Course> {
+    ) -> Option<Trajectory> {
         assert!((2..=NODES_MAX).contains(&self.nodes), "an epidemic has 2 to {NODES_MAX} nodes");
         assert!(
             (1..self.nodes).contains(&self.fanout),
@@ -68,6 +68,6 @@ impl Epidemic {
         let mut random = generator(seed);
         let mut population = Population::new(self, &mut random, is_interrupted);
         clocks::run(self.calls, &mut population, &mut random);
-        population.into_course()
+        population.into_trajectory()
     }
 }

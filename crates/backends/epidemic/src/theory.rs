@@ -1,6 +1,6 @@
 use rumormill_scenario::{Calls, Spread, Stop};
 
-use crate::{Epidemic, MILESTONES_PERCENT, course::share};
+use crate::{Epidemic, MILESTONES_PERCENT, trajectory::fraction};
 
 /// The values that the literature predicts for an epidemic, if there are any.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -62,7 +62,7 @@ impl Epidemic {
                     Spread::PushPull => (2.0, "half the sum of (N-1) / (i (N-i)) over i that know"),
                 };
                 theory.reached_formula = Some(formula);
-                let wanted = MILESTONES_PERCENT.map(|percent| share(self.nodes, percent));
+                let wanted = MILESTONES_PERCENT.map(|percent| fraction(self.nodes, percent));
                 theory.reached = wanted.map(|wanted| Some(poisson(self.nodes, wanted) / ways));
                 return;
             }

@@ -22,19 +22,19 @@ mod address;
 mod hosting;
 mod probes;
 mod running;
-mod share;
+mod server;
 
 pub use address::Interface;
 pub use hosting::LocalHosting;
 
 use rumormill_net::tls::real::Authority;
-use share::AgentServer;
+use server::AgentServer;
 
 /// Interval at which an agent checks its connection.
-const CHECK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The longest time between two reports of events.
-const REPORT_EVERY_NS: u64 = 200_000_000;
+const REPORT_INTERVAL_NS: u64 = 200_000_000;
 
 /// Settings of an agent.
 #[derive(Clone, Debug)]
@@ -79,7 +79,7 @@ pub trait Hosting {
 /// The data that is needed to start nodes.
 pub struct Launch {
     /// Addresses of all nodes of the cluster.
-    pub book: Vec<SocketAddr>,
+    pub address_book: Vec<SocketAddr>,
     /// Certificate authority of the nodes.
     pub authority: Authority,
 }
@@ -119,7 +119,7 @@ pub fn serve(
     info!(version = options.version, "the agent waits for its coordinator");
     let mut agent = AgentServer::new(clock, hosting, replies);
     loop {
-        match inbox.recv_timeout(agent.next_due().map_or(CHECK_EVERY, |due| due.min(CHECK_EVERY))) {
+        match inbox.recv_timeout(agent.next_due().map_or(CHECK_INTERVAL, |due| due.min(CHECK_INTERVAL))) {
             Ok(AgentRequest::End) => {
                 info!("the coordinator has ended the run");
                 return Ok(());

@@ -7,16 +7,16 @@ use rumormill_harness::{
     usable_cores,
 };
 use rumormill_local::{Capacity, PortRange, SpareSockets, check_processes, threads};
-use rumormill_metrics::Reduction;
+use rumormill_metrics::IntervalAdjustment;
 use rumormill_protocol::units;
 use rumormill_scenario::{BackendKind, Scenario};
 use serde::{Deserialize, Serialize};
 
 use crate::{
     AgentStart, FleetCluster, FleetSpec, Interface, Launcher,
-    delivery::OwnProgram,
     launcher::{AgentCommand, PodRun},
     random_number,
+    upload::OwnExecutable,
 };
 
 /// The longest wait for agents on this machine.
@@ -95,7 +95,7 @@ impl Fleet {
     /// # Errors
     /// If hosts can ask for this program, and its file cannot be read.
     pub fn dry_run(&self) -> Result<String, Error> {
-        let commands = self.commands(self.own_program()?.as_ref(), random_number() as u32);
+        let commands = self.commands(self.own_executable()?.as_ref(), random_number() as u32);
         Ok(commands.iter().map(|command| format!("{command}\n")).collect())
     }
 
@@ -103,7 +103,7 @@ impl Fleet {
     fn check_descriptors(&self) -> Result<(), Error> {
         let agents = self.launcher.agents() as u64;
         let needed = agents * DESCRIPTORS_PER_AGENT + OWN_DESCRIPTORS;
-        let Some(limit) = Resources::here().descriptors.filter(|&limit| limit < needed) else {
+        let Some(limit) = Resources::current().descriptors.filter(|&limit| limit < needed) else {
             return Ok(());
         };
         Err(Error::BadInput(format!(
@@ -113,20 +113,20 @@ impl Fleet {
     }
 
     /// This program, if hosts can ask for it.
-    fn own_program(&self) -> Result<Option<OwnProgram>, Error> {
+    fn own_executable(&self) -> Result<Option<OwnExecutable>, Error> {
         let is_offered = self.program.is_none() && self.has_logins();
         if !is_offered {
             return Ok(None);
         }
-        OwnProgram::read().map(Some).map_err(|error| {
+        OwnExecutable::read().map(Some).map_err(|error| {
             Error::Failed(format!("cannot read this program for the hosts: {error}. Use --agent-program"))
         })
     }
 
-    fn commands(&self, own_program: Option<&OwnProgram>, run: u32) -> Vec<AgentCommand> {
+    fn commands(&self, own_executable: Option<&OwnExecutable>, run: u32) -> Vec<AgentCommand> {
         let named = self.program.as_deref().unwrap_or("rumormill");
-        let program = match own_program {
-            Some(own_program) => own_program.command(self.version),
+        let program = match own_executable {
+            Some(own_executable) => own_executable.command(self.version),
             // The empty line shows that the login has ended, even if the program starts much later.
             None if self.has_logins() => {
                 ["sh", "-c", r#"echo; exec "$0" "$@""#, named].map(str::to_owned).into()
@@ -144,7 +144,7 @@ impl Fleet {
         pods: Option<Rc<PodRun>>,
         progress: &mut dyn Progress,
     ) -> Result<MeasuredVariant, Error> {
-        let nodes = variant.scenario.nodes_ever();
+        let nodes = variant.scenario.total_nodes();
         let spec = FleetSpec {
             version: self.version.to_owned(),
             protocol: variant.protocol.to_owned(),
@@ -154,14 +154,14 @@ impl Fleet {
             nodes,
             host: (!self.is_local()).then(|| self.host.clone()),
             wait: self.wait,
-            is_hopeless: Box::new(move || pods.as_deref().is_some_and(PodRun::is_hopeless)),
+            will_never_start: Box::new(move || pods.as_deref().is_some_and(PodRun::will_never_start)),
             interrupted: progress.interruption(),
             log: self.log,
         };
-        let own_program = self.own_program()?.map(Arc::new);
+        let own_executable = self.own_executable()?.map(Arc::new);
         let mut agents = Vec::new();
-        for command in self.commands(own_program.as_deref(), run) {
-            let program = own_program.clone();
+        for command in self.commands(own_executable.as_deref(), run) {
+            let program = own_executable.clone();
             let name = command.name.clone();
             agents.push(AgentStart {
                 name,
@@ -169,11 +169,11 @@ impl Fleet {
                 start: Box::new(move || command.start(program.clone(), spec.log)),
             });
         }
-        let say = &mut |sentence: &str| progress.say(&format!("{}: {sentence}", variant.name));
+        let notify = &mut |sentence: &str| progress.notify(&format!("{}: {sentence}", variant.name));
         if variant.steps.is_some() && !self.is_local() {
-            say(&recording_limit(&variant.scenario));
+            notify(&recording_limit(&variant.scenario));
         }
-        let cluster = FleetCluster::launch(agents, &spec, say)?;
+        let cluster = FleetCluster::launch(agents, &spec, notify)?;
         variant.drive(Box::new(cluster), progress)
     }
 }
@@ -217,7 +217,7 @@ impl Backend for Fleet {
         check_processes(agents, variant.scenario.cluster.nodes)?;
         self.check_descriptors()?;
         self.check_recording(&variant.scenario)?;
-        let needed = variant.scenario.nodes_ever().div_ceil(agents.max(1)) + SpareSockets::COUNT;
+        let needed = variant.scenario.total_nodes().div_ceil(agents.max(1)) + SpareSockets::COUNT;
         match self.host.ports.filter(|ports| ports.count() < needed) {
             Some(ports) => Err(Error::BadInput(format!(
                 "--ports {ports} has {} ports, but each agent needs {needed} (one per node and {} more): give a wider range",
@@ -299,8 +299,8 @@ impl Backend for Processes {
         self.fleet.check_descriptors()
     }
 
-    fn reduction(&self, variant: &Variant) -> Option<Reduction> {
-        self.capacity.reduction(variant)
+    fn interval_adjustment(&self, variant: &Variant) -> Option<IntervalAdjustment> {
+        self.capacity.interval_adjustment(variant)
     }
 
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {

@@ -1,6 +1,6 @@
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_harness::{Pulse, Stall};
+use rumormill_harness::{Stall, StallMonitor};
 use rumormill_protocol::Time;
 use serde::{Deserialize, Serialize};
 
@@ -34,7 +34,7 @@ pub(crate) struct OffsetEstimator {
     samples: VecDeque<PingSample>,
     /// The least drift that explains all samples, in parts per million.
     proven_drift_ppm: u64,
-    jumps: Pulse,
+    jumps: StallMonitor,
 }
 
 #[derive(Clone, Copy, Debug)]

@@ -7,8 +7,8 @@ use std::{
 };
 
 use rumormill_harness::{
-    Action, BootStamps, Capabilities, Cluster, ClusterError, ContentQuery, ContentReport, CounterSnapshot,
-    Inspection, Interrupted, Look, OUTAGE_MAX, RemoteCluster, TimedEvent,
+    Action, BootTimes, Capabilities, Cluster, ClusterError, ContentQuery, ContentReport, CounterSnapshot,
+    Inspection, Interrupted, OUTAGE_MAX, ProgressSample, RemoteCluster, TimedEvent,
 };
 use rumormill_metrics::{ClockOffset, FleetResult, MachineUsage};
 use rumormill_protocol::{IpVersion, NodeId, Time};
@@ -17,31 +17,31 @@ use tracing::{debug, info};
 use crate::{
     HostOptions,
     location::Location,
-    message::{Answer, OrderId, Question},
+    message::{Query, QueryId, QueryResponse},
 };
 
+mod agent_failure;
 mod connection;
 mod launch;
 mod link;
-mod loss;
 mod merge;
-mod orders;
+mod queries;
 mod reachability;
 mod round;
 mod start;
 
 use link::AgentLink;
 use merge::merge;
-use orders::{LookTimes, Purpose};
+use queries::{Purpose, SampleTimes};
 
 /// The longest silence of an agent after the user has interrupted the run. A busy agent still answers pings.
 const SILENCE_MAX_INTERRUPTED: Duration = Duration::from_secs(1);
 
 /// The longest wait for an answer after the user has interrupted the run.
-const ANSWER_WITHIN_INTERRUPTED: Duration = Duration::from_secs(10);
+const INTERRUPTED_RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Interval at which the shutdown checks whether the agents have ended.
-const EXIT_CHECK_EVERY: Duration = Duration::from_millis(5);
+const EXIT_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The settings of a fleet.
 pub struct FleetSpec {
@@ -62,7 +62,7 @@ pub struct FleetSpec {
     /// The longest wait for the agents before the run.
     pub wait: Duration,
     /// Whether an agent will never start. The coordinator asks every few seconds while it waits for them.
-    pub is_hopeless: Box<dyn Fn() -> bool>,
+    pub will_never_start: Box<dyn Fn() -> bool>,
     /// Whether the user has interrupted the run.
     pub interrupted: Interrupted,
     /// Receives each line that a host prints, with its name.
@@ -77,8 +77,8 @@ struct WaitPolicy {
 }
 
 impl WaitPolicy {
-    fn answer_within(&self) -> Duration {
-        if (self.interrupted)() { ANSWER_WITHIN_INTERRUPTED } else { connection::ANSWER_WITHIN }
+    fn response_timeout(&self) -> Duration {
+        if (self.interrupted)() { INTERRUPTED_RESPONSE_TIMEOUT } else { connection::RESPONSE_TIMEOUT }
     }
 
     fn silence_max(&self) -> Duration {
@@ -117,18 +117,18 @@ pub struct FleetCluster {
     /// The start of the present warm-up.
     started_at: Time,
     /// The questions of the timetable that were not sent yet.
-    planned: VecDeque<(Time, Question)>,
+    planned: VecDeque<(Time, Query)>,
     /// The questions that were sent, and whose answers were not used yet.
-    orders: BTreeMap<OrderId, Purpose>,
+    orders: BTreeMap<QueryId, Purpose>,
     orders_sent: u64,
-    look_times: LookTimes,
+    sample_times: SampleTimes,
     /// The last look, with its time.
-    look: Option<(Time, Look)>,
+    sample: Option<(Time, ProgressSample)>,
     /// The time for which the coordinator has waited for reports.
     slept: Duration,
     /// The start of the measured phase, and the time for which the coordinator had worked until then.
     recording_began: (Time, Duration),
-    coordinator_busy_share: f64,
+    coordinator_busy_fraction: f64,
     here: Location,
     wait_policy: WaitPolicy,
 }
@@ -194,7 +194,7 @@ impl Cluster for FleetCluster {
         while !self.poll_reports(until) {}
         if !self.has_lost_agent() {
             self.now = self.now.max(until);
-            self.pass_orders();
+            self.pass_queries();
         }
         Ok(())
     }
@@ -211,10 +211,10 @@ impl Cluster for FleetCluster {
         self.queue_action(Some(at), node, action)
     }
 
-    fn boot_stamps(&mut self) -> Result<Vec<BootStamps>, ClusterError> {
-        let answers = self.ask(Question::BootStamps, |link, answer| match answer {
-            Answer::BootStamps(all) if all.is_empty() || all.len() == link.nodes.len() => {
-                let in_run_time = |stamps: BootStamps| BootStamps {
+    fn boot_times(&mut self) -> Result<Vec<BootTimes>, ClusterError> {
+        let answers = self.ask(Query::BootTimes, |link, answer| match answer {
+            QueryResponse::BootTimes(all) if all.is_empty() || all.len() == link.nodes.len() => {
+                let in_run_time = |stamps: BootTimes| BootTimes {
                     knew_all_at: stamps.knew_all_at.map(|at| link.run_time(at)),
                     up_at: stamps.up_at.map(|at| link.run_time(at)),
                 };
@@ -230,25 +230,25 @@ impl Cluster for FleetCluster {
         self.recording_began = (self.now, self.busy_time());
         self.note_clocks();
         // The next call reports agents that cannot answer.
-        let _ = self.ask(Question::BeginUsage, |link, answer| {
+        let _ = self.ask(Query::BeginUsage, |link, answer| {
             link.lag_at_start = link.lag.clone();
-            matches!(answer, Answer::BeginUsage).then_some(())
+            matches!(answer, QueryResponse::BeginUsage).then_some(())
         });
     }
 
     fn end_usage(&mut self, own: MachineUsage) -> MachineUsage {
         let (began, busy_before) = self.recording_began;
-        self.coordinator_busy_share = self.busy_time().saturating_sub(busy_before).as_secs_f64()
+        self.coordinator_busy_fraction = self.busy_time().saturating_sub(busy_before).as_secs_f64()
             / (self.now - began).as_secs_f64().max(1.0);
         self.note_clocks();
         let read = |link: &mut AgentLink, answer| {
-            let Answer::EndUsage(form) = answer else { return None };
+            let QueryResponse::EndUsage(encoding) = answer else { return None };
             link.result.scheduler_lag_us = link.lag.since(&link.lag_at_start).summary();
-            link.result.load = form.read()?;
+            link.result.load = encoding.read()?;
             Some((link.location.machine.clone(), link.result.load))
         };
         // The next call reports agents that cannot answer.
-        let Ok(answers) = self.ask(Question::EndUsage, read) else { return own };
+        let Ok(answers) = self.ask(Query::EndUsage, read) else { return own };
         let mut reports: Vec<_> = answers.into_iter().flatten().collect();
         // The coordinator only matters to nodes on its own machine.
         if reports.iter().any(|(machine, _)| *machine == self.here.machine) {
@@ -265,7 +265,7 @@ impl Cluster for FleetCluster {
     }
 
     fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
-        let id = self.await_answers(Question::Snapshot)?;
+        let id = self.await_responses(Query::Snapshot)?;
         let parts = self.take_snapshots(id);
         for (link, part) in self.agents.iter_mut().zip(&parts) {
             link.note_snapshot(part, self.started_at);
@@ -273,16 +273,16 @@ impl Cluster for FleetCluster {
         Ok(self.sum_up(parts))
     }
 
-    fn look(&mut self) -> Result<Look, ClusterError> {
-        match &self.look {
-            Some((_, look)) => Ok(look.clone()),
-            None => self.snapshot().map(Look::from),
+    fn sample_progress(&mut self) -> Result<ProgressSample, ClusterError> {
+        match &self.sample {
+            Some((_, sample)) => Ok(sample.clone()),
+            None => self.snapshot().map(ProgressSample::from),
         }
     }
 
     fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
-        let answers = self.ask(Question::SentBytes(ip), |link, answer| match answer {
-            Answer::SentBytes(sent) if sent.len() == link.nodes.len() => Some(sent),
+        let answers = self.ask(Query::SentBytes(ip), |link, answer| match answer {
+            QueryResponse::SentBytes(sent) if sent.len() == link.nodes.len() => Some(sent),
             _ => None,
         })?;
         // After a loss, each agent keeps the bytes of its last snapshot.
@@ -293,18 +293,18 @@ impl Cluster for FleetCluster {
     }
 
     fn content(&mut self, query: &ContentQuery) -> Result<ContentReport, ClusterError> {
-        let answers = self.ask(Question::Content(query.clone()), |link, answer| match answer {
-            Answer::Content(report) if report.nodes.len() <= link.nodes.len() => Some(report),
+        let answers = self.ask(Query::Content(query.clone()), |link, answer| match answer {
+            QueryResponse::Content(report) if report.nodes.len() <= link.nodes.len() => Some(report),
             _ => None,
         })?;
         Ok(answers.into_iter().flatten().collect())
     }
 
     fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
-        let question = Question::Inspect { members: members.to_vec(), writers: writers.to_vec() };
-        let answers = self.ask(question, |link, answer| {
-            let Answer::Inspect(form) = answer else { return None };
-            let inspections = form.read(link.nodes.len(), members.len(), writers.len())?;
+        let query = Query::Inspect { members: members.to_vec(), writers: writers.to_vec() };
+        let answers = self.ask(query, |link, answer| {
+            let QueryResponse::Inspect(encoding) = answer else { return None };
+            let inspections = encoding.read(link.nodes.len(), members.len(), writers.len())?;
             inspections
                 .iter()
                 .all(|inspection| link.nodes.contains(&inspection.node.index()))
@@ -325,13 +325,13 @@ impl Cluster for FleetCluster {
             link.connection.end();
         }
         let begun = Instant::now();
-        while begun.elapsed() < self.wait_policy.answer_within()
+        while begun.elapsed() < self.wait_policy.response_timeout()
             && self
                 .agents
                 .iter_mut()
                 .any(|link| !link.result.lost && link.connection.poll_running(&self.wait_policy))
         {
-            thread::sleep(EXIT_CHECK_EVERY);
+            thread::sleep(EXIT_CHECK_INTERVAL);
         }
     }
 }

@@ -14,8 +14,8 @@ use rustix::io::Errno;
 use tracing::info;
 
 use crate::{
-    delivery::OwnProgram,
     pipe::{AgentPipe, AgentProcess},
+    upload::OwnExecutable,
 };
 
 mod kubernetes;
@@ -149,7 +149,11 @@ impl AgentCommand {
     ///
     /// # Errors
     /// If the command cannot be started.
-    pub(crate) fn start(&self, program: Option<Arc<OwnProgram>>, log: fn(&str)) -> anyhow::Result<AgentPipe> {
+    pub(crate) fn start(
+        &self,
+        program: Option<Arc<OwnExecutable>>,
+        log: fn(&str),
+    ) -> anyhow::Result<AgentPipe> {
         let mut command = Command::new(&self.words[0]);
         command.args(&self.words[1..]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         // Ctrl-C must only reach the coordinator, so the command gets its own process group.

@@ -22,14 +22,14 @@ mod agent;
 mod backend;
 mod clock;
 mod cluster;
-mod delivery;
-mod form;
+mod encoding;
 mod frame;
 mod last_input;
 mod launcher;
 mod location;
 mod message;
 mod pipe;
+mod upload;
 
 pub use agent::{AgentError, AgentOptions, Hosting, Interface, Launch, LocalHosting, serve};
 pub use backend::{Fleet, HostOptions, Processes};

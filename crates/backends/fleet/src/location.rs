@@ -14,7 +14,7 @@ pub(crate) struct Location {
 }
 
 impl Location {
-    pub(crate) fn here() -> Self {
+    pub(crate) fn current() -> Self {
         let host = kernel_value("hostname");
         let machine = kernel_value("random/boot_id");
         let namespace = fs::read_link("/proc/self/ns/net").unwrap_or_default();

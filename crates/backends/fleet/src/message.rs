@@ -2,16 +2,16 @@
 
 use std::net::SocketAddr;
 
-use rumormill_harness::{BootStamps, Capabilities, ContentQuery, ContentReport};
+use rumormill_harness::{BootTimes, Capabilities, ContentQuery, ContentReport};
 use rumormill_metrics::{HostEnvironment, MachineUsage};
-use rumormill_net::tls::real::Seal;
+use rumormill_net::tls::real::SerializedAuthority;
 use rumormill_protocol::{IpVersion, NodeId, Time, Value};
 use serde::{Deserialize, Serialize};
 
 use crate::{
     HostOptions,
     clock::OffsetEstimate,
-    form::{ActionsForm, InspectionsForm, SnapshotForm},
+    encoding::{EncodedActions, EncodedInspections, EncodedSnapshot},
     location::Location,
 };
 
@@ -49,15 +49,15 @@ pub(crate) enum AgentRequest {
     Probe(ProbePlan),
     /// The reply describes the sockets and the cryptography. Reports follow it.
     Launch {
-        book: Vec<SocketAddr>,
-        seal: Seal,
+        address_book: Vec<SocketAddr>,
+        seal: SerializedAuthority,
     },
-    Act(ActionsForm),
+    Act(EncodedActions),
     /// The agent answers at this time of the reference clock, or of its own clock if it knows none. 0 means immediately.
-    Ask {
-        id: OrderId,
+    Query {
+        id: QueryId,
         due_ns: u64,
-        question: Question,
+        query: Query,
     },
     /// The agent stops its nodes and ends.
     End,
@@ -78,22 +78,22 @@ pub(crate) type Listeners = [SocketAddr; 2];
 
 /// Names one question to all agents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct OrderId {
+pub(crate) struct QueryId {
     /// The due time on the clock of the run.
     pub(crate) at: Time,
     pub(crate) number: u64,
 }
 
-/// Each question has the [`Answer`] of the same name.
+/// Each question has the [`QueryResponse`] of the same name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Question {
+pub(crate) enum Query {
     Snapshot,
-    /// A snapshot for the live view and the time series. It can be [missed](Answer::MissedLook).
-    Look,
+    /// A snapshot for the live view and the time series. It can be [missed](QueryResponse::MissedSample).
+    ProgressSample,
     SentBytes(IpVersion),
     BeginUsage,
     EndUsage,
-    BootStamps,
+    BootTimes,
     Inspect {
         members: Vec<NodeId>,
         writers: Vec<NodeId>,
@@ -106,18 +106,18 @@ pub(crate) enum Question {
 }
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Answer {
-    Snapshot(SnapshotForm),
+pub(crate) enum QueryResponse {
+    Snapshot(EncodedSnapshot),
     /// Has the usage of the last second.
-    Look(SnapshotForm, UsageJson),
+    ProgressSample(EncodedSnapshot, UsageJson),
     /// The question came too late for its time.
-    MissedLook,
+    MissedSample,
     /// The bytes that each node has sent, with headers.
     SentBytes(Vec<u64>),
     BeginUsage,
     EndUsage(UsageJson),
-    BootStamps(Vec<BootStamps>),
-    Inspect(InspectionsForm),
+    BootTimes(Vec<BootTimes>),
+    Inspect(EncodedInspections),
     Content(ContentReport),
     EndRound {
         /// The entries of the histogram of the delays of commands.
@@ -160,21 +160,21 @@ pub(crate) enum Reply {
     },
     Probed {
         /// The agents whose packets did not arrive, each with the port to which it sent them.
-        unheard: Vec<(usize, u16)>,
+        unreachable_agents: Vec<(usize, u16)>,
         reference: Option<OffsetEstimate>,
     },
     Launched(Capabilities),
     Report {
-        /// An encoded [`EventsForm`](crate::form::EventsForm). The decoded form takes much more memory.
+        /// An encoded [`EncodedEvents`](crate::encoding::EncodedEvents). The decoded form takes much more memory.
         events: Vec<u8>,
         /// All events until this time of the agent's clock have been sent. `None` if more parts follow.
         until_ns: Option<u64>,
         /// The reference clock minus that of the agent. `None` without test packets.
         reference: Option<OffsetEstimate>,
     },
-    Answer(OrderId, Answer),
+    QueryResponse(QueryId, QueryResponse),
     /// A sentence with the reason why the agent failed.
     Failed(String),
     /// A sentence that names the resource which the host lacks.
-    Refused(String),
+    Rejected(String),
 }

@@ -10,13 +10,13 @@ use rumormill_harness::ClusterError;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use tracing::debug;
 
-use crate::{delivery::OwnProgram, frame::LINE_BYTES_MAX, spawn};
+use crate::{frame::LINE_BYTES_MAX, spawn, upload::OwnExecutable};
 
 /// The time in which a process must end after SIGTERM.
-const END_WITHIN: Duration = Duration::from_secs(5);
+const END_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Interval at which the coordinator checks whether the process has ended.
-const EXIT_CHECK_EVERY: Duration = Duration::from_millis(5);
+const EXIT_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The coordinator shows at most this much of a host's standard error.
 const LOG_BYTES_MAX: u64 = 16 << 20;
@@ -49,7 +49,7 @@ pub struct AgentProcess {
     /// Passes on the lines of its standard error, and returns the last one.
     log: Option<JoinHandle<String>>,
     /// The program that the host can ask for before the agent starts.
-    pub(crate) program: Option<Arc<OwnProgram>>,
+    pub(crate) program: Option<Arc<OwnExecutable>>,
 }
 
 impl AgentProcess {
@@ -57,7 +57,7 @@ impl AgentProcess {
     pub(crate) fn new(
         mut child: Child,
         name: String,
-        program: Option<Arc<OwnProgram>>,
+        program: Option<Arc<OwnExecutable>>,
         log: fn(&str),
     ) -> Result<Self, ClusterError> {
         let errors = child.stderr.take().expect("it is piped");
@@ -72,12 +72,12 @@ impl AgentProcess {
         let log = self.log.take();
         let begun = Instant::now();
         while self.poll_exit().is_none() || log.as_ref().is_some_and(|log| !log.is_finished()) {
-            if begun.elapsed() > END_WITHIN {
+            if begun.elapsed() > END_TIMEOUT {
                 debug!(host = self.host, "killing a process that does not end");
                 kill_group(&mut self.child);
                 return String::new();
             }
-            thread::sleep(EXIT_CHECK_EVERY);
+            thread::sleep(EXIT_CHECK_INTERVAL);
         }
         debug!(host = self.host, status = ?self.child.try_wait(), "the process of an agent has ended");
         log.and_then(|log| log.join().ok()).unwrap_or_default()

@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc, time::Duration};
 use rumormill_harness::{
     Backend, Demand, Error, MeasuredVariant, Progress, Variant, cores, raise_descriptor_limit, usable_cores,
 };
-use rumormill_metrics::Reduction;
+use rumormill_metrics::IntervalAdjustment;
 use rumormill_scenario::{BackendKind, Clock};
 
 use crate::{Capacity, LocalCluster, LocalSpec, spec::stepped_threads};
@@ -40,8 +40,8 @@ impl Backend for Local {
         self.capacity().check(variant)
     }
 
-    fn reduction(&self, variant: &Variant) -> Option<Reduction> {
-        self.capacity().reduction(variant)
+    fn interval_adjustment(&self, variant: &Variant) -> Option<IntervalAdjustment> {
+        self.capacity().interval_adjustment(variant)
     }
 
     fn demand(&self, variant: &Variant) -> Option<Demand> {
@@ -51,7 +51,7 @@ impl Backend for Local {
 
         let needs = self.capacity().needs(variant).ok()?;
         Some(Demand {
-            threads: stepped_threads(variant.scenario.nodes_ever(), cores()),
+            threads: stepped_threads(variant.scenario.total_nodes(), cores()),
             memory_bytes: needs.memory_bytes,
             sockets: needs.ports,
         })
@@ -69,7 +69,8 @@ impl Backend for Local {
     fn run(&self, variant: &Variant, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
         raise_descriptor_limit();
         let scenario = &variant.scenario;
-        let mut spec = LocalSpec::from_scenario(scenario, variant.require_factory()?, scenario.nodes_ever())?;
+        let mut spec =
+            LocalSpec::from_scenario(scenario, variant.require_factory()?, scenario.total_nodes())?;
         if let Some(threads) = self.threads
             && spec.clock == Clock::Stepped
         {

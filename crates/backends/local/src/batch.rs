@@ -18,7 +18,7 @@ pub(crate) const SLOTS: usize = if BATCH_SIZE < 16 { BATCH_SIZE } else { 16 };
 const SLOT_BYTES: usize = 1 << 16;
 
 /// The maximum number of packets in a train. They must fit into a UDP datagram of 64 kB.
-const TRAIN_PACKETS_MAX: usize = 48;
+const GSO_SEGMENTS_MAX: usize = 48;
 
 /// The bit that marks the long header of QUIC's handshake packets (RFC 9000, section 17.2).
 const LONG_HEADER: u8 = 0x80;
@@ -45,9 +45,9 @@ impl NodeSocket {
     /// The maximum length of a train to this address.
     ///
     /// Only the loopback interface gets trains. It counts each one as one packet, whereas network cards differ.
-    fn train_packets_max(&self, destination: SocketAddr) -> usize {
+    fn gso_segment_limit(&self, destination: SocketAddr) -> usize {
         let stays_on_host = destination.ip().is_loopback() || destination.ip() == self.address.ip();
-        if stays_on_host { self.offloads.max_gso_segments().min(TRAIN_PACKETS_MAX) } else { 1 }
+        if stays_on_host { self.offloads.max_gso_segments().min(GSO_SEGMENTS_MAX) } else { 1 }
     }
 }
 
@@ -99,11 +99,11 @@ impl Inbox {
     pub(crate) fn for_each_packet(&self, mut deliver: impl FnMut(SocketAddr, BytesMut)) {
         for (datagram, slot) in self.datagrams[..self.filled].iter().zip(self.bytes.chunks_exact(SLOT_BYTES))
         {
-            let mut train = BytesMut::from(&slot[..datagram.len]);
-            while datagram.stride > 0 && train.len() > datagram.stride {
-                deliver(datagram.addr, train.split_to(datagram.stride));
+            let mut gso_batch = BytesMut::from(&slot[..datagram.len]);
+            while datagram.stride > 0 && gso_batch.len() > datagram.stride {
+                deliver(datagram.addr, gso_batch.split_to(datagram.stride));
             }
-            deliver(datagram.addr, train);
+            deliver(datagram.addr, gso_batch);
         }
     }
 }
@@ -111,21 +111,21 @@ impl Inbox {
 /// Consecutive packets of one node to one address, which cross the kernel together (segmentation offload).
 /// All but the last one are full.
 #[derive(Default)]
-pub(crate) struct Train {
+pub(crate) struct GsoBatch {
     destination: Option<SocketAddr>,
     bytes: Vec<u8>,
     packets: usize,
 }
 
 /// The kernel's answer to a train.
-pub(crate) enum Departure {
+pub(crate) enum SendOutcome {
     /// It took all packets. It does not count `offloaded_packets` of them, nor their headers.
     Accepted { offloaded_packets: u64 },
     /// It refused all packets.
     Refused { destination: SocketAddr, packet_bytes: Vec<usize> },
 }
 
-impl Train {
+impl GsoBatch {
     pub(crate) const fn packets(&self) -> usize {
         self.packets
     }
@@ -142,7 +142,7 @@ impl Train {
             && packet.len() <= FULL_PACKET_BYTES
             && self.bytes.len() == self.packets * FULL_PACKET_BYTES
             && self.bytes.first().is_some_and(|first| first & LONG_HEADER == 0)
-            && self.packets < socket.train_packets_max(destination)
+            && self.packets < socket.gso_segment_limit(destination)
     }
 
     /// Adds a packet. The train must be empty or [have room](Self::has_room).
@@ -153,7 +153,7 @@ impl Train {
     }
 
     /// Gives the packets to the kernel. Returns `None` if there were none.
-    pub(crate) fn depart(&mut self, from: &NodeSocket) -> Option<Departure> {
+    pub(crate) fn send_batch(&mut self, from: &NodeSocket) -> Option<SendOutcome> {
         let destination = self.destination.take()?;
         let is_single = std::mem::take(&mut self.packets) == 1;
         let packets = self.bytes.chunks(if is_single { usize::MAX } else { FULL_PACKET_BYTES });
@@ -166,8 +166,8 @@ impl Train {
             from.offloads.try_send((&from.socket).into(), &transmit)
         };
         let departure = match outcome {
-            Ok(()) => Departure::Accepted { offloaded_packets: packets.len() as u64 - 1 },
-            Err(_) => Departure::Refused { destination, packet_bytes: packets.map(<[u8]>::len).collect() },
+            Ok(()) => SendOutcome::Accepted { offloaded_packets: packets.len() as u64 - 1 },
+            Err(_) => SendOutcome::Refused { destination, packet_bytes: packets.map(<[u8]>::len).collect() },
         };
         self.bytes.clear();
         Some(departure)
@@ -190,14 +190,14 @@ mod tests {
         let lengths =
             [FULL_PACKET_BYTES, FULL_PACKET_BYTES, 40, FULL_PACKET_BYTES, 2 * FULL_PACKET_BYTES, 40, 40];
         let packets: Vec<_> = (1..).zip(lengths).map(|(byte, length)| vec![byte; length]).collect();
-        let mut train = Train::default();
+        let mut gso_batch = GsoBatch::default();
         for packet in &packets {
-            if !train.has_room(sender, destination, packet) {
-                train.depart(sender);
+            if !gso_batch.has_room(sender, destination, packet) {
+                gso_batch.send_batch(sender);
             }
-            train.push(destination, packet);
+            gso_batch.push(destination, packet);
         }
-        assert!(matches!(train.depart(sender), Some(Departure::Accepted { .. })));
+        assert!(matches!(gso_batch.send_batch(sender), Some(SendOutcome::Accepted { .. })));
         packets
     }
 

@@ -2,15 +2,15 @@
 
 use humantime::format_duration;
 use rumormill_harness::{
-    self as harness, Error, MEMORY_SHARE, Resources, SPARE_DESCRIPTORS, Variant, how_many,
+    self as harness, Error, MEMORY_FRACTION, Resources, SPARE_DESCRIPTORS, Variant, describe_size,
 };
-use rumormill_metrics::{BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, Reduction};
+use rumormill_metrics::{BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION, IntervalAdjustment};
 use rumormill_protocol::{Footprint, IpVersion, units};
 use rumormill_scenario::{Clock, Scenario};
 use serde::Serialize;
 
 use crate::{
-    Needs, PacketCost, full_state,
+    PacketCost, ResourceEstimate, full_state,
     socket::{BUFFER_BYTES, addresses},
 };
 
@@ -25,20 +25,20 @@ pub struct ResourceCheck {
     /// The need of the cluster, with its unit.
     pub needed: String,
     /// The amount that the machine has, with its unit.
-    pub there: String,
+    pub available: String,
     /// Whether the amount is enough.
-    pub verdict: Grade,
+    pub verdict: CapacityRating,
     /// A command or option that solves the problem, if there is one.
     pub fix: Option<String>,
     /// The error message if the run is refused.
     #[serde(skip)]
-    refusal: String,
+    rejection: String,
 }
 
 /// The result of comparing need and availability, from good to bad.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Grade {
+pub enum CapacityRating {
     /// Enough.
     Fits,
     /// The available amount is unknown, so the run is allowed.
@@ -46,15 +46,15 @@ pub enum Grade {
     /// May be enough.
     Tight,
     /// Not enough according to an estimate. `--force` runs anyway.
-    Doubtful,
+    LikelyInsufficient,
     /// Definitely not enough.
-    Lacking,
+    Insufficient,
 }
 
-impl Grade {
+impl CapacityRating {
     /// Whether a run may start without `--force`.
     pub const fn fits(self) -> bool {
-        !matches!(self, Self::Doubtful | Self::Lacking)
+        !matches!(self, Self::LikelyInsufficient | Self::Insufficient)
     }
 
     /// The grade in a table.
@@ -63,8 +63,8 @@ impl Grade {
             Self::Fits => "fits",
             Self::Unknown => "unknown",
             Self::Tight => "tight",
-            Self::Doubtful => "too little, by estimate",
-            Self::Lacking => "too little",
+            Self::LikelyInsufficient => "too little, by estimate",
+            Self::Insufficient => "too little",
         }
     }
 }
@@ -86,32 +86,37 @@ impl Capacity {
     pub fn check(&self, variant: &Variant) -> Result<(), Error> {
         let scenario = &variant.scenario;
         check_processes(self.processes, scenario.cluster.nodes)?;
-        self.refuse(self.examine(
+        self.reject(self.examine(
             scenario,
             &variant.require_factory()?.footprint(scenario),
-            &Resources::here(),
+            &Resources::current(),
             self.packet_cost(),
         ))
     }
 
     /// The longer interval for full state or digests that this machine can keep up with. `None` if the requested one is possible.
-    pub fn reduction(&self, variant: &Variant) -> Option<Reduction> {
+    pub fn interval_adjustment(&self, variant: &Variant) -> Option<IntervalAdjustment> {
         if self.force {
             return None;
         }
         let scenario = &variant.scenario;
         let footprint = variant.factory.as_ref()?.footprint(scenario);
-        full_state::reduction(scenario, &footprint, harness::usable_cores(), self.packet_cost().rounded())
+        full_state::interval_adjustment(
+            scenario,
+            &footprint,
+            harness::usable_cores(),
+            self.packet_cost().rounded(),
+        )
     }
 
-    pub(crate) fn needs(&self, variant: &Variant) -> Result<Needs, Error> {
+    pub(crate) fn needs(&self, variant: &Variant) -> Result<ResourceEstimate, Error> {
         let footprint = variant.require_factory()?.footprint(&variant.scenario);
-        Ok(Needs::new(&variant.scenario, &footprint, self.processes, self.packet_cost()))
+        Ok(ResourceEstimate::new(&variant.scenario, &footprint, self.processes, self.packet_cost()))
     }
 
     /// The CPU time of a packet on this machine. With `force`, the estimate decides nothing, so it is not measured.
     pub(crate) fn packet_cost(&self) -> PacketCost {
-        if self.force { PacketCost::REFERENCE } else { PacketCost::here() }
+        if self.force { PacketCost::REFERENCE } else { PacketCost::current() }
     }
 
     /// Compares the need of a scenario with a machine, one row per resource.
@@ -122,7 +127,7 @@ impl Capacity {
         machine: &Resources,
         cost: PacketCost,
     ) -> Vec<ResourceCheck> {
-        let needs = Needs::new(scenario, footprint, self.processes, cost);
+        let needs = ResourceEstimate::new(scenario, footprint, self.processes, cost);
         let mut rows = vec![
             descriptors(scenario, self.processes, &needs, machine),
             ports(scenario, &needs, machine),
@@ -144,11 +149,14 @@ impl Capacity {
     }
 
     /// Returns an error if one of these resources is not enough.
-    fn refuse(&self, mut rows: Vec<ResourceCheck>) -> Result<(), Error> {
-        rows.retain(|row| row.verdict == Grade::Lacking || row.verdict == Grade::Doubtful && !self.force);
+    fn reject(&self, mut rows: Vec<ResourceCheck>) -> Result<(), Error> {
+        rows.retain(|row| {
+            row.verdict == CapacityRating::Insufficient
+                || row.verdict == CapacityRating::LikelyInsufficient && !self.force
+        });
         // Report definite limits before estimates.
         match rows.into_iter().rev().max_by_key(|row| row.verdict) {
-            Some(row) => Err(Error::BadInput(row.refusal)),
+            Some(row) => Err(Error::BadInput(row.rejection)),
             None => Ok(()),
         }
     }
@@ -168,13 +176,18 @@ pub fn check_processes(processes: usize, nodes: usize) -> Result<(), Error> {
 }
 
 fn row(resource: &'static str, needed: String, available: Option<String>) -> ResourceCheck {
-    let verdict = if available.is_some() { Grade::Fits } else { Grade::Unknown };
-    let there = available.unwrap_or_else(|| "not known".to_owned());
-    ResourceCheck { resource, needed, there, verdict, fix: None, refusal: String::new() }
+    let verdict = if available.is_some() { CapacityRating::Fits } else { CapacityRating::Unknown };
+    let available = available.unwrap_or_else(|| "not known".to_owned());
+    ResourceCheck { resource, needed, available, verdict, fix: None, rejection: String::new() }
 }
 
-fn descriptors(scenario: &Scenario, processes: usize, needs: &Needs, machine: &Resources) -> ResourceCheck {
-    let nodes = scenario.nodes_ever() as u64;
+fn descriptors(
+    scenario: &Scenario,
+    processes: usize,
+    needs: &ResourceEstimate,
+    machine: &Resources,
+) -> ResourceCheck {
+    let nodes = scenario.total_nodes() as u64;
     let needed = needs.descriptors;
     let limit = machine.descriptors.map(|limit| match limit {
         u64::MAX => "no limit".to_owned(),
@@ -192,11 +205,11 @@ fn descriptors(scenario: &Scenario, processes: usize, needs: &Needs, machine: &R
     };
     let per_process = if processes > 1 { "of each process " } else { "" };
     ResourceCheck {
-        verdict: Grade::Lacking,
-        refusal: format!(
+        verdict: CapacityRating::Insufficient,
+        rejection: format!(
             "{}, which takes {} file descriptors {per_process}(one per node and {SPARE_DESCRIPTORS} more), but a process may \
              open {}: at most {} nodes fit; {spread}raise the limit of this shell with {fix}, or use --on sim",
-            how_many(scenario),
+            describe_size(scenario),
             units::count(needed),
             units::count(limit),
             units::count(fits),
@@ -206,18 +219,18 @@ fn descriptors(scenario: &Scenario, processes: usize, needs: &Needs, machine: &R
     }
 }
 
-fn ports(scenario: &Scenario, needs: &Needs, machine: &Resources) -> ResourceCheck {
+fn ports(scenario: &Scenario, needs: &ResourceEstimate, machine: &Resources) -> ResourceCheck {
     let addresses = addresses(scenario.network.ip);
     let all = machine.ports.map(|ports| ports * u64::from(addresses));
     let row = row("UDP ports", units::count(needs.ports), all.map(units::count));
     let Some(all) = all.filter(|&all| all < needs.ports) else { return row };
     let fix = "sudo sysctl -w net.ipv4.ip_local_port_range=\"1024 65535\"";
     ResourceCheck {
-        verdict: Grade::Lacking,
-        refusal: format!(
+        verdict: CapacityRating::Insufficient,
+        rejection: format!(
             "{}, which needs as many UDP ports, but the system provides only {} on {addresses} address{}: no more nodes fit; \
              widen the range with {fix}, or use --on sim",
-            how_many(scenario),
+            describe_size(scenario),
             units::count(all),
             if addresses == 1 { "" } else { "es" },
         ),
@@ -235,8 +248,8 @@ fn ipv6(scenario: &Scenario, machine: &Resources) -> ResourceCheck {
     }
     let fix = "sudo sysctl -w net.ipv6.conf.lo.disable_ipv6=0";
     ResourceCheck {
-        verdict: Grade::Lacking,
-        refusal: format!(
+        verdict: CapacityRating::Insufficient,
+        rejection: format!(
             "network.ip is 6, but this machine has no IPv6 on its loopback interface: switch it on with {fix}, give 4, or \
              use --on sim"
         ),
@@ -249,25 +262,25 @@ fn yes_or_no(yes: bool) -> String {
     if yes { "yes" } else { "no" }.to_owned()
 }
 
-fn memory(scenario: &Scenario, needs: &Needs, machine: &Resources) -> ResourceCheck {
+fn memory(scenario: &Scenario, needs: &ResourceEstimate, machine: &Resources) -> ResourceCheck {
     let needed = needs.memory_bytes;
     let available = machine.memory_available_bytes.map(|bytes| units::bytes(bytes as f64));
     let row = row("memory", units::bytes(needed), available);
     let Some(available) = machine.memory_available_bytes else { return row };
-    let usable = available as f64 * MEMORY_SHARE;
+    let usable = available as f64 * MEMORY_FRACTION;
     if needed <= usable {
         return row;
     }
     // Assumes that memory grows linearly with the number of nodes. If it grows faster, fewer nodes need even less,
     // so the stated number fits.
-    let fits = scale_down(scenario.nodes_ever(), usable / needed);
+    let fits = scale_down(scenario.total_nodes(), usable / needed);
     let fix = format!("--nodes {fits}, or --on sim");
     ResourceCheck {
-        verdict: Grade::Lacking,
-        refusal: format!(
+        verdict: CapacityRating::Insufficient,
+        rejection: format!(
             "{}, which needs about {} of memory, but {} are available and {} of them usable: about {fits} nodes fit; \
              free memory, or use {fix}",
-            how_many(scenario),
+            describe_size(scenario),
             units::bytes(needed),
             units::bytes(available as f64),
             units::bytes(usable),
@@ -283,22 +296,22 @@ fn swap(machine: &Resources) -> ResourceCheck {
     let Some(bytes) = out.filter(|&bytes| bytes > 0) else { return row };
     let can_swap_in = machine.memory_available_bytes.is_some_and(|available| available > 2 * bytes);
     let fix = if can_swap_in { "sudo swapoff -a && sudo swapon -a" } else { "free memory" };
-    ResourceCheck { verdict: Grade::Tight, fix: Some(fix.to_owned()), ..row }
+    ResourceCheck { verdict: CapacityRating::Tight, fix: Some(fix.to_owned()), ..row }
 }
 
-fn cores(scenario: &Scenario, needs: &Needs, machine: &Resources) -> ResourceCheck {
+fn cores(scenario: &Scenario, needs: &ResourceEstimate, machine: &Resources) -> ResourceCheck {
     let Some(needed) = needs.cores else {
         let row = row("cores", "not estimated".into(), Some(machine.cores.to_string()));
-        return ResourceCheck { verdict: Grade::Unknown, ..row };
+        return ResourceCheck { verdict: CapacityRating::Unknown, ..row };
     };
-    let share = needed / machine.cores;
+    let fraction = needed / machine.cores;
     let row = row("cores", units::significant(needed), Some(machine.cores.to_string()));
-    if share <= BUSY_WARNING_SHARE {
+    if fraction <= BUSY_WARNING_FRACTION {
         return row;
     }
     let nodes = scenario.cluster.nodes;
-    let fitting_nodes = scale_down(nodes, BUSY_WARNING_SHARE / share);
-    let fix = match fitting_rate(scenario, needs, machine.cores * BUSY_WARNING_SHARE) {
+    let fitting_nodes = scale_down(nodes, BUSY_WARNING_FRACTION / fraction);
+    let fix = match fitting_rate(scenario, needs, machine.cores * BUSY_WARNING_FRACTION) {
         Some(rate) => {
             format!("--rate {rate}, --nodes {fitting_nodes}, smaller writes, --clock stepped, or --on sim")
         }
@@ -306,8 +319,8 @@ fn cores(scenario: &Scenario, needs: &Needs, machine: &Resources) -> ResourceChe
             format!("--nodes {fitting_nodes}, a longer node.protocol_period, --clock stepped, or --on sim")
         }
     };
-    if share <= BUSY_SATURATED_SHARE {
-        return ResourceCheck { verdict: Grade::Tight, fix: Some(fix), ..row };
+    if fraction <= BUSY_SATURATED_FRACTION {
+        return ResourceCheck { verdict: CapacityRating::Tight, fix: Some(fix), ..row };
     }
     let workload = &scenario.workload;
     let writes = if needs.writes.cores(workload.writes_per_second) > 0.0 {
@@ -317,13 +330,13 @@ fn cores(scenario: &Scenario, needs: &Needs, machine: &Resources) -> ResourceChe
         String::new()
     };
     ResourceCheck {
-        verdict: Grade::Doubtful,
-        refusal: format!(
+        verdict: CapacityRating::LikelyInsufficient,
+        rejection: format!(
             "cluster.nodes is {nodes}{writes}, which keeps about {} cores busy with these settings, but this machine has {} \
              and they should be at most {} busy: use {fix}, or try it with --force",
             units::significant(needed),
             machine.cores,
-            units::percent(BUSY_WARNING_SHARE),
+            units::percent(BUSY_WARNING_FRACTION),
         ),
         fix: Some(fix),
         ..row
@@ -332,7 +345,7 @@ fn cores(scenario: &Scenario, needs: &Needs, machine: &Resources) -> ResourceChe
 
 /// The writes per second at which the nodes need `usable_cores`, rounded down to two significant digits.
 /// `None` if the nodes need more without any writes.
-fn fitting_rate(scenario: &Scenario, needs: &Needs, usable_cores: f64) -> Option<f64> {
+fn fitting_rate(scenario: &Scenario, needs: &ResourceEstimate, usable_cores: f64) -> Option<f64> {
     let write_cores = needs.writes.cores(scenario.workload.writes_per_second);
     let left = usable_cores - (needs.cores? - write_cores);
     if left <= 0.0 || write_cores == 0.0 {
@@ -354,17 +367,18 @@ fn state(
     let needed = full_state::bytes_per_second(exchange);
     let carried = full_state::carried_bytes_per_second(scenario, footprint, machine.cores, cost);
     let row = row(exchange.name, units::bytes_per_second(needed), Some(units::bytes_per_second(carried)));
-    let Some(reduction) = full_state::reduction(scenario, footprint, machine.cores, cost) else {
+    let Some(interval_adjustment) = full_state::interval_adjustment(scenario, footprint, machine.cores, cost)
+    else {
         return Some(row);
     };
-    let interval = format_duration(full_state::used_interval(&reduction));
+    let interval = format_duration(full_state::used_interval(&interval_adjustment));
     Some(ResourceCheck {
-        verdict: Grade::Doubtful,
+        verdict: CapacityRating::LikelyInsufficient,
         fix: Some(format!(
             "--set {}={interval}, less state, --clock stepped, or --on sim",
             exchange.interval_key
         )),
-        refusal: full_state::refusal(exchange, &reduction),
+        rejection: full_state::rejection(exchange, &interval_adjustment),
         ..row
     })
 }
@@ -377,7 +391,11 @@ fn buffer(resource: &'static str, setting: &str, largest: Option<u64>) -> Resour
     if largest.is_none_or(|largest| largest >= wanted) {
         return row;
     }
-    ResourceCheck { verdict: Grade::Tight, fix: Some(format!("sudo sysctl -w {setting}={wanted}")), ..row }
+    ResourceCheck {
+        verdict: CapacityRating::Tight,
+        fix: Some(format!("sudo sysctl -w {setting}={wanted}")),
+        ..row
+    }
 }
 
 fn clock(machine: &Resources) -> ResourceCheck {
@@ -389,12 +407,12 @@ fn clock(machine: &Resources) -> ResourceCheck {
     let fix = faster.map(|clock| {
         format!("echo {clock} | sudo tee /sys/devices/system/clocksource/clocksource0/current_clocksource")
     });
-    ResourceCheck { verdict: Grade::Tight, fix, ..row }
+    ResourceCheck { verdict: CapacityRating::Tight, fix, ..row }
 }
 
-/// `count` × `share`, rounded down to two significant digits.
-pub(crate) fn scale_down(count: usize, share: f64) -> usize {
-    let fits = (count as f64 * share) as usize;
+/// `count` × `fraction`, rounded down to two significant digits.
+pub(crate) fn scale_down(count: usize, fraction: f64) -> usize {
+    let fits = (count as f64 * fraction) as usize;
     let step = 10usize.pow(fits.checked_ilog10().unwrap_or(0).saturating_sub(1));
     fits / step * step
 }
@@ -425,9 +443,9 @@ mod tests {
         }
     }
 
-    fn refusal(settings: &[&str], force: bool, machine: &Resources) -> Option<String> {
+    fn rejection(settings: &[&str], force: bool, machine: &Resources) -> Option<String> {
         let capacity = Capacity { processes: 1, force };
-        capacity.refuse(examine(settings, machine)).err().map(|failure| failure.to_string())
+        capacity.reject(examine(settings, machine)).err().map(|failure| failure.to_string())
     }
 
     fn examine(settings: &[&str], machine: &Resources) -> Vec<ResourceCheck> {
@@ -443,7 +461,7 @@ mod tests {
     #[test]
     fn ten_thousand_idle_nodes_fit_on_two_cores() {
         let rows = examine(&["cluster.nodes=10000"], &machine());
-        assert!(rows.iter().all(|row| row.verdict == Grade::Fits && row.fix.is_none()), "{rows:?}");
+        assert!(rows.iter().all(|row| row.verdict == CapacityRating::Fits && row.fix.is_none()), "{rows:?}");
     }
 
     #[test]
@@ -451,7 +469,7 @@ mod tests {
         let tight = |change: fn(&mut Resources)| {
             let mut changed = machine();
             change(&mut changed);
-            refusal(&["cluster.nodes=10000"], true, &changed).expect("it does not fit")
+            rejection(&["cluster.nodes=10000"], true, &changed).expect("it does not fit")
         };
         let sentence = tight(|machine| machine.descriptors = Some(10_063));
         assert!(sentence.contains("prlimit --pid $$ --nofile=10064:10064"), "{sentence}");
@@ -461,38 +479,38 @@ mod tests {
         // The cluster needs about 2.1 GB, and 0.9 of 1 GiB is usable.
         let sentence = tight(|machine| machine.memory_available_bytes = Some(1 << 30));
         assert!(sentence.contains("about 4600 nodes fit"), "{sentence}");
-        assert_eq!(refusal(&["cluster.nodes=10000"], false, &machine()), None);
+        assert_eq!(rejection(&["cluster.nodes=10000"], false, &machine()), None);
         let unknown = Resources { cores: 2.0, ..Resources::default() };
-        assert_eq!(refusal(&["cluster.nodes=10000"], false, &unknown), None);
+        assert_eq!(rejection(&["cluster.nodes=10000"], false, &unknown), None);
     }
 
     #[test]
     fn ipv6_has_one_loopback_address_or_none() {
         let six = ["cluster.nodes=30000", "network.ip=6"];
-        let sentence = refusal(&six, true, &Resources { descriptors: Some(u64::MAX), ..machine() });
+        let sentence = rejection(&six, true, &Resources { descriptors: Some(u64::MAX), ..machine() });
         assert!(sentence.is_some_and(|sentence| sentence.contains("28,232 on 1 address: no more")));
         let without = Resources { ipv6: Some(false), ..machine() };
-        assert_eq!(refusal(&["network.ip=4"], false, &without), None);
-        let sentence = refusal(&["network.ip=6"], true, &without).expect("it is not there");
+        assert_eq!(rejection(&["network.ip=4"], false, &without), None);
+        let sentence = rejection(&["network.ip=6"], true, &without).expect("it is not there");
         assert!(sentence.starts_with("network.ip is 6, but this machine has no IPv6"), "{sentence}");
-        assert_eq!(refusal(&["network.ip=6"], false, &machine()), None);
+        assert_eq!(rejection(&["network.ip=6"], false, &machine()), None);
     }
 
     #[test]
     fn force_ignores_estimates_but_no_limits() {
         let fast = ["cluster.nodes=10000", "node.protocol_period=100ms", "node.probe_timeout=50ms"];
-        let sentence = refusal(&fast, false, &machine()).expect("too fast");
+        let sentence = rejection(&fast, false, &machine()).expect("too fast");
         assert!(sentence.contains("9.30 cores") && sentence.contains("--force"), "{sentence}");
-        assert_eq!(refusal(&fast, true, &machine()), None);
+        assert_eq!(rejection(&fast, true, &machine()), None);
         let both = Resources { descriptors: Some(100), ..machine() };
-        assert!(refusal(&fast, false, &both).is_some_and(|sentence| sentence.contains("file descriptors")));
+        assert!(rejection(&fast, false, &both).is_some_and(|sentence| sentence.contains("file descriptors")));
     }
 
     #[test]
     fn too_many_writes_are_refused_with_a_rate_that_fits() {
         let size = "workload.write_bytes=1000";
         let sentence =
-            refusal(&["workload.writes_per_second=3000", size], false, &machine()).expect("too many");
+            rejection(&["workload.writes_per_second=3000", size], false, &machine()).expect("too many");
         // 1.29 cores are left for writes. Batches take 100 × 150 × 50 µs of them, and each write 100 × (5 µs + 7.2 µs).
         assert!(
             sentence.contains("3000 writes/s of 1.00 kB") && sentence.contains("use --rate 440,"),
@@ -500,7 +518,7 @@ mod tests {
         );
         let fits = |size| {
             let rows = examine(&["workload.writes_per_second=440", size], &machine());
-            rows.iter().all(|row| row.verdict == Grade::Fits)
+            rows.iter().all(|row| row.verdict == CapacityRating::Fits)
         };
         assert!(fits(size) && !fits("workload.write_bytes=10000"));
     }
@@ -514,8 +532,11 @@ mod tests {
             ..machine()
         };
         let rows = examine(&["cluster.nodes=15000"], &machine);
-        let fixes: Vec<_> =
-            rows.iter().filter(|row| row.verdict == Grade::Tight).map(|row| row.fix.clone()).collect();
+        let fixes: Vec<_> = rows
+            .iter()
+            .filter(|row| row.verdict == CapacityRating::Tight)
+            .map(|row| row.fix.clone())
+            .collect();
         let [Some(swap), Some(cores), Some(buffer), Some(clock)] = fixes.as_slice() else {
             panic!("{rows:?}")
         };

@@ -10,10 +10,10 @@ use std::{
 
 use quinn_proto::EndpointConfig;
 use rumormill_harness::{
-    Action, BootStamps, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Interface, Look,
-    NodeLook, TimedEvent,
+    Action, BootTimes, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Interface,
+    NodeProgress, ProgressSample, TimedEvent,
 };
-use rumormill_metrics::{Histogram, MachineUsage, Shortcut};
+use rumormill_metrics::{Histogram, MachineUsage, Optimization};
 use rumormill_net::{
     ContentQuery, ContentReport, Credentials, QuicTemplate, TrafficCounters,
     tls::real::{Authority, CRYPTO_PROVIDER, identify},
@@ -26,12 +26,12 @@ use crate::{
     bound_sockets::BoundSockets,
     kernel::{KernelWatch, ledger},
     node::LocalNode,
+    query::Fold,
     real_time::RealTimeShards,
-    shards::{ClusterContext, Place, ShardCounters, ShardRequest, Shards, lost},
+    shards::{ClusterContext, NodeLocation, ShardCounters, ShardRequest, Shards, lost},
     socket::Buffers,
     spec::LocalSpec,
     stepped::SteppedShards,
-    survey::Fold,
 };
 
 /// A cluster of nodes in this process. Each node has its own UDP socket, QUIC endpoint and certificate. The
@@ -53,12 +53,12 @@ pub struct LocalCluster {
     /// The same for the helper threads of the stepped clock.
     helper_cpu_time_before: Duration,
     watch: KernelWatch,
-    shortcuts: Vec<Shortcut>,
+    optimizations: Vec<Optimization>,
 }
 
 /// The nodes of one process in a cluster that spans several processes. Node numbers are those of the whole
 /// cluster, and begin at `first` in this process. [`LocalCluster`] reports only the nodes of this process.
-pub struct Share {
+pub struct NodeAssignment {
     /// Number of the first node.
     pub first: NodeId,
     /// The sockets of the nodes.
@@ -66,7 +66,7 @@ pub struct Share {
     /// Certificate authority of all nodes.
     pub authority: Authority,
     /// Addresses of all nodes of the cluster, in the order of their numbers.
-    pub book: Vec<SocketAddr>,
+    pub address_book: Vec<SocketAddr>,
 }
 
 impl LocalCluster {
@@ -79,8 +79,8 @@ impl LocalCluster {
         let authority = Authority::new()
             .map_err(|error| ClusterError::system("make the certificate authority", error))?;
         let sockets = BoundSockets::bind(spec.nodes, spec.network.ip.loopback(), None)?;
-        let book = sockets.addresses.clone();
-        Self::launch_share(spec, Share { first: NodeId(0), sockets, authority, book })
+        let address_book = sockets.addresses.clone();
+        Self::launch_assigned(spec, NodeAssignment { first: NodeId(0), sockets, authority, address_book })
     }
 
     /// Starts the nodes of one process in a larger cluster. `spec.nodes` is their number.
@@ -88,16 +88,16 @@ impl LocalCluster {
     ///
     /// # Errors
     /// If the operating system refuses a thread, or if a certificate cannot be created.
-    pub fn launch_share(spec: LocalSpec, share: Share) -> Result<Self, ClusterError> {
-        let Share { first, sockets, authority, book } = share;
+    pub fn launch_assigned(spec: LocalSpec, assignment: NodeAssignment) -> Result<Self, ClusterError> {
+        let NodeAssignment { first, sockets, authority, address_book } = assignment;
         let BoundSockets { sockets, addresses, buffers } = sockets;
         let shards = spec.shards.clamp(1, spec.nodes.max(1));
         let credentials = credentials(&authority, first, spec.nodes, shards)?;
         let host = addresses.first().map_or(spec.network.ip.loopback(), SocketAddr::ip);
-        let watch = KernelWatch::begin(host, book.iter().copied().collect());
+        let watch = KernelWatch::begin(host, address_book.iter().copied().collect());
         let shares_stores = spec.boot_goal.is_some_and(|goal| goal.traits.shares_stores);
-        let mut shortcuts = Vec::from_iter(shares_stores.then_some(Shortcut::SharedStores));
-        shortcuts.push(Shortcut::SharedCertificateChecks);
+        let mut optimizations = Vec::from_iter(shares_stores.then_some(Optimization::SharedStores));
+        optimizations.push(Optimization::SharedCertificateChecks);
         let epoch = Instant::now();
         let transport = transport(spec.idle_timeout, spec.links.ack_delay);
         let context = Arc::new(ClusterContext {
@@ -106,7 +106,7 @@ impl LocalCluster {
             sockets: sockets.into_iter().map(Arc::new).collect(),
             boot_goal: spec.boot_goal,
             network: Arc::new(spec.network),
-            numbers: Arc::new(book.iter().copied().zip((0..).map(NodeId)).collect()),
+            numbers: Arc::new(address_book.iter().copied().zip((0..).map(NodeId)).collect()),
             template: QuicTemplate {
                 seed: spec.seed,
                 make: spec.make,
@@ -116,7 +116,7 @@ impl LocalCluster {
                 endpoint: EndpointConfig::default(),
                 credentials: Box::new(move |node| credentials[node.index() - first.index()].clone()),
                 identify,
-                book: book.into(),
+                address_book: address_book.into(),
             },
         });
         let clock = spec.clock;
@@ -135,7 +135,7 @@ impl LocalCluster {
             cpu_time_before: None,
             helper_cpu_time_before: Duration::ZERO,
             watch,
-            shortcuts,
+            optimizations,
         })
     }
 
@@ -157,12 +157,12 @@ impl LocalCluster {
     }
 
     /// Lets each shard visit its nodes. Returns what each shard has collected.
-    fn survey<A: Default + Send + 'static>(
+    fn node_query<A: Default + Send + 'static>(
         &mut self,
         visit: impl Fn(&mut A, Time, &LocalNode) + Clone + Send + 'static,
     ) -> Result<Vec<A>, ClusterError> {
         self.ask(|reply| {
-            ShardRequest::Survey(Box::new(Fold { answers: A::default(), visit: visit.clone(), reply }))
+            ShardRequest::NodeQuery(Box::new(Fold { answers: A::default(), visit: visit.clone(), reply }))
         })
     }
 
@@ -171,7 +171,7 @@ impl LocalCluster {
         &mut self,
         read: impl Fn(Time, &LocalNode) -> T + Clone + Send + 'static,
     ) -> Result<Vec<T>, ClusterError> {
-        self.survey(move |values: &mut Vec<T>, now, node| values.push(read(now, node))).map(in_node_order)
+        self.node_query(move |values: &mut Vec<T>, now, node| values.push(read(now, node))).map(in_node_order)
     }
 
     /// The counters of all shards together.
@@ -183,7 +183,7 @@ impl LocalCluster {
             all.cpu_time += shard.cpu_time;
             all.ledger_bytes += shard.ledger_bytes;
             all.missing_packets += shard.missing_packets;
-            all.under_way_wire_bytes += shard.under_way_wire_bytes;
+            all.in_flight_wire_bytes += shard.in_flight_wire_bytes;
         }
         Ok(all)
     }
@@ -205,7 +205,7 @@ impl Cluster for LocalCluster {
             socket_receive_buffer_bytes: Some(self.buffers.receive as u64),
             socket_send_buffer_bytes: Some(self.buffers.send as u64),
             crypto_provider: Some(CRYPTO_PROVIDER.into()),
-            shortcuts: self.shortcuts.clone(),
+            optimizations: self.optimizations.clone(),
             ..Capabilities::default()
         }
     }
@@ -219,7 +219,7 @@ impl Cluster for LocalCluster {
     }
 
     fn act(&mut self, node: NodeId, action: Action) -> Result<(), ClusterError> {
-        let Place { shard, index } = self.context.place(node);
+        let NodeLocation { shard, index } = self.context.place(node);
         let sent_at = self.now();
         self.shards.send(shard, ShardRequest::Act { index, action, sent_at })
     }
@@ -254,13 +254,13 @@ impl Cluster for LocalCluster {
     fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
         let nodes = self.read_nodes(|now, node| node.snapshot(now))?;
         let (interface_bytes, process_bytes) = ledger::read(|| self.watch.sent_wire_bytes());
-        let ShardCounters { lag, stalls, missing_packets, under_way_wire_bytes, ledger_bytes, .. } =
+        let ShardCounters { lag, stalls, missing_packets, in_flight_wire_bytes, ledger_bytes, .. } =
             self.counters()?;
 
         // The nodes have counted the bytes that are under way, and the kernel will count them at their arrival.
         let other_clusters_bytes = process_bytes.saturating_sub(ledger_bytes);
         let interface = interface_bytes.map(|bytes| Interface {
-            wire_bytes: bytes.saturating_sub(other_clusters_bytes) + under_way_wire_bytes,
+            wire_bytes: bytes.saturating_sub(other_clusters_bytes) + in_flight_wire_bytes,
             is_shared: true,
         });
         Ok(CounterSnapshot {
@@ -274,31 +274,40 @@ impl Cluster for LocalCluster {
         })
     }
 
-    fn look(&mut self) -> Result<Look, ClusterError> {
-        let answers = self.survey(|(sent, looks): &mut (TrafficCounters, Vec<NodeLook>), now, node| {
-            let snapshot = node.snapshot(now);
-            sent.add(&snapshot.traffic_counters);
-            looks.push(snapshot.look());
-        })?;
+    fn sample_progress(&mut self) -> Result<ProgressSample, ClusterError> {
+        let answers = self.node_query(
+            |(sent, progress_samples): &mut (TrafficCounters, Vec<NodeProgress>), now, node| {
+                let snapshot = node.snapshot(now);
+                sent.add(&snapshot.traffic_counters);
+                progress_samples.push(snapshot.sample_progress());
+            },
+        )?;
         let mut sent = TrafficCounters::default();
         for (shard_sent, _) in &answers {
             sent.add(shard_sent);
         }
-        let nodes = in_node_order(answers.into_iter().map(|(_, looks)| looks).collect());
-        Ok(Look { sent, nodes, lag: self.lag()?, kernel_drops: self.watch.drops(), busiest_host: None })
+        let nodes =
+            in_node_order(answers.into_iter().map(|(_, progress_samples)| progress_samples).collect());
+        Ok(ProgressSample {
+            sent,
+            nodes,
+            lag: self.lag()?,
+            kernel_drops: self.watch.drops(),
+            busiest_host: None,
+        })
     }
 
     fn sent_wire_bytes(&mut self, ip: IpVersion) -> Result<Vec<u64>, ClusterError> {
         self.read_nodes(move |now, node| node.snapshot(now).traffic_counters.wire_bytes(ip))
     }
 
-    fn boot_stamps(&mut self) -> Result<Vec<BootStamps>, ClusterError> {
-        self.read_nodes(|_, node| node.boot_stamps)
+    fn boot_times(&mut self) -> Result<Vec<BootTimes>, ClusterError> {
+        self.read_nodes(|_, node| node.boot_times)
     }
 
     fn content(&mut self, query: &ContentQuery) -> Result<ContentReport, ClusterError> {
         let shared = Arc::new(query.clone());
-        let readers = self.survey(move |reader, _, node| node.lifecycle.show_content(&shared, reader))?;
+        let readers = self.node_query(move |reader, _, node| node.lifecycle.show_content(&shared, reader))?;
         Ok(readers.into_iter().map(|reader| reader.finish(query)).collect())
     }
 

@@ -4,43 +4,43 @@
 use std::time::Duration;
 
 use humantime::format_duration;
-use rumormill_metrics::Reduction;
+use rumormill_metrics::IntervalAdjustment;
 use rumormill_protocol::{Footprint, StateExchange, units};
 use rumormill_scenario::{Clock, Scenario};
 
-use crate::{PacketCost, needs};
+use crate::{PacketCost, estimate};
 
-/// Bytes of full state per second that keep one core of the reference machine busy for [`BUSY_SHARE`] of the time.
+/// Bytes of full state per second that keep one core of the reference machine busy for [`BUSY_FRACTION`] of the time.
 /// docs/design/method.md lists this constant.
 const BYTES_PER_SECOND_PER_CORE: f64 = 25e6;
-const BUSY_SHARE: f64 = 0.6;
+const BUSY_FRACTION: f64 = 0.6;
 
 /// The smallest share of the cores that counts as available for full state, even if other work needs more.
-const LEFT_SHARE_MIN: f64 = 0.05;
+const LEFT_FRACTION_MIN: f64 = 0.05;
 
 /// The longer interval that this many cores can keep up with.
 /// `None` if the requested interval is possible, as it always is with the stepped clock.
-pub(crate) fn reduction(
+pub(crate) fn interval_adjustment(
     scenario: &Scenario,
     footprint: &Footprint,
     cores: f64,
     cost: PacketCost,
-) -> Option<Reduction> {
+) -> Option<IntervalAdjustment> {
     if scenario.run.clock != Clock::Real {
         return None;
     }
     let exchange = footprint.state_exchange.as_ref()?;
-    let asked_bytes_per_second = bytes_per_second(exchange);
-    let fitting_bytes_per_second = carried_bytes_per_second(scenario, footprint, cores, cost);
-    if asked_bytes_per_second <= fitting_bytes_per_second {
+    let requested_bytes_per_second = bytes_per_second(exchange);
+    let capacity_bytes_per_second = carried_bytes_per_second(scenario, footprint, cores, cost);
+    if requested_bytes_per_second <= capacity_bytes_per_second {
         return None;
     }
-    let used = Duration::from_secs((exchange.bytes_per_interval / fitting_bytes_per_second).ceil() as u64);
-    Some(Reduction {
-        asked_interval_us: microseconds(exchange.interval),
+    let used = Duration::from_secs((exchange.bytes_per_interval / capacity_bytes_per_second).ceil() as u64);
+    Some(IntervalAdjustment {
+        requested_interval_us: microseconds(exchange.interval),
         used_interval_us: microseconds(used),
-        asked_bytes_per_second,
-        fitting_bytes_per_second,
+        requested_bytes_per_second,
+        capacity_bytes_per_second,
     })
 }
 
@@ -52,7 +52,7 @@ pub(crate) fn bytes_per_second(exchange: &StateExchange) -> f64 {
 /// The cores that full states or digests keep busy.
 pub(crate) fn cores(footprint: &Footprint, cost: PacketCost) -> f64 {
     footprint.state_exchange.as_ref().map_or(0.0, bytes_per_second) / BYTES_PER_SECOND_PER_CORE
-        * BUSY_SHARE
+        * BUSY_FRACTION
         * cost.slowdown()
 }
 
@@ -64,26 +64,26 @@ pub(crate) fn carried_bytes_per_second(
     cores: f64,
     cost: PacketCost,
 ) -> f64 {
-    let left = cores - needs::cores(scenario, footprint, cost).unwrap_or(0.0) / BUSY_SHARE;
-    left.max(LEFT_SHARE_MIN * cores) * BYTES_PER_SECOND_PER_CORE / cost.slowdown()
+    let left = cores - estimate::cores(scenario, footprint, cost).unwrap_or(0.0) / BUSY_FRACTION;
+    left.max(LEFT_FRACTION_MIN * cores) * BYTES_PER_SECOND_PER_CORE / cost.slowdown()
 }
 
 /// The error message if a scenario needs too much, with the calculation and an interval that works.
-pub(crate) fn refusal(exchange: &StateExchange, reduction: &Reduction) -> String {
+pub(crate) fn rejection(exchange: &StateExchange, interval_adjustment: &IntervalAdjustment) -> String {
     let StateExchange { calculation, interval, interval_key, .. } = exchange;
     format!(
         "{calculation}, every {}: about {} in the whole cluster, but this machine can handle about {}: set \
          {interval_key}={}, reduce the nodes, keys or bytes, use --clock stepped or --on sim, or try it with --force",
         format_duration(*interval),
-        units::bytes_per_second(reduction.asked_bytes_per_second),
-        units::bytes_per_second(reduction.fitting_bytes_per_second),
-        format_duration(used_interval(reduction)),
+        units::bytes_per_second(interval_adjustment.requested_bytes_per_second),
+        units::bytes_per_second(interval_adjustment.capacity_bytes_per_second),
+        format_duration(used_interval(interval_adjustment)),
     )
 }
 
 /// The interval that this machine can keep up with.
-pub(crate) const fn used_interval(reduction: &Reduction) -> Duration {
-    Duration::from_micros(reduction.used_interval_us)
+pub(crate) const fn used_interval(interval_adjustment: &IntervalAdjustment) -> Duration {
+    Duration::from_micros(interval_adjustment.used_interval_us)
 }
 
 fn microseconds(duration: Duration) -> u64 {
@@ -97,8 +97,8 @@ mod tests {
     use super::*;
     use crate::testing::{SLOW_MACHINE, builder, footprint};
 
-    fn reduced(scenario: &Scenario, cores: u32) -> Option<Reduction> {
-        reduction(scenario, &footprint(scenario), cores.into(), SLOW_MACHINE)
+    fn reduced(scenario: &Scenario, cores: u32) -> Option<IntervalAdjustment> {
+        interval_adjustment(scenario, &footprint(scenario), cores.into(), SLOW_MACHINE)
     }
 
     fn exchange(scenario: &Scenario) -> StateExchange {
@@ -127,10 +127,16 @@ mod tests {
         // 8 keys of 128 + 24 bytes make 1,216 bytes per node. 2 · 142² · 1,216 = 49.0 MB and 2 · 143² · 1,216 = 49.7 MB.
         // Two cores can process 50 MB/s, minus 0.6 MB/s for the other work of 143 nodes (93 µs per second each).
         assert_eq!(reduced(&full(142, "1s"), 2), None);
-        let reduction = reduced(&full(143, "1s"), 2).expect("too much");
-        assert_eq!((reduction.asked_interval_us, reduction.used_interval_us), (1_000_000, 2_000_000));
-        assert_eq!(reduction.asked_bytes_per_second, 2.0 * 143.0 * 143.0 * 1_216.0);
-        assert!((49.3e6..49.5e6).contains(&reduction.fitting_bytes_per_second), "{reduction:?}");
+        let interval_adjustment = reduced(&full(143, "1s"), 2).expect("too much");
+        assert_eq!(
+            (interval_adjustment.requested_interval_us, interval_adjustment.used_interval_us),
+            (1_000_000, 2_000_000)
+        );
+        assert_eq!(interval_adjustment.requested_bytes_per_second, 2.0 * 143.0 * 143.0 * 1_216.0);
+        assert!(
+            (49.3e6..49.5e6).contains(&interval_adjustment.capacity_bytes_per_second),
+            "{interval_adjustment:?}"
+        );
     }
 
     #[test]
@@ -139,11 +145,11 @@ mod tests {
             with(full(nodes, "1s"), |node| node.sync = SyncStrategy::named("digest").expect("a strategy"))
         };
         assert_eq!(reduced(&digests(1_000), 2), None);
-        let reduction = reduced(&digests(10_000), 2).expect("too much");
+        let interval_adjustment = reduced(&digests(10_000), 2).expect("too much");
         // 10,000 × 45 kB. 0.45 cores are available for it.
-        assert_eq!(reduction.asked_bytes_per_second, 450e6);
-        assert_eq!(used_interval(&reduction), Duration::from_secs(42));
-        let sentence = refusal(&exchange(&digests(10_000)), &reduction);
+        assert_eq!(interval_adjustment.requested_bytes_per_second, 450e6);
+        assert_eq!(used_interval(&interval_adjustment), Duration::from_secs(42));
+        let sentence = rejection(&exchange(&digests(10_000)), &interval_adjustment);
         assert!(
             sentence.contains("the versions of all with its peers, 1 × (2 × 10000 × 2 bytes plus 5000 for"),
             "{sentence}"
@@ -153,9 +159,10 @@ mod tests {
     #[test]
     fn the_interval_is_rounded_up_to_a_whole_second() {
         for (nodes, seconds) in [(300, 5), (1_000, 53), (10_000, 22_166)] {
-            let reduction = reduced(&full(nodes, "250ms"), 2).expect("too much");
-            assert_eq!(used_interval(&reduction), Duration::from_secs(seconds));
-            let scenario = with(full(nodes, "1s"), |node| node.sync_interval = used_interval(&reduction));
+            let interval_adjustment = reduced(&full(nodes, "250ms"), 2).expect("too much");
+            assert_eq!(used_interval(&interval_adjustment), Duration::from_secs(seconds));
+            let scenario =
+                with(full(nodes, "1s"), |node| node.sync_interval = used_interval(&interval_adjustment));
             assert_eq!(reduced(&scenario, 2), None);
         }
     }
@@ -169,7 +176,7 @@ mod tests {
     #[test]
     fn a_refusal_shows_the_calculation_and_alternatives() {
         let scenario = full(1_000, "1s");
-        let sentence = refusal(&exchange(&scenario), &reduced(&scenario, 2).expect("too much"));
+        let sentence = rejection(&exchange(&scenario), &reduced(&scenario, 2).expect("too much"));
         for part in
             ["1000 × 1216 bytes", "every 1s", "2.43 GB/s", "46.1 MB/s", "node.sync_interval=53s", "--force"]
         {

@@ -1,4 +1,4 @@
-use rumormill_harness::{Action, BootStamps, NodeSnapshot, TimedEvent};
+use rumormill_harness::{Action, BootTimes, NodeSnapshot, TimedEvent};
 use rumormill_metrics::is_member;
 use rumormill_net::{Lifecycle, NodeGeneration, QuicNode, QuicTemplate};
 use rumormill_protocol::{Command, NodeId, Time};
@@ -21,7 +21,7 @@ pub(crate) struct LocalNode {
     dials: usize,
     /// Whether the node is in the shard's queue of dialers.
     waits_to_dial: bool,
-    pub(crate) boot_stamps: BootStamps,
+    pub(crate) boot_times: BootTimes,
 }
 
 impl LocalNode {
@@ -35,7 +35,7 @@ impl LocalNode {
             awake_since: Time::ZERO,
             dials: 0,
             waits_to_dial: false,
-            boot_stamps: BootStamps::default(),
+            boot_times: BootTimes::default(),
         }
     }
 
@@ -48,13 +48,13 @@ impl LocalNode {
     /// Sends the last packets of the node. The shard calls this after each other call.
     /// Returns the time at which the node must be woken.
     pub(crate) fn finish(&mut self, shard: &mut ShardState) -> Option<Time> {
-        self.port.hand_over(&mut shard.train);
+        self.port.hand_over(&mut shard.gso_batch);
         self.lifecycle.poll_timeout().into_iter().chain(self.port.poll_timeout()).min()
     }
 
     /// Handles incoming packets and expired timeouts.
     pub(crate) fn wake(&mut self, now: Time, shard: &mut ShardState) {
-        self.port.flush(now, &mut shard.train);
+        self.port.flush(now, &mut shard.gso_batch);
         let has_received = self.reads() && self.receive(now, shard);
         self.allow_dials(now, shard);
         let due = self.lifecycle.poll_timeout().filter(|&deadline| deadline <= now);
@@ -102,13 +102,13 @@ impl LocalNode {
             Action::Resume => self.resume(now, shard),
             Action::Block { .. } => self.block(now, shard),
             Action::Unblock => {
-                self.port.unblock(now, &mut shard.train);
+                self.port.unblock(now, &mut shard.gso_batch);
                 self.handle_blocked(now, false, shard);
                 self.wake(now, shard);
             }
-            Action::Pace(pace) => self.lifecycle.set_pace(now, pace),
+            Action::ClockRate(clock_rate) => self.lifecycle.set_clock_rate(now, clock_rate),
             Action::Impair { fault, impairment } => self.port.egress.impair(fault, impairment),
-            Action::Repair { fault } => self.port.egress.repair(fault),
+            Action::Heal { fault } => self.port.egress.heal(fault),
         }
     }
 
@@ -185,7 +185,7 @@ impl LocalNode {
         let node = self.lifecycle.node();
         let Some((current, own_time)) = self.lifecycle.running_mut(now) else { return };
         while let Some(transmit) = current.poll_transmit(own_time, &mut shard.packet) {
-            self.port.send(now, transmit.destination, &shard.packet[..transmit.size], &mut shard.train);
+            self.port.send(now, transmit.destination, &shard.packet[..transmit.size], &mut shard.gso_batch);
         }
         shard.count_dials(self.dials, current.dials());
         self.dials = current.dials();
@@ -197,12 +197,12 @@ impl LocalNode {
             assert!(shard.events.len() < EVENTS_MAX, "events are drained while the cluster runs");
             shard.events.push(TimedEvent { at: now, node, event, delivery: None });
         }
-        if self.boot_stamps.up_at.is_none()
+        if self.boot_times.up_at.is_none()
             && let Some(goal) = &shard.boot_goal
             && is_member(&goal.traits, current.view().alive(), goal.members)
         {
-            self.boot_stamps.knew_all_at.get_or_insert(now);
-            self.boot_stamps.up_at = (current.links_pending() == 0).then_some(now);
+            self.boot_times.knew_all_at.get_or_insert(now);
+            self.boot_times.up_at = (current.links_pending() == 0).then_some(now);
         }
     }
 

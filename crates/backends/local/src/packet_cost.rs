@@ -41,7 +41,7 @@ impl PacketCost {
     ///
     /// The first call in a process measures for 70 ms of CPU time, and other calls wait for it.
     /// A run calls this before it starts its nodes, so the kernel never counts these packets during a run.
-    pub fn here() -> Self {
+    pub fn current() -> Self {
         static MEASURED: OnceLock<PacketCost> = OnceLock::new();
         *MEASURED.get_or_init(|| {
             let cost = Self::measure();

@@ -11,7 +11,7 @@ use rumormill_net::{Egress, TrafficCounters};
 use rumormill_protocol::{NodeId, Time};
 use tokio::io::{Interest, unix::AsyncFd};
 
-use crate::batch::{Departure, Inbox, NodeSocket, SLOTS, Train};
+use crate::batch::{GsoBatch, Inbox, NodeSocket, SLOTS, SendOutcome};
 
 /// Maximum number of batches that a node reads before it acts.
 /// So one acknowledgement covers many packets, and a busy node does not block its shard.
@@ -25,7 +25,7 @@ pub(crate) const WAITING_MAX: usize = 8_192;
 const HELD_MAX: usize = 16_384;
 
 /// Maps the address of each node to its number.
-pub(crate) type Numbers = HashMap<SocketAddr, NodeId>;
+pub(crate) type NodeIdsByAddress = HashMap<SocketAddr, NodeId>;
 
 /// The socket of a node behind the modelled network. It survives crashes, because packets in flight do not
 /// depend on their sender.
@@ -35,7 +35,7 @@ pub(crate) struct Port {
     pub(crate) egress: Egress<QueuedPacket>,
     /// Outgoing packets that wait because the node is blocked.
     held: Option<VecDeque<QueuedPacket>>,
-    numbers: Arc<Numbers>,
+    numbers: Arc<NodeIdsByAddress>,
     offloaded_packets: u64,
     foreign_packets: u64,
 }
@@ -73,7 +73,7 @@ impl Port {
         socket: Arc<NodeSocket>,
         reader: Reader,
         egress: Egress<QueuedPacket>,
-        numbers: Arc<Numbers>,
+        numbers: Arc<NodeIdsByAddress>,
     ) -> Self {
         Self { socket, reader, egress, held: None, numbers, offloaded_packets: 0, foreign_packets: 0 }
     }
@@ -89,9 +89,9 @@ impl Port {
     }
 
     /// Sends all queued packets in order.
-    pub(crate) fn unblock(&mut self, now: Time, train: &mut Train) {
+    pub(crate) fn unblock(&mut self, now: Time, gso_batch: &mut GsoBatch) {
         for QueuedPacket { destination, bytes } in self.held.take().unwrap_or_default() {
-            self.send(now, destination, &bytes, train);
+            self.send(now, destination, &bytes, gso_batch);
         }
     }
 
@@ -109,7 +109,13 @@ impl Port {
     }
 
     /// Sends a packet. With a perfect network, it goes directly into the train.
-    pub(crate) fn send(&mut self, now: Time, destination: SocketAddr, bytes: &[u8], train: &mut Train) {
+    pub(crate) fn send(
+        &mut self,
+        now: Time,
+        destination: SocketAddr,
+        bytes: &[u8],
+        gso_batch: &mut GsoBatch,
+    ) {
         if let Some(held) = &mut self.held {
             if held.len() < HELD_MAX {
                 held.push_back(QueuedPacket { destination, bytes: bytes.into() });
@@ -117,54 +123,54 @@ impl Port {
                 self.egress.withdraw(1, bytes.len());
             }
         } else if self.egress.is_perfect() {
-            self.add_to_train(destination, bytes, train);
+            self.add_to_gso_batch(destination, bytes, gso_batch);
         } else {
             let to = self.numbers.get(&destination).copied();
             self.egress.send(now, to, bytes.len(), QueuedPacket { destination, bytes: bytes.into() });
-            self.flush(now, train);
+            self.flush(now, gso_batch);
         }
     }
 
     /// Sends the packets that leave the modelled network now.
-    pub(crate) fn flush(&mut self, now: Time, train: &mut Train) {
+    pub(crate) fn flush(&mut self, now: Time, gso_batch: &mut GsoBatch) {
         while let Some(packet) = self.egress.poll_due(now) {
-            self.add_to_train(packet.destination, &packet.bytes, train);
+            self.add_to_gso_batch(packet.destination, &packet.bytes, gso_batch);
         }
     }
 
     /// Removes the next packet from the modelled network, before its time. Returns this time, the receiver and the bytes.
     /// Packets to other addresses go directly into the train.
-    pub(crate) fn take_under_way(&mut self, train: &mut Train) -> Option<(Time, NodeId, Box<[u8]>)> {
+    pub(crate) fn take_in_flight(&mut self, gso_batch: &mut GsoBatch) -> Option<(Time, NodeId, Box<[u8]>)> {
         loop {
             let arrives_at = self.egress.poll_timeout()?;
             let QueuedPacket { destination, bytes } = self.egress.poll_due(arrives_at)?;
             match self.numbers.get(&destination) {
                 Some(&to) => return Some((arrives_at, to, bytes)),
-                None => self.add_to_train(destination, &bytes, train),
+                None => self.add_to_gso_batch(destination, &bytes, gso_batch),
             }
         }
     }
 
     /// Adds a packet to the train. If it does not fit, the earlier ones leave first.
-    fn add_to_train(&mut self, destination: SocketAddr, bytes: &[u8], train: &mut Train) {
-        if !train.has_room(&self.socket, destination, bytes) {
-            self.hand_over(train);
+    fn add_to_gso_batch(&mut self, destination: SocketAddr, bytes: &[u8], gso_batch: &mut GsoBatch) {
+        if !gso_batch.has_room(&self.socket, destination, bytes) {
+            self.hand_over(gso_batch);
         }
-        train.push(destination, bytes);
+        gso_batch.push(destination, bytes);
     }
 
     /// Gives the train to the kernel. This must happen before another port uses the train.
-    pub(crate) fn hand_over(&mut self, train: &mut Train) {
-        if let Some(departure) = train.depart(&self.socket) {
+    pub(crate) fn hand_over(&mut self, gso_batch: &mut GsoBatch) {
+        if let Some(departure) = gso_batch.send_batch(&self.socket) {
             self.count(departure);
         }
     }
 
     /// Counts the kernel's answer to a train of this node.
-    pub(crate) fn count(&mut self, departure: Departure) {
+    pub(crate) fn count(&mut self, departure: SendOutcome) {
         match departure {
-            Departure::Accepted { offloaded_packets } => self.offloaded_packets += offloaded_packets,
-            Departure::Refused { destination, packet_bytes } => {
+            SendOutcome::Accepted { offloaded_packets } => self.offloaded_packets += offloaded_packets,
+            SendOutcome::Refused { destination, packet_bytes } => {
                 for bytes in packet_bytes {
                     self.egress.refused(self.numbers.get(&destination).copied(), bytes);
                 }

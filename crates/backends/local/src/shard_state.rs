@@ -1,11 +1,11 @@
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_harness::{Pulse, TimedEvent};
+use rumormill_harness::{StallMonitor, TimedEvent};
 use rumormill_metrics::Histogram;
 
 use crate::{
     BootGoal,
-    batch::{Inbox, Train},
+    batch::{GsoBatch, Inbox},
 };
 
 /// Maximum number of events that a shard stores until they are drained. Each takes 24 B.
@@ -33,11 +33,11 @@ pub(crate) struct ShardState {
     /// How late nodes were for their timeouts. `None` with the stepped clock, which waits for them.
     pub(crate) lag: Option<Histogram>,
     /// Detects periods in which the shard's thread did not run.
-    pub(crate) pulse: Pulse,
+    pub(crate) stall_monitor: StallMonitor,
     /// Buffer for the outgoing packet.
     pub(crate) packet: Vec<u8>,
     /// The packets of the acting node that the kernel has not got yet.
-    pub(crate) train: Train,
+    pub(crate) gso_batch: GsoBatch,
     pub(crate) inbox: Inbox,
     /// Positions of nodes that wait to dial. Each node appears at most once.
     pub(crate) dialers: VecDeque<usize>,
@@ -55,9 +55,9 @@ impl ShardState {
             boot_goal,
             events: Vec::new(),
             lag: Some(Histogram::default()),
-            pulse: Pulse::default(),
+            stall_monitor: StallMonitor::default(),
             packet: Vec::new(),
-            train: Train::default(),
+            gso_batch: GsoBatch::default(),
             inbox: Inbox::new(),
             dialers: VecDeque::new(),
             dials: 0,

@@ -14,8 +14,8 @@ use crate::{
     BootGoal,
     batch::NodeSocket,
     node::LocalNode,
-    port::{Numbers, Port, Reader},
-    survey::Survey,
+    port::{NodeIdsByAddress, Port, Reader},
+    query::NodeQuery,
 };
 
 /// The shards of a cluster with their clock.
@@ -46,7 +46,7 @@ pub(crate) enum ShardRequest {
     },
     Events(SyncSender<Vec<TimedEvent>>),
     Counters(SyncSender<ShardCounters>),
-    Survey(Box<dyn Survey>),
+    NodeQuery(Box<dyn NodeQuery>),
 }
 
 /// The counters of a shard since its start.
@@ -60,7 +60,7 @@ pub(crate) struct ShardCounters {
     /// Packets that the kernel took and did not deliver. Only the stepped clock counts them.
     pub(crate) missing_packets: u64,
     /// With the stepped clock: the bytes in the modelled network.
-    pub(crate) under_way_wire_bytes: u64,
+    pub(crate) in_flight_wire_bytes: u64,
     /// With the stepped clock: the bytes that it has entered in the [`ledger`](crate::kernel::ledger).
     pub(crate) ledger_bytes: u64,
 }
@@ -71,7 +71,7 @@ pub(crate) struct ClusterContext {
     pub(crate) boot_goal: Option<BootGoal>,
     pub(crate) network: Arc<NetworkConfig>,
     /// All nodes by their addresses.
-    pub(crate) numbers: Arc<Numbers>,
+    pub(crate) numbers: Arc<NodeIdsByAddress>,
     /// The number of shards. Nodes are assigned to them round-robin.
     pub(crate) shards: usize,
     /// The first node of this process, and the sockets from this node on.
@@ -81,7 +81,7 @@ pub(crate) struct ClusterContext {
 
 /// The place of a node in this process.
 #[derive(Clone, Copy)]
-pub(crate) struct Place {
+pub(crate) struct NodeLocation {
     pub(crate) shard: usize,
     /// The position in the shard.
     pub(crate) index: usize,
@@ -93,9 +93,9 @@ impl ClusterContext {
         (shard..self.sockets.len()).step_by(self.shards).map(|offset| NodeId(self.first.0 + offset as u32))
     }
 
-    pub(crate) const fn place(&self, node: NodeId) -> Place {
+    pub(crate) const fn place(&self, node: NodeId) -> NodeLocation {
         let offset = node.index() - self.first.index();
-        Place { shard: offset % self.shards, index: offset / self.shards }
+        NodeLocation { shard: offset % self.shards, index: offset / self.shards }
     }
 
     pub(crate) fn socket(&self, node: NodeId) -> &Arc<NodeSocket> {

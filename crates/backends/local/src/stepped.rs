@@ -4,7 +4,7 @@
 //! and the shards need to synchronise only at its end.
 
 mod barrier;
-mod crossing;
+mod kernel_transit;
 mod shard;
 
 use std::{
@@ -127,9 +127,10 @@ impl SteppedShards {
     }
 
     /// Tells the senders what the kernel did with their packets.
-    fn return_receipts(&mut self) {
-        let receipts: Vec<_> = self.shards.iter_mut().flat_map(SteppedShard::take_receipts).collect();
-        for (sender, departure) in receipts {
+    fn return_send_outcomes(&mut self) {
+        let send_outcomes: Vec<_> =
+            self.shards.iter_mut().flat_map(SteppedShard::take_send_outcomes).collect();
+        for (sender, departure) in send_outcomes {
             let place = self.context.place(sender);
             self.shards[place.shard].nodes[place.index].port.count(departure);
         }
@@ -149,7 +150,7 @@ impl Shards for SteppedShards {
         } else {
             self.run_together(end)?;
         }
-        self.return_receipts();
+        self.return_send_outcomes();
         self.now = self.now.max(until);
         Ok(())
     }

@@ -4,7 +4,7 @@ use rumormill_harness::Registry;
 use rumormill_protocol::Footprint;
 use rumormill_scenario::{Scenario, ScenarioBuilder};
 
-use crate::{PacketCost, needs::PACKET_FACTOR};
+use crate::{PacketCost, estimate::PACKET_FACTOR};
 
 /// A machine on which a packet of idle nodes takes 60 µs. Tests never measure the real one.
 pub(crate) const SLOW_MACHINE: PacketCost =

@@ -40,7 +40,7 @@ impl WriteCost {
     }
 
     /// The CPU time of a write that travels alone.
-    fn seconds_alone(self) -> f64 {
+    fn unbatched_seconds(self) -> f64 {
         self.packet_seconds + self.delivery_seconds
     }
 
@@ -52,7 +52,7 @@ impl WriteCost {
 
     /// The rate that keeps this many cores busy. The cost must be above 0.
     pub(crate) fn writes_per_second(self, cores: f64) -> f64 {
-        let alone = cores / self.seconds_alone();
+        let alone = cores / self.unbatched_seconds();
         let in_batches = (cores - self.packet_cores_max) / self.delivery_seconds;
         alone.max(in_batches)
     }

@@ -10,7 +10,7 @@ use rumormill_protocol::{IpVersion, Unreported};
 use rumormill_scenario::{BackendKind, Boot, Fault, FaultKind, Scenario, Values};
 use tracing::info;
 
-use crate::{BOOT_MAX, NODES_MAX, Recipe, Spec, capacity, launch, write_text};
+use crate::{BOOT_MAX, NODES_MAX, Recipe, Spec, capacity, launch, write_template};
 
 /// The file extension of recipes.
 const RECIPE_EXTENSION: &str = rumormill_protocol::RECIPE_SUFFIX;
@@ -46,8 +46,8 @@ impl Backend for ProgramsBackend {
     }
 
     fn check(&self, variant: &Variant) -> Result<(), Error> {
-        self.recipe.ask_version()?;
-        capacity::check(&variant.scenario, &Resources::here())
+        self.recipe.query_version()?;
+        capacity::check(&variant.scenario, &Resources::current())
     }
 
     /// The logs of the nodes go to a directory with the name of the variant.
@@ -55,11 +55,11 @@ impl Backend for ProgramsBackend {
         raise_descriptor_limit();
         let Variant { scenario, name, .. } = variant;
         let congestion_control = scenario.network.congestion_control.name();
-        let version = self.recipe.ask_version()?;
-        info!(program = name, version, nodes = scenario.nodes_ever(), "creating the network namespaces");
+        let version = self.recipe.query_version()?;
+        info!(program = name, version, nodes = scenario.total_nodes(), "creating the network namespaces");
         let (cluster, endings) = launch(Spec {
             recipe: self.recipe.clone(),
-            nodes: scenario.nodes_ever(),
+            nodes: scenario.total_nodes(),
             seed: scenario.run.seed,
             network: network(scenario),
             congestion_control,
@@ -166,7 +166,7 @@ pub fn protocol(program: &str) -> String {
 /// If the recipe cannot be read, or the program cannot run the scenario.
 pub fn variant(scenario: &Scenario) -> Result<Variant, Error> {
     let (name, recipe) = Recipe::load(&scenario.protocol)?;
-    refuse(&name, &recipe, scenario)?;
+    reject(&name, &recipe, scenario)?;
     let mut scenario = scenario.clone();
     scenario.run.on = BackendKind::Programs;
     let unsupported = fit(&mut scenario, &recipe);
@@ -177,8 +177,8 @@ pub fn variant(scenario: &Scenario) -> Result<Variant, Error> {
     }
     scenario.update_plan()?;
     let traits = &mut scenario.node.traits;
-    traits.learning = if recipe.fixed_detector == Some(true) { Duration::ZERO } else { LEARNING_MAX };
-    traits.learning_is_assumed = recipe.fixed_detector.is_none();
+    traits.detector_warm_up = if recipe.fixed_detector == Some(true) { Duration::ZERO } else { LEARNING_MAX };
+    traits.detector_warm_up_is_assumed = recipe.fixed_detector.is_none();
     traits.dials_random_members = recipe.dials_random_members();
     traits.has_partial_view = recipe.dials_random_members();
     traits.sends_single_writes = recipe.events.copy.is_some();
@@ -196,9 +196,9 @@ fn replaces_values(scenario: &Scenario, recipe: &Recipe) -> bool {
     let Some(command) = &recipe.write else { return false };
     match &scenario.values {
         Values::Random => true,
-        Values::Json => !write_text::takes(command, b"{}"),
+        Values::Json => !write_template::takes(command, b"{}"),
         Values::File(file) => {
-            !file.content().unwrap_or_default().iter().all(|value| write_text::takes(command, value))
+            !file.content().unwrap_or_default().iter().all(|value| write_template::takes(command, value))
         }
     }
 }
@@ -216,10 +216,10 @@ fn fit(scenario: &mut Scenario, recipe: &Recipe) -> Vec<UnsupportedSetting> {
         scenario.stages.clear();
         scenario.writes.clear();
     }
-    if workload.hot_keys > 0 || workload.deletes > 0.0 {
+    if workload.hot_keys > 0 || workload.delete_fraction > 0.0 {
         unsupported.push(UnsupportedSetting::SharedKeys);
         workload.hot_keys = 0;
-        workload.deletes = 0.0;
+        workload.delete_fraction = 0.0;
     }
     if workload.proposals_per_second > 0.0 {
         unsupported.push(UnsupportedSetting::Consensus);
@@ -245,7 +245,7 @@ fn fit(scenario: &mut Scenario, recipe: &Recipe) -> Vec<UnsupportedSetting> {
     if !can_join && traced_joins || !can_leave && traced_leaves {
         scenario.trace.clear();
     }
-    if remove_faults(&mut scenario.faults, true, |kind| kind.concerns_clocks()) {
+    if remove_faults(&mut scenario.faults, true, |kind| kind.affects_clocks()) {
         unsupported.push(UnsupportedSetting::Clocks);
     }
     if remove_faults(&mut scenario.faults, true, |kind| *kind == FaultKind::Block) {
@@ -274,12 +274,12 @@ fn remove_faults(faults: &mut Vec<Fault>, lacks: bool, is_kind: fn(&FaultKind) -
 
 /// The size of the longest value that a program takes. A text needs room for the name of its write, which letters include.
 fn value_bytes_max(scenario: &Scenario, recipe: &Recipe) -> Option<usize> {
-    let name_bytes = if scenario.values == Values::Random { 0 } else { write_text::NAME_BYTES_MAX };
+    let name_bytes = if scenario.values == Values::Random { 0 } else { write_template::NAME_BYTES_MAX };
     Some(recipe.write_bytes_max?.saturating_sub(name_bytes))
 }
 
-fn refuse(name: &str, recipe: &Recipe, scenario: &Scenario) -> Result<(), Error> {
-    let nodes = scenario.nodes_ever();
+fn reject(name: &str, recipe: &Recipe, scenario: &Scenario) -> Result<(), Error> {
+    let nodes = scenario.total_nodes();
     let problem = if scenario.network.ip == IpVersion::V6 {
         "network.ip is 6, but programs support only IPv4: set it to 4".to_owned()
     } else if scenario.cluster.boot != Boot::Join {
@@ -357,10 +357,10 @@ mod tests {
         let recipe =
             |text: &str| Recipe::parse(&format!("start = 'a'\nready = 'up'\n{text}")).expect("valid");
         let short = recipe("write = 'put {value}'\nwrite_bytes_max = 200\n");
-        let refused = refuse("mine", &short, &scenario).expect_err("the write is too long");
+        let rejected = reject("mine", &short, &scenario).expect_err("the write is too long");
         assert!(
-            refused.to_string().starts_with("write.bytes is 300, but mine takes at most 200"),
-            "{refused}"
+            rejected.to_string().starts_with("write.bytes is 300, but mine takes at most 200"),
+            "{rejected}"
         );
         assert_eq!(fit(&mut scenario, &recipe(""))[0], UnsupportedSetting::Writes);
         assert!(!scenario.has_writes());

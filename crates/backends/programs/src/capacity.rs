@@ -1,7 +1,7 @@
 //! How many nodes of a program fit on this machine.
 
-use rumormill_harness::{Error, MEMORY_SHARE, Resources, SPARE_DESCRIPTORS, how_many};
-use rumormill_metrics::BUSY_WARNING_SHARE;
+use rumormill_harness::{Error, MEMORY_FRACTION, Resources, SPARE_DESCRIPTORS, describe_size};
+use rumormill_metrics::BUSY_WARNING_FRACTION;
 use rumormill_protocol::units;
 use rumormill_scenario::Scenario;
 use serde::Serialize;
@@ -10,13 +10,13 @@ use crate::{DESCRIPTORS_PER_NODE, NODES_MAX, ProgramFootprint};
 
 /// One resource, and the number of nodes for which it is enough.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Room {
+pub struct ResourceCapacity {
     /// The name of the resource.
     pub resource: &'static str,
     /// The need of one node, with its unit.
     pub each: String,
     /// The amount that the machine has, with its unit.
-    pub there: String,
+    pub available: String,
     /// The number of nodes that fit.
     pub nodes: u64,
 }
@@ -27,9 +27,9 @@ const fn nodes_by_descriptors(limit: u64) -> u64 {
 }
 
 /// Refuses a run with more programs than this process can connect.
-pub(crate) fn check(scenario: &Scenario, there: &Resources) -> Result<(), Error> {
-    let nodes = scenario.nodes_ever() as u64;
-    let Some(limit) = there.descriptors.filter(|&limit| nodes_by_descriptors(limit) < nodes) else {
+pub(crate) fn check(scenario: &Scenario, available: &Resources) -> Result<(), Error> {
+    let nodes = scenario.total_nodes() as u64;
+    let Some(limit) = available.descriptors.filter(|&limit| nodes_by_descriptors(limit) < nodes) else {
         return Ok(());
     };
     let needed = nodes * DESCRIPTORS_PER_NODE + SPARE_DESCRIPTORS;
@@ -37,7 +37,7 @@ pub(crate) fn check(scenario: &Scenario, there: &Resources) -> Result<(), Error>
         "{}, which takes {} file descriptors ({DESCRIPTORS_PER_NODE} per program and {SPARE_DESCRIPTORS} more), but a process \
          may open {}: at most {} programs fit; raise the limit of this shell with sudo prlimit --pid $$ \
          --nofile={needed}:{needed}, and see rumormill check --program for memory and cores",
-        how_many(scenario),
+        describe_size(scenario),
         units::count(needed),
         units::count(limit),
         units::count(nodes_by_descriptors(limit)),
@@ -45,33 +45,33 @@ pub(crate) fn check(scenario: &Scenario, there: &Resources) -> Result<(), Error>
 }
 
 /// Compares the measured need of a node with a machine, one entry per resource.
-pub fn rooms(footprint: &ProgramFootprint, there: &Resources) -> Vec<Room> {
-    let mut rooms = Vec::new();
-    if let Some(bytes) = there.memory_available_bytes {
+pub fn capacities(footprint: &ProgramFootprint, available: &Resources) -> Vec<ResourceCapacity> {
+    let mut capacities = Vec::new();
+    if let Some(bytes) = available.memory_available_bytes {
         let bytes = bytes as f64;
-        rooms.push(Room {
+        capacities.push(ResourceCapacity {
             resource: "memory",
             each: units::bytes(footprint.memory_bytes),
-            there: units::bytes(bytes),
-            nodes: rounded(bytes * MEMORY_SHARE / footprint.memory_bytes),
+            available: units::bytes(bytes),
+            nodes: rounded(bytes * MEMORY_FRACTION / footprint.memory_bytes),
         });
     }
 
-    rooms.push(Room {
+    capacities.push(ResourceCapacity {
         resource: "cores",
         each: units::significant(footprint.large.cores / footprint.large.nodes as f64),
-        there: there.cores.to_string(),
-        nodes: rounded(footprint.nodes_on(there.cores * BUSY_WARNING_SHARE)),
+        available: available.cores.to_string(),
+        nodes: rounded(footprint.nodes_on(available.cores * BUSY_WARNING_FRACTION)),
     });
-    if let Some(limit) = there.descriptors {
-        rooms.push(Room {
+    if let Some(limit) = available.descriptors {
+        capacities.push(ResourceCapacity {
             resource: "file descriptors",
             each: DESCRIPTORS_PER_NODE.to_string(),
-            there: units::count(limit),
+            available: units::count(limit),
             nodes: nodes_by_descriptors(limit).min(NODES_MAX as u64),
         });
     }
-    rooms
+    capacities
 }
 
 /// An estimate with two digits, and at most the number of addresses.
@@ -97,7 +97,7 @@ mod tests {
 
     #[test]
     fn too_many_programs_are_refused_with_the_number_that_fits() {
-        let refusal = |nodes: usize| {
+        let rejection = |nodes: usize| {
             let mut builder = builder("idle");
             builder.set(&format!("cluster.nodes={nodes}")).expect("a valid size");
             let failure = check(&builder.finish().expect("a valid scenario"), &machine()).err()?;
@@ -105,8 +105,8 @@ mod tests {
             Some(failure.to_string())
         };
         // (20,000 - 64) / 6
-        assert_eq!(refusal(3_322), None);
-        let sentence = refusal(20_000).expect("too many");
+        assert_eq!(rejection(3_322), None);
+        let sentence = rejection(20_000).expect("too many");
         assert!(sentence.contains("may open 20,000: at most 3,322 programs fit"), "{sentence}");
         assert!(sentence.contains("--nofile=120064:120064"), "{sentence}");
     }
@@ -115,11 +115,11 @@ mod tests {
     fn the_scarcest_resource_limits_the_number() {
         let sample = |nodes: usize, each: f64| crate::CpuSample { nodes, cores: nodes as f64 * each };
         let least = |memory_bytes, each| {
-            let rooms = rooms(
+            let capacities = capacities(
                 &ProgramFootprint { memory_bytes, small: sample(4, each), large: sample(12, each) },
                 &machine(),
             );
-            let least = rooms.into_iter().min_by_key(|room| room.nodes).expect("a resource");
+            let least = capacities.into_iter().min_by_key(|room| room.nodes).expect("a resource");
             (least.resource, least.nodes)
         };
         // 65 % of 2 cores, and 90 % of 20 GB.

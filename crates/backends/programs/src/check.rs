@@ -30,7 +30,7 @@ const WRITE_BYTES: usize = 64;
 
 /// The result of a check.
 #[derive(Clone, Debug)]
-pub struct Checked {
+pub struct CheckReport {
     /// The patterns that were tried.
     pub findings: Vec<PatternFinding>,
     /// The first step that failed, with the end of a log. The check ends with it.
@@ -58,8 +58,8 @@ pub fn check(
     recipe: Recipe,
     logs: PathBuf,
     interrupted: Interrupted,
-    say: &mut dyn FnMut(&str),
-) -> Result<Checked, ClusterError> {
+    notify: &mut dyn FnMut(&str),
+) -> Result<CheckReport, ClusterError> {
     let recipe = Arc::new(recipe);
     let cluster = ProgramCluster::launch(Spec {
         recipe: recipe.clone(),
@@ -71,7 +71,7 @@ pub fn check(
         time_limit: TIME_LIMIT,
         interrupted: interrupted.clone(),
     })?;
-    let mut trial = RecipeTrial { cluster, recipe, awaited_kinds: BTreeSet::new(), interrupted, say };
+    let mut trial = RecipeTrial { cluster, recipe, awaited_kinds: BTreeSet::new(), interrupted, notify };
     let failure = match trial.steps() {
         Ok(()) => None,
         Err(CheckEnd::Failed(sentence)) => Some(sentence),
@@ -83,7 +83,7 @@ pub fn check(
             trial.cluster.matches().get(&line_kind).cloned().unwrap_or_default();
         findings.push(PatternFinding { key: trial.recipe.key(line_kind), lines, about, is_known });
     }
-    Ok(Checked { findings, failure })
+    Ok(CheckReport { findings, failure })
 }
 
 struct RecipeTrial<'a> {
@@ -92,7 +92,7 @@ struct RecipeTrial<'a> {
     /// The patterns that a step has awaited.
     awaited_kinds: BTreeSet<LineKind>,
     interrupted: Interrupted,
-    say: &'a mut dyn FnMut(&str),
+    notify: &'a mut dyn FnMut(&str),
 }
 
 impl RecipeTrial<'_> {
@@ -153,7 +153,7 @@ impl RecipeTrial<'_> {
         let name = format!("n{} {does}", node.0);
         let seconds = limit.as_secs();
         if !keys.is_empty() {
-            (self.say)(&format!("{name}: waits up to {seconds} s for {}", keys.join(" and ")));
+            (self.notify)(&format!("{name}: waits up to {seconds} s for {}", keys.join(" and ")));
         }
         let before = self.cluster.matches().clone();
         self.awaited_kinds.extend(&awaited);
@@ -162,7 +162,7 @@ impl RecipeTrial<'_> {
         }
         if awaited.contains(&LineKind::Alive) {
             // A node stops asking for members when it knows all of them.
-            self.cluster.ask_for_members();
+            self.cluster.query_members();
         }
         let end = self.cluster.now() + limit;
         loop {
@@ -206,7 +206,7 @@ impl RecipeTrial<'_> {
             LineKind::Alive => cluster.find_unaware_pair(),
             LineKind::Left => cluster.find_disagreeing_node(node, Status::Left).map(|other| (other, node)),
             LineKind::Dead => cluster.find_disagreeing_node(node, Status::Dead).map(|other| (other, node)),
-            LineKind::Value => cluster.lacks_write_of(node).map(|other| (other, node)),
+            LineKind::Value => cluster.is_missing_write_of(node).map(|other| (other, node)),
             _ => None,
         }?;
         let what = if line_kind == LineKind::Value { "the write of " } else { "" };

@@ -11,11 +11,11 @@ use std::{
 
 use nix::sys::signal::Signal;
 use rumormill_harness::{
-    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Interface, NodeSnapshot, Pulse,
-    Stall, TimedEvent,
+    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Inspection, Interface, NodeSnapshot, Stall,
+    StallMonitor, TimedEvent,
 };
 use rumormill_metrics::{Histogram, MachineUsage, Problem};
-use rumormill_protocol::{Cause, Command, Dot, Event, NodeId, Refusal, Status, Time};
+use rumormill_protocol::{Cause, Command, Dot, Event, NodeId, RejectReason, Status, Time};
 use rumormill_scenario::Clock;
 use tracing::{debug, info};
 
@@ -25,11 +25,11 @@ use crate::{
     log::{LogLine, tail},
     machine::ProgramTicks,
     node::{ProgramNode, RunContext},
-    spec::{Endings, Spec},
+    spec::{Spec, UnexpectedExits},
     suspicions::Suspicions,
     switch::PacketSwitch,
     watchdog::Watchdog,
-    write_text::{self, WriteText},
+    write_template::{self, WriteTemplate},
 };
 
 mod startup;
@@ -44,7 +44,7 @@ pub const BOOT_MAX: Duration = Duration::from_secs(300);
 /// Time between two checks of the programs' output.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Time between two checks for ended programs.
-const REAP_EVERY: Duration = Duration::from_millis(200);
+const REAP_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The matched lines for each kind of log line.
 pub(crate) type Matches = BTreeMap<LineKind, MatchedLines>;
@@ -61,7 +61,7 @@ pub(crate) struct MatchedLines {
 
 /// Creates the namespaces of the nodes and connects them. No program runs yet. Also returns a list of
 /// programs that ended unexpectedly, which can be read after the run.
-pub fn launch(spec: Spec) -> Result<(Box<dyn Cluster>, Endings), ClusterError> {
+pub fn launch(spec: Spec) -> Result<(Box<dyn Cluster>, UnexpectedExits), ClusterError> {
     let cluster = ProgramCluster::launch(spec)?;
     let endings = cluster.endings.clone();
     Ok((Box::new(cluster), endings))
@@ -84,11 +84,11 @@ pub(crate) struct ProgramCluster {
     matches: Matches,
     /// The delays of this thread and of packets.
     lag: Histogram,
-    pulse: Pulse,
+    stall_monitor: StallMonitor,
     reaped_at: Instant,
     /// Whether the measured phase has begun. If a program ends before this phase, the run fails.
     has_booted: bool,
-    endings: Endings,
+    endings: UnexpectedExits,
     ticks_at_start: ProgramTicks,
     memory_at_start_bytes: Option<u64>,
     watchdog: Watchdog,
@@ -130,7 +130,7 @@ impl ProgramCluster {
     }
 
     /// A node that runs and has no write of this writer.
-    pub(crate) fn lacks_write_of(&self, writer: NodeId) -> Option<NodeId> {
+    pub(crate) fn is_missing_write_of(&self, writer: NodeId) -> Option<NodeId> {
         self.running_nodes().find(|node| !node.has_write_of(writer)).map(|node| node.id)
     }
 
@@ -154,10 +154,10 @@ impl ProgramCluster {
     }
 
     /// Asks all nodes for their members, if the recipe has a command for that.
-    pub(crate) fn ask_for_members(&self) {
+    pub(crate) fn query_members(&self) {
         for node in self.running_nodes() {
             // If the request fails, the result shows that the node does not know its members.
-            let _ = node.ask_for_members(&self.context);
+            let _ = node.query_members(&self.context);
         }
     }
 
@@ -175,7 +175,7 @@ impl ProgramCluster {
             self.handle_log_line(&line)?;
         }
         self.start_next()?;
-        if self.reaped_at.elapsed() >= REAP_EVERY {
+        if self.reaped_at.elapsed() >= REAP_INTERVAL {
             self.reaped_at = Instant::now();
             self.reap()?;
         }
@@ -188,7 +188,7 @@ impl ProgramCluster {
             LineKind::Alive | LineKind::Suspect | LineKind::Dead | LineKind::Left => {
                 self.member(about).is_some()
             }
-            LineKind::Value | LineKind::Copy | LineKind::Refused => write_text::parse(about).is_some(),
+            LineKind::Value | LineKind::Copy | LineKind::Rejected => write_template::parse(about).is_some(),
             LineKind::Ready | LineKind::Identity | LineKind::Refute => true,
         };
         let found = self.matches.entry(line_kind).or_default();
@@ -201,7 +201,8 @@ impl ProgramCluster {
             LineKind::Ready => {
                 if !std::mem::replace(&mut node.is_ready, true) {
                     debug!(node = %id, "a program accepts connections");
-                    node.greet(&self.context).map_err(|error| ClusterError::system("greet a node", error))?;
+                    node.run_post_start(&self.context)
+                        .map_err(|error| ClusterError::system("greet a node", error))?;
                     if generation > 0 {
                         self.handle_restart(id, at);
                     }
@@ -217,13 +218,13 @@ impl ProgramCluster {
                 self.handle_refutation(id, at);
                 None
             }
-            LineKind::Value => write_text::parse(about).and_then(|dot| node.record_write(dot)),
+            LineKind::Value => write_template::parse(about).and_then(|dot| node.record_write(dot)),
             LineKind::Copy => {
                 node.copies += 1;
                 None
             }
-            LineKind::Refused => write_text::parse(about)
-                .map(|dot| Event::Refused { number: dot.counter, refusal: Refusal::CommandFailed }),
+            LineKind::Rejected => write_template::parse(about)
+                .map(|dot| Event::Rejected { number: dot.counter, rejection: RejectReason::CommandFailed }),
             LineKind::Alive | LineKind::Suspect | LineKind::Dead | LineKind::Left => {
                 if let Some(member) = self.member(about) {
                     self.learn(at, id, line_kind, member);
@@ -367,7 +368,7 @@ impl ProgramCluster {
                 let dot = Dot { writer: id, counter: number };
                 let write = self.context.recipe.write.clone();
                 return write.map_or(Ok(()), |write| {
-                    node.spawn_command(&self.context, &write, Some(WriteText::new(dot, &value, &write)))
+                    node.spawn_command(&self.context, &write, Some(WriteTemplate::new(dot, &value, &write)))
                 });
             }
             Command::Propose { .. } | Command::Delete { .. } => return Ok(()),
@@ -382,7 +383,7 @@ impl ProgramCluster {
         let began = self.now();
         thread::sleep(time);
         let late = (self.now() - began).saturating_sub(time);
-        self.pulse.note(Stall { began, lasted: late });
+        self.stall_monitor.note(Stall { began, lasted: late });
         self.lag.record(late.max(self.switch.lateness()));
     }
 }
@@ -437,9 +438,9 @@ impl Cluster for ProgramCluster {
                 }
             }
             Action::Impair { fault, impairment } => self.switch.impair(id.index(), fault, impairment),
-            Action::Repair { fault } => self.switch.repair(id.index(), fault),
+            Action::Heal { fault } => self.switch.heal(id.index(), fault),
             // The crate `rumormill` removes faults with these actions from the scenario.
-            Action::Block { .. } | Action::Unblock | Action::Pace(_) => {}
+            Action::Block { .. } | Action::Unblock | Action::ClockRate(_) => {}
         }
         Ok(())
     }
@@ -459,7 +460,7 @@ impl Cluster for ProgramCluster {
     fn end_usage(&mut self, own: MachineUsage) -> MachineUsage {
         let report = self.ticks_at_start.add_to(own);
         self.stop_requests(false);
-        self.ask_for_members();
+        self.query_members();
         report
     }
 
@@ -497,7 +498,7 @@ impl Cluster for ProgramCluster {
         Ok(CounterSnapshot {
             nodes,
             lag: self.lag.clone(),
-            stalls: self.pulse.stalls().to_vec(),
+            stalls: self.stall_monitor.stalls().to_vec(),
             kernel_drops,
             interface: Some(interface),
             ..CounterSnapshot::default()
@@ -508,15 +509,24 @@ impl Cluster for ProgramCluster {
         let mut inspections = Vec::new();
         for node in self.running_nodes() {
             let mut statuses = Vec::new();
-            let mut lives = Vec::new();
+            let mut generations = Vec::new();
             for &member in members {
                 let status = node.view.status(member);
                 statuses.push(status);
                 // Programs do not report which generation of a member they know. It is assumed to be the
                 // present one.
-                lives.push(if status == Status::Alive { self.nodes[member.index()].generation } else { 0 });
+                generations.push(if status == Status::Alive {
+                    self.nodes[member.index()].generation
+                } else {
+                    0
+                });
             }
-            inspections.push(Inspection { node: node.id, statuses, lives, versions: vec![0; writers.len()] });
+            inspections.push(Inspection {
+                node: node.id,
+                statuses,
+                generations,
+                versions: vec![0; writers.len()],
+            });
         }
         Ok(inspections)
     }

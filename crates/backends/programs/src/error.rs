@@ -11,7 +11,7 @@ pub enum ProgramError {
          (sysctl kernel.unprivileged_userns_clone=1, kernel.apparmor_restrict_unprivileged_userns=0) and /dev/net/tun \
          (modprobe tun, chmod 0666 /dev/net/tun)"
     )]
-    Refused {
+    Rejected {
         /// The attempted action.
         what: &'static str,
         /// The error of the operating system.

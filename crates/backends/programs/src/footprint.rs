@@ -77,7 +77,7 @@ pub fn measure(
             cluster.act(id, Action::Command(command))?;
         }
         started = nodes as u32;
-        cluster.ask_for_members();
+        cluster.query_members();
         let end = cluster.now() + BOOT_MAX;
         while !(cluster.are_ready(nodes) && cluster.all_know_all()) {
             if cluster.now() >= end {

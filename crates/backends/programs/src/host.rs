@@ -75,7 +75,7 @@ impl VirtualHost {
             Some(Errno::EMFILE | Errno::ENFILE | Errno::ENOSPC | Errno::ENOMEM) => {
                 ProgramError::System { what: "make a network of its own for each node", source }
             }
-            _ => ProgramError::Refused { what: "make a network of its own for each node", source },
+            _ => ProgramError::Rejected { what: "make a network of its own for each node", source },
         })?;
         let (hosts, devices): (Vec<Self>, _) = made.into_iter().unzip();
         for host in &hosts {

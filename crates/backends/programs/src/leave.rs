@@ -2,22 +2,22 @@ use anyhow::anyhow;
 use nix::sys::signal::Signal;
 use serde::Deserialize;
 
-use crate::text::Text;
+use crate::template::Template;
 
 /// How a node leaves the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(try_from = "Text")]
+#[serde(try_from = "Template")]
 pub enum Leave {
     /// Runs a command on the node's own machine.
-    Command(Text),
+    Command(Template),
     /// Sends a signal to all processes of the node, as Ctrl-C does in a terminal.
     Signal(Signal),
 }
 
-impl TryFrom<Text> for Leave {
+impl TryFrom<Template> for Leave {
     type Error = anyhow::Error;
 
-    fn try_from(text: Text) -> anyhow::Result<Self> {
+    fn try_from(text: Template) -> anyhow::Result<Self> {
         let Some(name) = text.strip_prefix("signal ") else { return Ok(Self::Command(text)) };
         let signal = format!("SIG{name}").parse().map(Self::Signal);
         signal.map_err(|_| anyhow!("leave: there is no signal \"{name}\", but INT and TERM, for example"))

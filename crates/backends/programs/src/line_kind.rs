@@ -12,7 +12,7 @@ pub(crate) enum LineKind {
     /// The node received a copy of a write.
     Copy,
     /// The node refused a write.
-    Refused,
+    Rejected,
 }
 
 impl LineKind {
@@ -26,7 +26,7 @@ impl LineKind {
             Self::Refute => "events.refute",
             Self::Dead => "events.dead",
             Self::Left => "events.left",
-            Self::Value | Self::Refused => "events.value",
+            Self::Value | Self::Rejected => "events.value",
             Self::Copy => "events.copy",
         }
     }

@@ -12,7 +12,9 @@ use std::{
 use rumormill_metrics::log_name;
 use rumormill_protocol::{NodeId, Time};
 
-use crate::{host::VirtualHost, line_kind::LineKind, pattern::Pattern, recipe::Recipe, urgent::be_urgent};
+use crate::{
+    host::VirtualHost, line_kind::LineKind, pattern::Pattern, priority::raise_priority, recipe::Recipe,
+};
 
 /// Maximum length of a line. Longer lines are divided.
 const LINE_BYTES_MAX: usize = 64 * 1024;
@@ -90,7 +92,7 @@ impl LogReader {
 
     fn read(&self, node: NodeId, generation: u32, mut output: PipeReader, mut log: File) {
         // The time of a line must not depend on how busy programs keep the cores.
-        be_urgent();
+        raise_priority();
         let mut buffer = vec![0; LINE_BYTES_MAX];
         let mut pending = Vec::new();
         let mut stored_bytes = 0;

@@ -23,13 +23,13 @@ impl ProgramTicks {
             ticks += now.saturating_sub(self.0.get(&pid).copied().unwrap_or(0));
         }
         let cpu_seconds = ticks as f64 / TICKS_PER_SECOND;
-        // `foreign_share` includes the programs, so their share of the CPU time is subtracted.
+        // `other_cpu_fraction` includes the programs, so their share of the CPU time is subtracted.
         let cores = std::thread::available_parallelism().map_or(1, usize::from) as f64;
-        let share = cpu_seconds / (cores * own.wall_seconds).max(f64::MIN_POSITIVE);
+        let fraction = cpu_seconds / (cores * own.wall_seconds).max(f64::MIN_POSITIVE);
         MachineUsage {
             cpu_seconds: own.cpu_seconds + cpu_seconds,
             nodes_cpu_seconds: Some(cpu_seconds),
-            foreign_share: own.foreign_share.map(|foreign| (foreign - share).max(0.0)),
+            other_cpu_fraction: own.other_cpu_fraction.map(|foreign| (foreign - fraction).max(0.0)),
             peak_rss_bytes: own.peak_rss_bytes + total_memory_bytes(),
             ..own
         }

@@ -16,21 +16,21 @@ use rumormill_protocol::{Dot, Event, NodeId, Time};
 use tracing::debug;
 
 use crate::{
-    home::Home,
     host::VirtualHost,
     line_kind::LineKind,
     log::{LogLine, LogReader},
     process::{Groups, Process, run_command},
     recipe::Recipe,
-    text::Text,
+    template::Template,
     view::MemberView,
-    write_text::WriteText,
+    work_dir::WorkDir,
+    write_template::WriteTemplate,
 };
 
 /// Time between two requests for a node's members.
-const ASK_EVERY: Duration = Duration::from_millis(250);
+const MEMBER_QUERY_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The time between two requests grows by [`ASK_EVERY`] for each group of this many known members.
+/// The time between two requests grows by [`MEMBER_QUERY_INTERVAL`] for each group of this many known members.
 const MEMBERS_PER_INTERVAL: u32 = 10;
 
 /// Data that all nodes share.
@@ -39,7 +39,7 @@ pub(crate) struct RunContext {
     pub(crate) recipe: Arc<Recipe>,
     pub(crate) hosts: Vec<VirtualHost>,
     /// Contains a directory for each node.
-    pub(crate) home: Home,
+    pub(crate) home: WorkDir,
     pub(crate) reader: LogReader,
     pub(crate) lines: Sender<LogLine>,
     pub(crate) groups: Groups,
@@ -56,7 +56,7 @@ impl RunContext {
     }
 
     /// Runs a command of the recipe on a node, and returns its output. An error also goes to the node's log.
-    fn run(&self, id: NodeId, values: &Placeholders, command: &Text) -> io::Result<String> {
+    fn run(&self, id: NodeId, values: &Placeholders, command: &Template) -> io::Result<String> {
         let host = &self.hosts[id.index()];
         let line = values.fill(command);
         let answer = run_command(host, Path::new(&values.directory), &values.environment, &line);
@@ -149,19 +149,19 @@ impl ProgramNode {
     }
 
     /// Runs the commands that the recipe has for the time after the start, and then
-    /// [asks](Self::ask_for_members) for members.
-    pub(crate) fn greet(&self, context: &Arc<RunContext>) -> io::Result<()> {
+    /// [asks](Self::query_members) for members.
+    pub(crate) fn run_post_start(&self, context: &Arc<RunContext>) -> io::Result<()> {
         let mut commands = context.recipe.then.clone();
         commands.retain(|command| !self.peers.is_empty() || !command.mentions_seed());
-        self.converse(context, commands)
+        self.run_commands(context, commands)
     }
 
     /// If the log does not report members, asks the node for its list of members until the list is complete.
-    pub(crate) fn ask_for_members(&self, context: &Arc<RunContext>) -> io::Result<()> {
-        self.converse(context, Vec::new())
+    pub(crate) fn query_members(&self, context: &Arc<RunContext>) -> io::Result<()> {
+        self.run_commands(context, Vec::new())
     }
 
-    fn converse(&self, context: &Arc<RunContext>, commands: Vec<Text>) -> io::Result<()> {
+    fn run_commands(&self, context: &Arc<RunContext>, commands: Vec<Template>) -> io::Result<()> {
         if commands.is_empty() && context.recipe.view.is_none() {
             return Ok(());
         }
@@ -196,7 +196,7 @@ impl ProgramNode {
                     let _ = context.lines.send(line);
                 }
                 // A request can start a process, so all nodes together make at most 40 requests per second.
-                thread::sleep(ASK_EVERY * (1 + known as u32 / MEMBERS_PER_INTERVAL));
+                thread::sleep(MEMBER_QUERY_INTERVAL * (1 + known as u32 / MEMBERS_PER_INTERVAL));
             }
         })?;
         Ok(())
@@ -206,8 +206,8 @@ impl ProgramNode {
     pub(crate) fn spawn_command(
         &self,
         context: &Arc<RunContext>,
-        command: &Text,
-        write: Option<WriteText>,
+        command: &Template,
+        write: Option<WriteTemplate>,
     ) -> io::Result<()> {
         let context = context.clone();
         let id = self.id;
@@ -222,7 +222,7 @@ impl ProgramNode {
             {
                 let at = Time::ZERO + context.epoch.elapsed();
                 let line =
-                    LogLine { at, node: id, generation, line_kind: LineKind::Refused, about: write.name };
+                    LogLine { at, node: id, generation, line_kind: LineKind::Rejected, about: write.name };
                 let _ = context.lines.send(line);
             }
         })?;
@@ -259,7 +259,7 @@ struct Placeholders {
     here: String,
     environment: Vec<(String, String)>,
 
-    write: Option<WriteText>,
+    write: Option<WriteTemplate>,
 }
 
 impl Placeholders {
@@ -286,7 +286,7 @@ impl Placeholders {
         values
     }
 
-    fn fill(&self, text: &Text) -> String {
+    fn fill(&self, text: &Template) -> String {
         let mut values = vec![
             ("name", self.name.as_str()),
             ("ip", &self.ip),
@@ -299,7 +299,7 @@ impl Placeholders {
         if let Some(HostContact { name, ip }) = self.peers.first() {
             values.extend([("seed_name", name.as_str()), ("seed_ip", ip), ("peer_ips", &self.peer_ips)]);
         }
-        if let Some(WriteText { name, payload }) = &self.write {
+        if let Some(WriteTemplate { name, payload }) = &self.write {
             values.extend([("value", name.as_str()), ("payload", payload)]);
         }
         text.fill(&values)

@@ -2,17 +2,17 @@ use anyhow::bail;
 use regex_lite::{Regex, escape};
 use serde::{Deserialize, Deserializer, de};
 
-use crate::text::Text;
+use crate::template::Template;
 
 /// A regular expression for the output of a node. `{name}` and `{ip}` match the name and the address of this node.
 #[derive(Clone, Debug)]
 pub struct Pattern {
-    text: Text,
+    text: Template,
     regex: Regex,
 }
 
 impl Pattern {
-    fn new(text: Text, name: &str, ip: &str) -> anyhow::Result<Self> {
+    fn new(text: Template, name: &str, ip: &str) -> anyhow::Result<Self> {
         let filled = text.fill(&[("name", &escape(name)), ("ip", &escape(ip))]);
         match Regex::new(&filled) {
             Ok(regex) => Ok(Self { text, regex }),
@@ -49,7 +49,7 @@ impl Pattern {
 impl<'de> Deserialize<'de> for Pattern {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         // Compile the pattern with a sample name and address, to report errors while the recipe is read.
-        Self::new(Text::deserialize(deserializer)?, "n0", "10.77.0.1").map_err(de::Error::custom)
+        Self::new(Template::deserialize(deserializer)?, "n0", "10.77.0.1").map_err(de::Error::custom)
     }
 }
 

@@ -17,7 +17,7 @@ use tracing::debug;
 
 use crate::{
     leave::Leave, line_kind::LineKind, pattern::Pattern, process::shell, steady_after::SteadyAfter,
-    text::Text,
+    template::Template,
 };
 
 /// The longest recipe file, in bytes.
@@ -43,25 +43,25 @@ pub struct Recipe {
     /// The command that installs the program. The user sees it if `version` fails.
     pub install: Option<String>,
     /// The command that starts a node in the foreground.
-    pub start: Text,
+    pub start: Template,
     /// Text after `start` if there is a seed node.
     #[serde(default)]
-    pub join: Text,
+    pub join: Template,
     /// Environment variables.
     #[serde(default)]
-    pub env: BTreeMap<String, Text>,
+    pub env: BTreeMap<String, Template>,
     /// Files that each node finds in its directory.
     #[serde(default)]
-    pub files: BTreeMap<String, Text>,
+    pub files: BTreeMap<String, Template>,
     /// The line that a node logs when it accepts connections.
     pub ready: Pattern,
     /// The line with which a node names an id that it has chosen.
     pub identity: Option<Pattern>,
     /// Commands after the start.
     #[serde(default)]
-    pub then: Vec<Text>,
+    pub then: Vec<Template>,
     /// The command that writes a value.
-    pub write: Option<Text>,
+    pub write: Option<Template>,
     /// The largest write, in bytes, its name included.
     pub write_bytes_max: Option<usize>,
     /// How a node leaves the cluster.
@@ -110,7 +110,7 @@ pub struct EventPatterns {
 #[serde(deny_unknown_fields)]
 pub struct MemberQuery {
     /// The command that lists the members.
-    pub ask: Text,
+    pub ask: Template,
     /// The pattern of a live member. The first group names the member.
     pub alive: Pattern,
 }
@@ -233,7 +233,7 @@ impl Recipe {
     ///
     /// # Errors
     /// If the program is not installed.
-    pub fn ask_version(&self) -> Result<Option<String>, Error> {
+    pub fn query_version(&self) -> Result<Option<String>, Error> {
         let Some(command) = &self.version else { return Ok(None) };
         let output = shell(command, Path::new("."), &[]).output();
         let output = output.with_context(|| format!("cannot run \"{command}\"")).map_err(Error::bad_input)?;

@@ -41,7 +41,7 @@ const INIT: &str = "init";
 const COORDINATOR: &str = "coordinator";
 
 /// Time between two checks for ended orphan processes, while there are none.
-const REAP_EVERY: Duration = Duration::from_secs(1);
+const REAP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs as the first process of a sandbox, if this process was started for that. Call it first in `main`.
 pub fn serve_as_init() -> bool {
@@ -52,7 +52,7 @@ pub fn serve_as_init() -> bool {
     thread::spawn(|| {
         loop {
             if wait() == Err(Errno::ECHILD) {
-                thread::sleep(REAP_EVERY);
+                thread::sleep(REAP_INTERVAL);
             }
         }
     });
@@ -71,7 +71,7 @@ pub fn enter() -> Result<Option<u8>, ProgramError> {
         let nothing = None::<&str>;
         mount(nothing, "/", nothing, MsFlags::MS_REC | MsFlags::MS_PRIVATE, nothing)
             .and_then(|()| mount(Some("proc"), "/proc", Some("proc"), MsFlags::empty(), nothing))
-            .map_err(|errno| ProgramError::Refused {
+            .map_err(|errno| ProgramError::Rejected {
                 what: "mount /proc in the sandbox",
                 source: errno.into(),
             })?;
@@ -115,12 +115,12 @@ fn unshare_namespaces() -> Result<(), ProgramError> {
     if needs_user {
         result = unshare(own | CloneFlags::CLONE_NEWUSER);
     }
-    result.map_err(|errno| ProgramError::Refused { what: "make namespaces", source: errno.into() })?;
+    result.map_err(|errno| ProgramError::Rejected { what: "make namespaces", source: errno.into() })?;
     if needs_user {
         fs::write("/proc/self/setgroups", "deny")
             .and_then(|()| fs::write("/proc/self/uid_map", format!("0 {user} 1")))
             .and_then(|()| fs::write("/proc/self/gid_map", format!("0 {group} 1")))
-            .map_err(|source| ProgramError::Refused { what: "become root of a user namespace", source })?;
+            .map_err(|source| ProgramError::Rejected { what: "become root of a user namespace", source })?;
     }
     Ok(())
 }

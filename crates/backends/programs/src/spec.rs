@@ -40,9 +40,9 @@ pub(crate) fn never() -> Interrupted {
 
 /// Programs that ended without a fault of the scenario.
 #[derive(Clone, Debug, Default)]
-pub struct Endings(Arc<Mutex<Vec<Problem>>>);
+pub struct UnexpectedExits(Arc<Mutex<Vec<Problem>>>);
 
-impl Endings {
+impl UnexpectedExits {
     /// One problem each, with the last lines of the log.
     pub fn problems(&self) -> Vec<Problem> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()

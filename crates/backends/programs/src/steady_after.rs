@@ -9,7 +9,7 @@ const TIME_MAX: Duration = Duration::from_secs(3_600);
 
 /// The time until all periodic traffic of a node has begun. It can depend on the size of the cluster.
 #[derive(Clone, Debug, Deserialize)]
-#[serde(try_from = "SteadyAfterForm")]
+#[serde(try_from = "RawSteadyAfter")]
 pub struct SteadyAfter {
     /// Times by the largest number of nodes for which they hold.
     times: BTreeMap<usize, Duration>,
@@ -20,18 +20,18 @@ pub struct SteadyAfter {
     untagged,
     expecting = "steady_after needs a time such as \"2m\", or times such as { 32 = \"1m\", 64 = \"90s\" }"
 )]
-enum SteadyAfterForm {
+enum RawSteadyAfter {
     Always(String),
     BySize(BTreeMap<String, String>),
 }
 
-impl TryFrom<SteadyAfterForm> for SteadyAfter {
+impl TryFrom<RawSteadyAfter> for SteadyAfter {
     type Error = anyhow::Error;
 
-    fn try_from(given: SteadyAfterForm) -> anyhow::Result<Self> {
+    fn try_from(given: RawSteadyAfter) -> anyhow::Result<Self> {
         let given = match given {
-            SteadyAfterForm::Always(time) => BTreeMap::from([(usize::MAX.to_string(), time)]),
-            SteadyAfterForm::BySize(times) => times,
+            RawSteadyAfter::Always(time) => BTreeMap::from([(usize::MAX.to_string(), time)]),
+            RawSteadyAfter::BySize(times) => times,
         };
         let mut times = BTreeMap::new();
         for (nodes, time) in given {

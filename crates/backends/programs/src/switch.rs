@@ -21,14 +21,14 @@ use nix::sys::{
     timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags},
 };
 use rumormill_harness::Impairment;
-use rumormill_net::{Carrier, NetworkConfig, PACKETS_UNDER_WAY_MAX, TrafficCounters, Uplink};
+use rumormill_net::{NetworkConfig, PACKETS_IN_FLIGHT_MAX, PacketProtocol, TrafficCounters, Uplink};
 use rumormill_protocol::{NodeId, Purpose, Time, stream};
 use tun_rs::SyncDevice;
 
 use crate::{
     address,
     packet::{Header, TCP, UDP},
-    urgent::be_urgent,
+    priority::raise_priority,
 };
 
 /// The longest packet of IPv4.
@@ -65,7 +65,7 @@ enum SwitchRequest {
         fault: u32,
         impairment: Impairment,
     },
-    Repair {
+    Heal {
         node: usize,
         fault: u32,
     },
@@ -98,7 +98,7 @@ impl PacketSwitch {
                 uplink: Uplink::new(network.clone(), node, seed),
                 traffic_counters: TrafficCounters { is_external: true, ..TrafficCounters::default() },
                 is_plugged: false,
-                under_way: 0,
+                in_flight: 0,
             });
         }
         let fabric = Fabric {
@@ -137,8 +137,8 @@ impl PacketSwitch {
         self.send_request(SwitchRequest::Impair { node, fault, impairment });
     }
 
-    pub(crate) fn repair(&self, node: usize, fault: u32) {
-        self.send_request(SwitchRequest::Repair { node, fault });
+    pub(crate) fn heal(&self, node: usize, fault: u32) {
+        self.send_request(SwitchRequest::Heal { node, fault });
     }
 
     /// The traffic counters of each node. `None` if the switch has ended.
@@ -179,7 +179,7 @@ struct SwitchPort {
     traffic_counters: TrafficCounters,
     is_plugged: bool,
     /// The number of packets from this node that are on their way.
-    under_way: usize,
+    in_flight: usize,
 }
 
 /// A packet on its way. Packets are sorted by arrival time, and then by the order of sending.
@@ -210,7 +210,7 @@ impl Fabric {
         requests: &Receiver<SwitchRequest>,
     ) -> io::Result<()> {
         // Programs that keep all cores busy must not make packets late.
-        be_urgent();
+        raise_priority();
         let mut events = [EpollEvent::empty(); EVENTS];
         let mut alarm = None;
         loop {
@@ -276,7 +276,7 @@ impl Fabric {
                 Ok(SwitchRequest::Impair { node, fault, impairment }) => {
                     self.ports[node].uplink.impair(fault, impairment);
                 }
-                Ok(SwitchRequest::Repair { node, fault }) => self.ports[node].uplink.repair(fault),
+                Ok(SwitchRequest::Heal { node, fault }) => self.ports[node].uplink.heal(fault),
                 Ok(SwitchRequest::TrafficCounters(reply)) => {
                     let mut counters_by_node: Vec<_> =
                         self.ports.iter().map(|port| port.traffic_counters.clone()).collect();
@@ -307,7 +307,7 @@ impl Fabric {
             port.traffic_counters.packets += 1;
             port.traffic_counters.quic_bytes += bytes as u64;
             let to = address::number(header.to, nodes);
-            let carrier = if header.protocol == UDP { Carrier::Udp } else { Carrier::Tcp };
+            let carrier = if header.protocol == UDP { PacketProtocol::Udp } else { PacketProtocol::Tcp };
             let fate = port.uplink.send(now, to.map(|to| NodeId(to as u32)), carrier, bytes);
             match header.protocol {
                 UDP => port.traffic_counters.udp_wire_bytes += length as u64,
@@ -320,9 +320,9 @@ impl Fabric {
             for due in fate.arrival.into_iter().chain(fate.copy) {
                 // A packet is lost if its address is unknown, or if its sender has too many packets in flight.
                 if let Some(to) = to
-                    && port.under_way < PACKETS_UNDER_WAY_MAX
+                    && port.in_flight < PACKETS_IN_FLIGHT_MAX
                 {
-                    port.under_way += 1;
+                    port.in_flight += 1;
                     self.packet_count += 1;
                     let flight =
                         PacketInFlight { due, number: self.packet_count, from, to, packet: packet.into() };
@@ -343,7 +343,7 @@ impl Fabric {
             };
             self.record_lateness(now - due);
             let bytes = payload_bytes(packet.len());
-            self.ports[from].under_way -= 1;
+            self.ports[from].in_flight -= 1;
             let receiver = &mut self.ports[to];
             if receiver.is_plugged && receiver.device.send(&packet).is_ok() {
                 receiver.traffic_counters.packets_received += 1;

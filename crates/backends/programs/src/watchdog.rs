@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use crate::{process::Groups, urgent::be_urgent};
+use crate::{priority::raise_priority, process::Groups};
 
 /// Kills all programs after the time limit, even if they keep the machine completely busy.
 pub(crate) struct Watchdog {
@@ -24,7 +24,7 @@ impl Watchdog {
         let has_fired = Arc::new(AtomicBool::new(false));
         let fired_flag = has_fired.clone();
         thread::Builder::new().name("watchdog".to_owned()).spawn(move || {
-            be_urgent();
+            raise_priority();
             if stop_receiver.recv_timeout(limit) == Err(RecvTimeoutError::Timeout) {
                 fired_flag.store(true, Ordering::Relaxed);
                 groups.kill();

@@ -8,7 +8,7 @@ use std::{
 };
 
 use rumormill_harness::{
-    Backend, Cluster, Demand, Error, MEMORY_SHARE, MeasuredVariant, Progress, Resources, Variant, cores,
+    Backend, Cluster, Demand, Error, MEMORY_FRACTION, MeasuredVariant, Progress, Resources, Variant, cores,
     idle_timeout, network,
 };
 use rumormill_net::{QuicTemplate, tls::null, transport};
@@ -59,7 +59,7 @@ impl Backend for Sim {
         let threads = if variant.command().is_some() {
             1
         } else {
-            shards(scenario.nodes_ever(), scenario.latency_min())
+            shards(scenario.total_nodes(), scenario.latency_min())
         };
         Some(Demand {
             threads: self.shards.unwrap_or(threads),
@@ -77,8 +77,8 @@ impl Backend for Sim {
         if self.force {
             return Ok(());
         }
-        let Some(available) = Resources::here().memory_available_bytes else { return Ok(()) };
-        let problem = self.check_memory(&variant.scenario, factory, available as f64 * MEMORY_SHARE);
+        let Some(available) = Resources::current().memory_available_bytes else { return Ok(()) };
+        let problem = self.check_memory(&variant.scenario, factory, available as f64 * MEMORY_FRACTION);
         problem.map_err(|why| {
             Error::BadInput(format!(
                 "{why}; lower cluster.nodes or the rate of writes, free memory, or try it with --force"
@@ -96,14 +96,14 @@ impl Backend for Sim {
         let factory = variant.require_factory()?;
         let scenario = &variant.scenario;
         if let Some(sentence) = crate::memory::long_simulation(scenario) {
-            progress.say(&format!("{}: {sentence}", variant.name));
+            progress.notify(&format!("{}: {sentence}", variant.name));
         }
         let links = factory.limits(scenario, self.name())?;
         let cluster = self.cluster(scenario, links, factory.nodes(scenario, self.name()));
         let mut measured = variant.drive(cluster, progress)?;
         if self.fidelity == Fidelity::Message && factory.transport() == Transport::Quic {
             let result = &mut measured.variant;
-            result.leaves_out = result.leaves_out.take().or_else(|| congestion::omission(scenario));
+            result.limitations = result.limitations.take().or_else(|| congestion::omission(scenario));
             if let Some(problem) = congestion::warning(scenario, result) {
                 result.verdict.add(problem);
             }
@@ -120,7 +120,7 @@ impl Sim {
 
     /// Creates a cluster of these nodes.
     fn cluster(&self, scenario: &Scenario, links: LinkConfig, make: MakeNode) -> Box<dyn Cluster> {
-        let nodes = scenario.nodes_ever();
+        let nodes = scenario.total_nodes();
         let seed = scenario.run.seed;
         let mut network = network(scenario);
         let transport = make.transport();
@@ -129,13 +129,13 @@ impl Sim {
             network.duplicate = 0.0;
         }
         let threads = Threads::AtMost(self.shards.unwrap_or_else(|| shards(nodes, network.latency_min())));
-        let book = book(nodes, network.ip);
+        let address_book = address_book(nodes, network.ip);
         tracing::debug!(?transport, fidelity = self.fidelity.name(), cpu_per_packet = ?network.cpu_per_packet, "simulating");
         if transport == Transport::Quic && self.fidelity == Fidelity::Quic {
-            return quic_cluster(nodes, threads, &network, quic_template(seed, links, make, book));
+            return quic_cluster(nodes, threads, &network, quic_template(seed, links, make, address_book));
         }
         let idle_timeout = idle_timeout(&links);
-        cluster(nodes, threads, Template::new(seed, make, book, links, idle_timeout, network))
+        cluster(nodes, threads, Template::new(seed, make, address_book, links, idle_timeout, network))
     }
 }
 
@@ -146,7 +146,12 @@ fn shards(nodes: usize, latency_min: Duration) -> usize {
 }
 
 /// Nodes with a stand-in for TLS, which makes packets of the same size.
-fn quic_template(seed: u64, links: LinkConfig, make: MakeNode, book: Arc<[SocketAddr]>) -> QuicTemplate {
+fn quic_template(
+    seed: u64,
+    links: LinkConfig,
+    make: MakeNode,
+    address_book: Arc<[SocketAddr]>,
+) -> QuicTemplate {
     QuicTemplate {
         seed,
         make,
@@ -156,11 +161,11 @@ fn quic_template(seed: u64, links: LinkConfig, make: MakeNode, book: Arc<[Socket
         endpoint: null::endpoint_config(),
         credentials: Box::new(null::credentials),
         identify: null::identify,
-        book,
+        address_book,
     }
 }
 
 /// The addresses of simulated nodes.
-fn book(nodes: usize, ip: IpVersion) -> Arc<[SocketAddr]> {
+fn address_book(nodes: usize, ip: IpVersion) -> Arc<[SocketAddr]> {
     (0..nodes as u32).map(|number| address(ip, NodeId(number))).collect()
 }

@@ -5,8 +5,8 @@ use std::{
 };
 
 use rumormill_harness::{
-    Action, Capabilities, Cluster, ClusterError, Contention, CounterSnapshot, Inspection, Look, TimedEvent,
-    Transfer,
+    Action, Capabilities, Cluster, ClusterError, Contention, CounterSnapshot, Inspection, ProgressSample,
+    TimedEvent, Transfer,
 };
 use rumormill_metrics::MachineUsage;
 use rumormill_net::{
@@ -18,7 +18,7 @@ use crate::{
     fingerprint::Fingerprint,
     message::{MessageNode, Template},
     node::SimNode,
-    shard::{Followed, Shard, by_number},
+    shard::{PacketCapture, Shard, by_number},
     simulated::Simulated,
     sockets::SocketNode,
     threads::on_threads,
@@ -237,9 +237,9 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         }
     }
 
-    fn follow(&mut self, nodes: Arc<NodeSet>) {
+    fn capture_packets(&mut self, nodes: Arc<NodeSet>) {
         for shard in &mut self.shards {
-            shard.followed = Some(Followed { nodes: Arc::clone(&nodes), transfers: Vec::new() });
+            shard.followed = Some(PacketCapture { nodes: Arc::clone(&nodes), transfers: Vec::new() });
         }
     }
 
@@ -268,9 +268,9 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         let nodes =
             self.map_shards(|shard| shard.nodes().iter().map(|node| node.snapshot(now)).collect::<Vec<_>>());
         snapshot.nodes = by_number(nodes);
-        if let Some(shortcut) = M::shortcut_counters(&self.template) {
+        if let Some(elided) = M::elided_counters(&self.template) {
             for (id, node) in (0..).map(NodeId).zip(&mut snapshot.nodes) {
-                shortcut.add_traffic_to(id, &mut node.traffic_counters);
+                elided.add_traffic_to(id, &mut node.traffic_counters);
             }
         }
         Ok(snapshot)
@@ -282,27 +282,27 @@ impl<M: Simulated> Cluster for SimCluster<M> {
         Ok(by_number(self.map_shards(|shard| shard.nodes().iter().map(sent).collect())))
     }
 
-    fn look(&mut self) -> Result<Look, ClusterError> {
+    fn sample_progress(&mut self) -> Result<ProgressSample, ClusterError> {
         let now = self.now;
         let by_shard = self.map_shards(|shard| {
             let mut sent = TrafficCounters::default();
             for node in shard.nodes() {
                 node.add_traffic_to(now, &mut sent);
             }
-            (sent, shard.nodes().iter().map(|node| node.lifecycle.look()).collect::<Vec<_>>())
+            (sent, shard.nodes().iter().map(|node| node.lifecycle.sample_progress()).collect::<Vec<_>>())
         });
         let mut sent = TrafficCounters::default();
         let mut nodes = Vec::new();
-        for (shard_sent, looks) in by_shard {
+        for (shard_sent, progress_samples) in by_shard {
             sent.add(&shard_sent);
-            nodes.push(looks);
+            nodes.push(progress_samples);
         }
-        if let Some(shortcut) = M::shortcut_counters(&self.template) {
+        if let Some(elided) = M::elided_counters(&self.template) {
             for id in (0..self.nodes as u32).map(NodeId) {
-                shortcut.add_traffic_to(id, &mut sent);
+                elided.add_traffic_to(id, &mut sent);
             }
         }
-        Ok(Look { sent, nodes: by_number(nodes), ..Look::default() })
+        Ok(ProgressSample { sent, nodes: by_number(nodes), ..ProgressSample::default() })
     }
 
     fn content(&mut self, query: &ContentQuery) -> Result<ContentReport, ClusterError> {
@@ -343,10 +343,11 @@ mod tests {
             jitter: Duration::from_millis(5),
             ..NetworkConfig::default()
         };
-        let book = (0..NODES as u32).map(|number| address(network.ip, NodeId(number))).collect();
+        let address_book = (0..NODES as u32).map(|number| address(network.ip, NodeId(number))).collect();
         let make = make_nodes::<Node>(Arc::new(Config::default()));
         let idle_timeout = Duration::from_secs(30);
-        let template = Template::new(1, make, book, LinkConfig::default(), idle_timeout, network.clone());
+        let template =
+            Template::new(1, make, address_book, LinkConfig::default(), idle_timeout, network.clone());
         let mut cluster =
             SimCluster::<MessageNode>::new(NODES, 1, Threads::Exactly(threads), &network, template);
         let warm = Arc::new(WarmBoot::new(cluster.contacts(), Vec::new()));

@@ -6,14 +6,14 @@ const DIAL_BITS: u32 = 40;
 /// The ID of a simulated connection. Each has its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ConnectionId {
-    dialler: NodeId,
+    dialer: NodeId,
     /// The client's generation and its number of dials.
     serial: u64,
 }
 
 impl ConnectionId {
-    pub(crate) fn new(dialler: NodeId, generation: u32, dials: u64) -> Self {
-        Self { dialler, serial: (u64::from(generation) << DIAL_BITS) | dials }
+    pub(crate) fn new(dialer: NodeId, generation: u32, dials: u64) -> Self {
+        Self { dialer, serial: (u64::from(generation) << DIAL_BITS) | dials }
     }
 
     /// The generation of the client.

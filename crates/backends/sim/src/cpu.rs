@@ -55,7 +55,7 @@ impl<P> Cpu<P> {
     /// Returns the packet if the queue is full.
     pub(crate) fn receive(&mut self, now: Time, mut incoming: Incoming<P>) -> Result<(), Incoming<P>> {
         let Some(handled_at) = self.reserve(now, incoming.volume.packets) else { return Err(incoming) };
-        incoming.travelled += handled_at - now;
+        incoming.traveled += handled_at - now;
         self.received.push_back((handled_at, incoming));
         Ok(())
     }
@@ -128,7 +128,7 @@ mod tests {
     fn incoming(packets: u32) -> Incoming<()> {
         Incoming {
             from: NodeId(1),
-            travelled: Duration::ZERO,
+            traveled: Duration::ZERO,
             volume: Volume { packets, bytes: 1 },
             packet: (),
         }
@@ -141,7 +141,7 @@ mod tests {
         assert!(cpu.receive(at_ms(5), incoming(2)).is_ok());
         assert!(cpu.poll_received(at_ms(49)).is_none());
         let handled = cpu.poll_received(at_ms(50)).expect("its time has come");
-        assert_eq!(handled.travelled, Duration::from_millis(45));
+        assert_eq!(handled.traveled, Duration::from_millis(45));
         assert_eq!(cpu.reserve(at_ms(100), 1), Some(at_ms(110)));
         assert_eq!(cpu.busy_time(at_ms(104)), Duration::from_millis(54));
     }

@@ -24,11 +24,11 @@ impl Fingerprint {
             Event::Received(dot) => (13, dot.writer, dot.counter),
             Event::LeaderChosen { leader, term } => (8, leader, term),
             Event::LeaderLost => (9, node, 0),
-            Event::Settled { slot, value } => (10, NodeId(0), rumormill_protocol::mix(slot) ^ value),
+            Event::Decided { slot, value } => (10, NodeId(0), rumormill_protocol::mix(slot) ^ value),
             Event::Ignored(dot) => (16, dot.writer, dot.counter),
             Event::Dropped(dot) => (17, dot.writer, dot.counter),
             Event::Lost(dot) => (19, dot.writer, dot.counter),
-            Event::Refused { refusal, .. } => (11, NodeId(refusal as u32), 0),
+            Event::Rejected { rejection, .. } => (11, NodeId(rejection as u32), 0),
             Event::Conflict(first, second) => {
                 let other = rumormill_protocol::mix(u64::from(second.writer.0)) ^ second.counter;
                 (12, first.writer, rumormill_protocol::mix(other) ^ first.counter)

@@ -1,6 +1,6 @@
 //! Estimates the memory and the CPU time of a simulated cluster. docs/design/method.md lists the constants.
 
-use rumormill_harness::{Error, NodeFactory, how_many};
+use rumormill_harness::{Error, NodeFactory, describe_size};
 use rumormill_protocol::units;
 use rumormill_scenario::{Fidelity, Scenario};
 
@@ -20,7 +20,7 @@ const DELIVERY_SECONDS: f64 = 16e-6;
 const DELIVERY_KEPT_SECONDS: f64 = 10.0;
 
 /// The CPU time of a node for each simulated second.
-const IDLE_NODE_SHARE: f64 = 20e-6;
+const IDLE_NODE_FRACTION: f64 = 20e-6;
 /// The CPU time of a delivery in a small cluster.
 const TYPICAL_DELIVERY_SECONDS: f64 = 6e-6;
 /// The CPU time of a byte of full state, in single pages and in bundles.
@@ -60,7 +60,7 @@ impl Sim {
         let deliveries = scenario.random_writes() * nodes;
         let factor = if self.fidelity == Fidelity::Quic { QUIC_FACTOR } else { 1.0 };
         factor
-            * (nodes * seconds * IDLE_NODE_SHARE
+            * (nodes * seconds * IDLE_NODE_FRACTION
                 + deliveries * TYPICAL_DELIVERY_SECONDS
                 + state_bytes * state_byte_seconds)
     }
@@ -75,7 +75,7 @@ impl Sim {
         if scenario.has_writes() || !scenario.plan.faults.is_empty() {
             bytes_per_node += BUSY_BYTES;
         }
-        bytes_per_node += scenario.initial_data().bytes as f64 / scenario.nodes_ever() as f64;
+        bytes_per_node += scenario.initial_data().bytes as f64 / scenario.total_nodes() as f64;
         let recent_writes = scenario.peak_writes_per_second() * DELIVERY_KEPT_SECONDS;
         let kept_writes =
             scenario.random_writes().min(recent_writes + scenario.writers.nodes().len().min(nodes) as f64);
@@ -85,7 +85,7 @@ impl Sim {
 
     /// The memory that a scenario needs, in bytes.
     pub fn memory_bytes(&self, scenario: &Scenario, factory: &NodeFactory) -> f64 {
-        self.memory_bytes_with(scenario, factory, scenario.nodes_ever())
+        self.memory_bytes_with(scenario, factory, scenario.total_nodes())
     }
 
     /// Returns an error if a scenario needs more than `usable_bytes`. The text names the number of nodes that fit.
@@ -103,7 +103,7 @@ impl Sim {
             return Ok(());
         }
         let mut fits = 0;
-        let mut too_many = scenario.nodes_ever();
+        let mut too_many = scenario.total_nodes();
         while too_many - fits > 1 {
             let middle = usize::midpoint(fits, too_many);
             if self.memory_bytes_with(scenario, factory, middle) <= usable_bytes {
@@ -116,7 +116,7 @@ impl Sim {
         let step = 10usize.pow(fits.checked_ilog10().unwrap_or(0).saturating_sub(1));
         Err(Error::BadInput(format!(
             "{}, which needs about {} of memory, but {} are usable: about {} nodes fit",
-            how_many(scenario),
+            describe_size(scenario),
             units::bytes(needed),
             units::bytes(usable_bytes),
             fits / step * step

@@ -2,10 +2,10 @@
 //! modelled.
 
 pub(crate) mod congestion;
+mod connection_state;
 mod connections;
 mod cost;
 mod dedup;
-mod end;
 mod flight;
 mod node;
 mod sending;

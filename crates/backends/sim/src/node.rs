@@ -2,7 +2,7 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use rumormill_harness::{Delivery, TransitTimes};
 use rumormill_net::{
-    Action, Carrier, Downlink, Lifecycle, NetworkConfig, NodeSnapshot, TrafficCounters, Uplink,
+    Action, Downlink, Lifecycle, NetworkConfig, NodeSnapshot, PacketProtocol, TrafficCounters, Uplink,
 };
 use rumormill_protocol::{Event, NodeId, Purpose, Time, stream};
 
@@ -47,7 +47,7 @@ pub(crate) struct SimNode<M: Simulated> {
 struct ReadPacket {
     from: NodeId,
     /// The time since it left its sender.
-    travelled: Duration,
+    traveled: Duration,
     /// How long losses delayed it before.
     lost: Duration,
 }
@@ -122,7 +122,7 @@ impl<M: Simulated> SimNode<M> {
 
     /// Tells the sender that a queue had no room for a packet. Later packets reveal the loss. They pass at `revealed`.
     pub(crate) fn report_loss(&mut self, revealed: Time, from: NodeId, packet: M::Packet, volume: Volume) {
-        if let Some(packet) = M::notice_of_loss(packet, volume) {
+        if let Some(packet) = M::loss_notification(packet, volume) {
             let arrival = revealed + self.uplink.latency_to(from);
             self.released.push(SentPacket { to: from, arrival, packets: 0, bytes: 0, packet });
         }
@@ -153,9 +153,9 @@ impl<M: Simulated> SimNode<M> {
     /// Spends CPU time for sent packets whose content took a shortcut. Returns the work for their receiver.
     pub(crate) fn poll_work(&mut self, now: Time) -> Option<Work> {
         let cpu = self.cpu.as_mut()?;
-        let shortcut = self.lifecycle.running_mut(now)?.0.shortcut()?;
+        let elided = self.lifecycle.running_mut(now)?.0.elided()?;
         loop {
-            let (to, packets) = shortcut.poll_unpaid()?;
+            let (to, packets) = elided.poll_uncharged()?;
             if let Some(ready_at) = cpu.reserve(now, packets) {
                 return Some(Work { to, arrival: ready_at + self.uplink.latency_to(to), packets });
             }
@@ -175,7 +175,7 @@ impl<M: Simulated> SimNode<M> {
     }
 
     /// Passes a packet to the node.
-    fn read(&mut self, now: Time, Incoming { from, travelled, packet, .. }: Incoming<M::Packet>) {
+    fn read(&mut self, now: Time, Incoming { from, traveled, packet, .. }: Incoming<M::Packet>) {
         self.collect_events(now);
         if self.is_killed
             && let Some(refusal) = M::refusal(&packet, self.lifecycle.moves())
@@ -185,7 +185,7 @@ impl<M: Simulated> SimNode<M> {
         let Some((current, own_time)) = self.lifecycle.running_mut(now) else { return };
         let lost = M::delayed_by_losses(&packet);
         current.handle_packet(own_time, from, packet);
-        self.last = Some(ReadPacket { from, travelled, lost });
+        self.last = Some(ReadPacket { from, traveled, lost });
     }
 
     /// Collects the events that the last packet caused, because another input follows at the same time.
@@ -236,9 +236,9 @@ impl<M: Simulated> SimNode<M> {
             Action::Resume => self.resume(now),
             Action::Block { reading } => self.block(now, reading),
             Action::Unblock => self.unblock(now),
-            Action::Pace(pace) => self.lifecycle.set_pace(now, pace),
+            Action::ClockRate(clock_rate) => self.lifecycle.set_clock_rate(now, clock_rate),
             Action::Impair { fault, impairment } => self.uplink.impair(fault, impairment),
-            Action::Repair { fault } => self.uplink.repair(fault),
+            Action::Heal { fault } => self.uplink.heal(fault),
         }
     }
 
@@ -271,14 +271,14 @@ impl<M: Simulated> SimNode<M> {
     }
 
     /// The latency breakdown of a packet.
-    fn times(&self, &ReadPacket { from, travelled, lost }: &ReadPacket) -> TransitTimes {
+    fn times(&self, &ReadPacket { from, traveled, lost }: &ReadPacket) -> TransitTimes {
         let path = self.uplink.network().path(from, self.lifecycle.node());
         let is_limited = self.downlink.is_some() || self.uplink.is_limited() || self.has_cpu();
-        let distance = if is_limited { travelled.min(path.latency + path.jitter) } else { travelled };
+        let distance = if is_limited { traveled.min(path.latency + path.jitter) } else { traveled };
         TransitTimes {
-            distance_us: micros(distance),
-            links_us: micros(travelled - distance),
-            losses_us: micros(lost),
+            propagation_us: micros(distance),
+            queueing_us: micros(traveled - distance),
+            retransmission_us: micros(lost),
         }
     }
 
@@ -320,7 +320,7 @@ impl<M: Simulated> SimNode<M> {
     fn reset(&mut self, now: Time, to: NodeId, packet: M::Packet) {
         let bytes = tcp::SEGMENT_OVERHEAD_BYTES;
         self.resets += 1;
-        let fate = self.uplink.send(now, Some(to), Carrier::Tcp, bytes);
+        let fate = self.uplink.send(now, Some(to), PacketProtocol::Tcp, bytes);
         if let Some(arrival) = fate.copy {
             self.released.push(SentPacket { to, arrival, packets: 0, bytes, packet: packet.clone() });
         }

@@ -29,7 +29,7 @@ pub(crate) struct Shard<M: Simulated> {
     /// Events in order, until they are drained.
     pub(crate) events: Vec<TimedEvent>,
     /// The nodes whose packets are recorded, and these packets. `None` in a normal run.
-    pub(crate) followed: Option<Followed>,
+    pub(crate) followed: Option<PacketCapture>,
     /// Hash of the sent packets.
     pub(crate) packet_fingerprint: Fingerprint,
     /// Hash of the events in nodes.
@@ -41,12 +41,12 @@ pub(crate) struct Shard<M: Simulated> {
 }
 
 /// Recorded packets.
-pub(crate) struct Followed {
+pub(crate) struct PacketCapture {
     pub(crate) nodes: Arc<NodeSet>,
     pub(crate) transfers: Vec<Transfer>,
 }
 
-impl Followed {
+impl PacketCapture {
     fn add(&mut self, transfer: Transfer) {
         if self.nodes.contains(transfer.from) || self.nodes.contains(transfer.to) {
             self.transfers.push(transfer);
@@ -179,7 +179,7 @@ impl<M: Simulated> Shard<M> {
                 node.handle_timeout(now);
             }
             EventKind::Packet(packet) => match node.arrive(now, volume) {
-                None => node.receive(now, Incoming { from, travelled: now - sent, volume, packet }),
+                None => node.receive(now, Incoming { from, traveled: now - sent, volume, packet }),
                 Some(Ok(at)) => {
                     let passed = if node.has_cpu() {
                         QueuedEvent { at, kind: EventKind::PastDownlink(Box::new(packet)), ..entry }
@@ -192,7 +192,7 @@ impl<M: Simulated> Shard<M> {
                 Some(Err(revealed)) => node.report_loss(revealed, from, packet, volume),
             },
             EventKind::PastDownlink(packet) => {
-                node.receive(now, Incoming { from, travelled: now - sent, volume, packet: *packet });
+                node.receive(now, Incoming { from, traveled: now - sent, volume, packet: *packet });
             }
             EventKind::Work => {
                 node.spend_cpu(now, volume.packets);

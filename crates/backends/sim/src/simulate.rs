@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use rumormill_harness::{
-    Error, Experiment, Interrupted, MeasuredVariant, Progress, Registry, Silent, Variant, pool, room_for,
+    Error, Experiment, Interrupted, MeasuredVariant, Progress, Registry, Silent, Variant, max_parallel_runs,
+    pool,
 };
 use rumormill_metrics::RunResult;
 use rumormill_scenario::Scenario;
@@ -55,7 +56,7 @@ pub fn simulate_each(
             tell((number, variants[number].with_threads(1).measure(&mut NoProgress(interrupted))));
         }
     };
-    pool(room_for(memory_bytes), variants.len(), simulate, |news| match news {
+    pool(max_parallel_runs(memory_bytes), variants.len(), simulate, |news| match news {
         Some((_, Ok(measured))) if measured.variant.verdict.unfinished => {}
         Some((number, outcome)) => finish(number, outcome),
         None => {}

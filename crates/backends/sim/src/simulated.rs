@@ -1,12 +1,12 @@
 use std::{sync::Arc, time::Duration};
 
-use rumormill_net::{Carrier, NodeGeneration, Uplink};
+use rumormill_net::{NodeGeneration, PacketProtocol, Uplink};
 use rumormill_protocol::{Event, ExternalDriver, NodeId, Time};
 
 use crate::{
     blocked::Outgoing,
     cpu::Cpu,
-    shortcut::{Shortcut, ShortcutCounters},
+    elided::{ElidedCounters, ElidedPackets},
 };
 
 /// A [`NodeGeneration`] on the simulated network. Each kind of node defines its own type of packet.
@@ -30,7 +30,7 @@ pub(crate) trait Simulated: NodeGeneration<Template: Sync + Send> + Send {
 
     /// Returns the notice that the sender receives if the receiver's downlink or CPU had no room for its packet.
     /// `None` if the sender learns nothing, as with UDP.
-    fn notice_of_loss(_packet: Self::Packet, _volume: Volume) -> Option<Self::Packet> {
+    fn loss_notification(_packet: Self::Packet, _volume: Volume) -> Option<Self::Packet> {
         None
     }
 
@@ -61,12 +61,12 @@ pub(crate) trait Simulated: NodeGeneration<Template: Sync + Send> + Send {
     }
 
     /// The counters of packets that are not delivered one by one. `None` if all packets are.
-    fn shortcut_counters(_template: &Self::Template) -> Option<&ShortcutCounters> {
+    fn elided_counters(_template: &Self::Template) -> Option<&ElidedCounters> {
         None
     }
 
     /// The node's access to these counters.
-    fn shortcut(&mut self) -> Option<&mut Shortcut> {
+    fn elided(&mut self) -> Option<&mut ElidedPackets> {
         None
     }
 
@@ -134,7 +134,7 @@ impl<P> Default for SendBuffers<P> {
 pub(crate) struct Incoming<P> {
     pub(crate) from: NodeId,
     /// The time since it left its sender.
-    pub(crate) travelled: Duration,
+    pub(crate) traveled: Duration,
     pub(crate) volume: Volume,
     pub(crate) packet: P,
 }
@@ -193,7 +193,7 @@ impl<'a, P> Outbox<'a, P> {
     where
         P: Clone,
     {
-        self.send_over(Carrier::Udp, to, packets, bytes, flight)
+        self.send_over(PacketProtocol::Udp, to, packets, bytes, flight)
     }
 
     /// Sends a flight like [`send`](Self::send), over UDP or TCP.
@@ -202,7 +202,7 @@ impl<'a, P> Outbox<'a, P> {
     /// The same as [`send`](Self::send).
     pub(crate) fn send_over(
         &mut self,
-        carrier: Carrier,
+        carrier: PacketProtocol,
         to: NodeId,
         packets: usize,
         bytes: usize,
@@ -213,18 +213,18 @@ impl<'a, P> Outbox<'a, P> {
     {
         if self.held.as_ref().is_some_and(|held| !held.has_room()) {
             self.uplink.withdraw(packets, bytes);
-            return Err(Undelivered { lost: packets, crowded_out: packets, flight });
+            return Err(Undelivered { lost: packets, uplink_drops: packets, flight });
         }
         if let Some(cpu) = &mut self.cpu {
             let Some(ready_at) = cpu.reserve(self.now, packets as u32) else {
                 self.uplink.withdraw(packets, bytes);
                 self.buffers.lost.push(to);
-                return Err(Undelivered { lost: packets, crowded_out: packets, flight });
+                return Err(Undelivered { lost: packets, uplink_drops: packets, flight });
             };
             self.uplink.delay_until(ready_at);
         }
 
-        let crowded_out_before = self.uplink.crowded_out();
+        let crowded_out_before = self.uplink.uplink_drops();
         let (arrival, lost) = if packets == 1 {
             let fate = self.uplink.send(self.now, Some(to), carrier, bytes);
             if let Some(arrival) = fate.copy {
@@ -242,8 +242,8 @@ impl<'a, P> Outbox<'a, P> {
             }
             _ => {
                 self.buffers.lost.push(to);
-                let crowded_out = (self.uplink.crowded_out() - crowded_out_before) as usize;
-                Err(Undelivered { lost, crowded_out, flight })
+                let uplink_drops = (self.uplink.uplink_drops() - crowded_out_before) as usize;
+                Err(Undelivered { lost, uplink_drops, flight })
             }
         }
     }
@@ -263,7 +263,7 @@ impl<'a, P> Outbox<'a, P> {
         P: Clone,
     {
         let held = self.held.take();
-        let sent = self.send_over(Carrier::Tcp, to, packets, bytes, flight);
+        let sent = self.send_over(PacketProtocol::Tcp, to, packets, bytes, flight);
         self.held = held;
         sent
     }
@@ -276,7 +276,7 @@ impl<'a, P> Outbox<'a, P> {
 
     /// Lets all flights of the same time share the sender's rate packet by packet, instead of one after the
     /// other. Call this after all flights were sent.
-    pub(crate) fn take_turns(&mut self) {
+    pub(crate) fn interleave(&mut self) {
         let first = std::mem::replace(&mut self.first_unshared_index, self.buffers.sent.len());
         let sent = &mut self.buffers.sent[first..];
         // Flights of a single packet keep their order.
@@ -308,7 +308,7 @@ pub(crate) struct Undelivered<P> {
     /// Number of lost packets.
     pub(crate) lost: usize,
     /// Part of `lost`: packets that never left, because a queue of the sender was full.
-    pub(crate) crowded_out: usize,
+    pub(crate) uplink_drops: usize,
     /// The flight, to send it again.
     pub(crate) flight: P,
 }

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_net::{Carrier, Generation, NetworkConfig, NodeGeneration, TrafficCounters};
+use rumormill_net::{Generation, NetworkConfig, NodeGeneration, PacketProtocol, TrafficCounters};
 use rumormill_protocol::{
     AnyNode, BoxedMessage, Cause, Channel, Command, DelayQueue, Event, ExternalDriver, LinkEvent, NodeId,
     Output, Sizes, Status, Time, Transport, View,
@@ -16,8 +16,8 @@ use rumormill_protocol::{
 use crate::{
     Template,
     connection_id::ConnectionId,
+    elided::{ElidedCounters, ElidedPackets},
     fragments::{Fragments, fragments, full_fragment_bytes},
-    shortcut::{Shortcut, ShortcutCounters},
     simulated::{FlightSize, Outbox, Simulated, Undelivered, Volume},
     tcp::{self, TcpTimeouts},
 };
@@ -41,14 +41,14 @@ pub(crate) struct SocketNode {
     /// Whether connections stay open ([`Transport::Tcp`]).
     stays_connected: bool,
     generation: Generation,
-    book: Arc<[SocketAddr]>,
+    address_book: Arc<[SocketAddr]>,
     /// How often members have moved, if the protocol sends to a later address than their first one.
     moves: BTreeMap<NodeId, u16>,
     protocol: Box<dyn AnyNode>,
     /// Whether the node was started. Before that it does not listen.
     started: bool,
     /// Exchanges that this node started.
-    dialled: BTreeMap<ConnectionId, TcpExchange>,
+    dialed: BTreeMap<ConnectionId, TcpExchange>,
     /// Accepted connections without a request, and their timeouts.
     accepted: BTreeMap<ConnectionId, Time>,
     /// The connections that stay open ([`Transport::Tcp`]), except the first one to each member.
@@ -66,7 +66,7 @@ pub(crate) struct SocketNode {
     traffic_counters: TrafficCounters,
     dials: u64,
     network: Arc<NetworkConfig>,
-    shortcut: Shortcut,
+    elided: ElidedPackets,
 }
 
 /// An exchange at its client.
@@ -135,15 +135,15 @@ impl NodeGeneration for SocketNode {
     type Template = Template;
 
     fn new(template: &Self::Template, generation: Generation, now: Time) -> Self {
-        let start = generation.start(template.seed, &template.book);
+        let start = generation.start(template.seed, &template.address_book);
         Self {
             stays_connected: template.make.transport() == Transport::Tcp,
             generation,
-            book: Arc::clone(&template.book),
+            address_book: Arc::clone(&template.address_book),
             moves: BTreeMap::new(),
             protocol: template.make.node(&start, now),
             started: false,
-            dialled: BTreeMap::new(),
+            dialed: BTreeMap::new(),
             accepted: BTreeMap::new(),
             open: BTreeMap::new(),
             unanswered: Vec::new(),
@@ -155,7 +155,7 @@ impl NodeGeneration for SocketNode {
             traffic_counters: TrafficCounters::default(),
             dials: 0,
             network: Arc::clone(&template.model.network),
-            shortcut: Shortcut::new(&template.model.shortcut_counters),
+            elided: ElidedPackets::new(&template.model.elided_counters),
         }
     }
 
@@ -164,7 +164,7 @@ impl NodeGeneration for SocketNode {
             self.protocol.handle_timeout(now);
         }
         while let Some((&connection_id, _)) =
-            self.dialled.iter().find(|(_, exchange)| exchange.deadline <= now)
+            self.dialed.iter().find(|(_, exchange)| exchange.deadline <= now)
         {
             self.fail(now, connection_id);
         }
@@ -192,7 +192,7 @@ impl NodeGeneration for SocketNode {
     }
 
     fn poll_timeout(&self) -> Option<Time> {
-        let deadline = self.dialled.values().map(|exchange| exchange.deadline).min();
+        let deadline = self.dialed.values().map(|exchange| exchange.deadline).min();
         [self.protocol.poll_timeout(), self.delayed_departures.next_at(), deadline]
             .into_iter()
             .flatten()
@@ -225,12 +225,12 @@ impl Simulated for SocketNode {
 
     const SIMULATES_EVERY_PACKET: bool = false;
 
-    fn shortcut_counters(template: &Template) -> Option<&ShortcutCounters> {
-        Some(&template.model.shortcut_counters)
+    fn elided_counters(template: &Template) -> Option<&ElidedCounters> {
+        Some(&template.model.elided_counters)
     }
 
-    fn shortcut(&mut self) -> Option<&mut Shortcut> {
-        Some(&mut self.shortcut)
+    fn elided(&mut self) -> Option<&mut ElidedPackets> {
+        Some(&mut self.elided)
     }
 
     fn volume(flight: &Self::Packet) -> Option<Volume> {
@@ -241,7 +241,7 @@ impl Simulated for SocketNode {
         flight.delayed
     }
 
-    fn notice_of_loss(flight: Self::Packet, volume: Volume) -> Option<Self::Packet> {
+    fn loss_notification(flight: Self::Packet, volume: Volume) -> Option<Self::Packet> {
         if matches!(flight.content, FlightContent::Datagram(_)) {
             return None;
         }
@@ -261,7 +261,8 @@ impl Simulated for SocketNode {
             return Vec::new();
         }
         // The first connection to each member is open from the start.
-        let peers = (0..self.book.len() as u32).map(NodeId).filter(|peer| *peer != self.generation.node);
+        let peers =
+            (0..self.address_book.len() as u32).map(NodeId).filter(|peer| *peer != self.generation.node);
         peers.map(|peer| (peer, SocketFlight::segment(FlightContent::Reset))).collect()
     }
 
@@ -304,7 +305,7 @@ impl Simulated for SocketNode {
             }
             // The first copy removes the connection, so a duplicate finds none.
             FlightContent::Request(connection_id, _) => self.accepted.remove(connection_id).is_some(),
-            FlightContent::Answer(connection_id, Some(_)) => self.dialled.remove(connection_id).is_some(),
+            FlightContent::Answer(connection_id, Some(_)) => self.dialed.remove(connection_id).is_some(),
         };
         if !is_new {
             return;
@@ -347,7 +348,7 @@ impl Simulated for SocketNode {
         for departure in std::mem::take(&mut self.ready) {
             self.depart(now, departure, outbox);
         }
-        outbox.take_turns();
+        outbox.interleave();
     }
 }
 
@@ -398,7 +399,7 @@ impl SocketNode {
 
     /// Stores the address for the next messages to a node.
     fn introduce(&mut self, id: NodeId, address: SocketAddr) {
-        let Some(first) = self.book.get(id.index()) else { return };
+        let Some(first) = self.address_book.get(id.index()) else { return };
         match address.port().saturating_sub(first.port()) {
             0 => self.moves.remove(&id),
             moves => self.moves.insert(id, moves),
@@ -417,7 +418,7 @@ impl SocketNode {
         if channel == Channel::Datagram {
             let sizes = message.sizes();
             if sizes.compressed > DATAGRAM_BYTES_MAX {
-                self.traffic_counters.send_refused += 1;
+                self.traffic_counters.send_errors += 1;
                 return;
             }
             let Fragments { packets, missing_header_bytes } = fragments(self.network.ip, sizes.compressed);
@@ -450,7 +451,7 @@ impl SocketNode {
         let connection_id = ConnectionId::new(self.generation.node, self.generation.number, self.dials);
         let deadline = now + EXCHANGE_TIMEOUT;
         let exchange = TcpExchange { peer: to, deadline, request: Some((cause, message)) };
-        self.dialled.insert(connection_id, exchange);
+        self.dialed.insert(connection_id, exchange);
         self.push_segments(now, to, FlightContent::Hello(connection_id), 1, tcp::HELLO_BYTES);
     }
 
@@ -477,12 +478,12 @@ impl SocketNode {
         if self.stays_connected {
             return self.handle_answer(now, from, connection_id, Some(generation));
         }
-        let Some(exchange) = self.dialled.get_mut(&connection_id) else { return };
+        let Some(exchange) = self.dialed.get_mut(&connection_id) else { return };
         // For a duplicate there is no request any more.
         let Some((cause, message)) = exchange.request.take() else { return };
         let peer = exchange.peer;
         let sizes = message.sizes();
-        tcp::count_segments(&mut self.shortcut, &mut self.traffic_counters, peer, tcp::HANDSHAKE_ACK);
+        tcp::count_segments(&mut self.elided, &mut self.traffic_counters, peer, tcp::HANDSHAKE_ACK);
         let content = FlightContent::Request(connection_id, message);
         self.push_message(now, peer, content, Some((cause, sizes)));
     }
@@ -494,7 +495,7 @@ impl SocketNode {
         connection_id: ConnectionId,
         message: Option<(Cause, BoxedMessage)>,
     ) {
-        tcp::count_segments(&mut self.shortcut, &mut self.traffic_counters, peer, tcp::CLOSE_ACCEPTOR);
+        tcp::count_segments(&mut self.elided, &mut self.traffic_counters, peer, tcp::CLOSE_ACCEPTOR);
         let sizes = message.as_ref().map(|(cause, message)| (*cause, message.sizes()));
         let content = FlightContent::Answer(connection_id, message.map(|(_, message)| message));
         self.push_message(now, peer, content, sizes);
@@ -502,7 +503,7 @@ impl SocketNode {
 
     /// Ends an exchange that will get no answer.
     fn fail(&mut self, now: Time, connection_id: ConnectionId) {
-        let Some(exchange) = self.dialled.remove(&connection_id) else { return };
+        let Some(exchange) = self.dialed.remove(&connection_id) else { return };
         if exchange.request.is_some() {
             self.traffic_counters.handshakes_failed += 1;
         }
@@ -588,10 +589,10 @@ impl SocketNode {
             }
             FlightContent::Datagram(_) if packets > 1 => {
                 let full_bytes = full_fragment_bytes(self.network.ip);
-                outbox.send_over(Carrier::Fragments { full_bytes }, to, packets, bytes, flight)
+                outbox.send_over(PacketProtocol::Fragments { full_bytes }, to, packets, bytes, flight)
             }
             FlightContent::Datagram(_) => outbox.send(to, packets, bytes, flight),
-            _ => outbox.send_over(Carrier::Tcp, to, packets, bytes, flight),
+            _ => outbox.send_over(PacketProtocol::Tcp, to, packets, bytes, flight),
         };
         let (lost, flight) = match (sent, again) {
             (Err(Undelivered { lost, flight, .. }), _) => (lost, flight),
@@ -630,7 +631,7 @@ impl SocketNode {
 
     /// Sends acknowledgements.
     fn acknowledge(&mut self, to: NodeId, segments: u32) {
-        tcp::count_segments(&mut self.shortcut, &mut self.traffic_counters, to, segments);
+        tcp::count_segments(&mut self.elided, &mut self.traffic_counters, to, segments);
     }
 
     /// TCP's timeouts between this node and another.
@@ -651,9 +652,10 @@ mod tests {
     #[test]
     fn segments_that_never_left_do_not_count() {
         let network = NetworkConfig { rate_bits_per_second: Some(1_000_000), ..NetworkConfig::default() };
-        let book = (0..2).map(|node| address(network.ip, NodeId(node))).collect();
+        let address_book = (0..2).map(|node| address(network.ip, NodeId(node))).collect();
         let make = make_nodes::<Memberlist>(MemberlistConfig::default());
-        let template = Template::new(1, make, book, LinkConfig::default(), Duration::ZERO, network.clone());
+        let template =
+            Template::new(1, make, address_book, LinkConfig::default(), Duration::ZERO, network.clone());
         let mut node = SocketNode::new(&template, Generation::first(NodeId(0)), Time::ZERO);
         // The sender's queue has room for 256 KiB.
         let answer = FlightContent::Answer(ConnectionId::new(NodeId(1), 0, 1), None);
@@ -665,7 +667,7 @@ mod tests {
         let mut traffic_counters = TrafficCounters::default();
         node.add_traffic_to(Time::ZERO, &mut traffic_counters);
         uplink.add_traffic_to(Time(u64::MAX), &mut traffic_counters);
-        assert!(traffic_counters.crowded_out > 0 && traffic_counters.packets < 1_000);
+        assert!(traffic_counters.uplink_drops > 0 && traffic_counters.packets < 1_000);
         let departed = traffic_counters.departed();
         assert_eq!(
             (departed.tcp_packets, departed.tcp_bytes),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use rumormill_net::{Path, TrafficCounters};
 use rumormill_protocol::NodeId;
 
-use crate::shortcut::Shortcut;
+use crate::elided::ElidedPackets;
 
 /// The bytes by which a TCP header with timestamps (32) is longer than a UDP header (8).
 pub(crate) const SEGMENT_OVERHEAD_BYTES: usize = 32 - 8;
@@ -39,14 +39,14 @@ pub(crate) const TRIES_MAX: u32 = 5;
 /// Counts segments without payload, such as acknowledgements. They are not simulated as events, so they count as
 /// received immediately.
 pub(crate) fn count_segments(
-    shortcut: &mut Shortcut,
+    elided: &mut ElidedPackets,
     traffic_counters: &mut TrafficCounters,
     to: NodeId,
     segments: u32,
 ) {
     let bytes = u64::from(segments) * SEGMENT_OVERHEAD_BYTES as u64;
     let segments = u64::from(segments);
-    shortcut.send(traffic_counters, to, segments, bytes);
+    elided.send(traffic_counters, to, segments, bytes);
     traffic_counters.tcp_packets += segments;
     traffic_counters.tcp_bytes += bytes;
     traffic_counters.tcp_overhead_bytes += bytes;

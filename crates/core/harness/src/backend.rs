@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use rumormill_metrics::Reduction;
+use rumormill_metrics::IntervalAdjustment;
 use rumormill_scenario::{BackendKind, Fidelity};
 
 use crate::{Error, MeasuredVariant, Progress, Variant};
@@ -55,7 +55,7 @@ pub trait Backend: fmt::Display + Send + Sync {
 
     /// The longer interval for full state or digests that this backend can keep up with. `None` if the requested interval
     /// is possible.
-    fn reduction(&self, _variant: &Variant) -> Option<Reduction> {
+    fn interval_adjustment(&self, _variant: &Variant) -> Option<IntervalAdjustment> {
         None
     }
 }

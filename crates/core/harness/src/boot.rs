@@ -7,7 +7,7 @@ use rumormill_protocol::{
 };
 
 use crate::{
-    Action, BootStamps, Look, Phase, TimedEvent,
+    Action, BootTimes, Phase, ProgressSample, TimedEvent,
     observer::ObservedCluster,
     progress::Ticker,
     stop::Abort,
@@ -74,7 +74,7 @@ pub(crate) fn boot(
         ticker.begin(Phase::Boot, first_at, None);
     }
     progress.wait(cluster, ticker, record)?;
-    let stamps = cluster.boot_stamps()?;
+    let stamps = cluster.boot_times()?;
     progress.record_stamps(first_at, &stamps);
     Ok(())
 }
@@ -166,60 +166,60 @@ impl<'a> BootProgress<'a> {
         let nodes = self.knew_all.len();
         let deadline = self.began_at + cluster.boot_max(nodes);
         let mut in_a_row = 0;
-        let mut looked_at = self.began_at;
+        let mut sampled_at = self.began_at;
         while in_a_row < CONSECUTIVE_CHECKS && cluster.now() < deadline {
             ticker.check_interruption()?;
             let until = cluster.now() + ticker.pause(POLL_INTERVAL_MIN);
             ticker.advance_cluster(&mut **cluster, until)?;
             // Events of the boot count in no metric. Drain them so that they do not use memory.
             cluster.drain_events(record);
-            let now = cluster.look_time();
-            if now <= looked_at {
+            let now = cluster.sample_time();
+            if now <= sampled_at {
                 continue;
             }
-            looked_at = now;
-            let look = ticker.take_timed_look(&mut **cluster)?;
+            sampled_at = now;
+            let sample = ticker.take_timed_sample(&mut **cluster)?;
             if ticker.is_due(now) {
-                ticker.tick(now, &look, None);
+                ticker.tick(now, &sample, None);
             }
             let was_up = in_a_row > 0;
-            in_a_row = if self.update_nodes_up(&look) == nodes { in_a_row + 1 } else { 0 };
+            in_a_row = if self.update_nodes_up(&sample) == nodes { in_a_row + 1 } else { 0 };
             // The second check only confirms the first, so the first one sets the boot time.
             if !(was_up && in_a_row > 0) {
-                self.record_look(now, &look);
+                self.record_sample(now, &sample);
             }
         }
         Ok(())
     }
 
-    fn record_look(&mut self, now: Time, look: &Look) {
+    fn record_sample(&mut self, now: Time, sample: &ProgressSample) {
         let nodes = self.knew_all.len();
-        let nodes_up = self.update_nodes_up(look) as u64;
-        for (node, knew_all) in look.nodes.iter().zip(&mut self.knew_all) {
+        let nodes_up = self.update_nodes_up(sample) as u64;
+        for (node, knew_all) in sample.nodes.iter().zip(&mut self.knew_all) {
             if !*knew_all && is_member(&self.traits, node.alive, nodes) {
                 *knew_all = true;
                 self.know_all.record(now - self.began_at);
             }
         }
-        let wire_bytes = look.sent.wire_bytes(self.ip);
+        let wire_bytes = sample.sent.wire_bytes(self.ip);
         let report = &mut *self.report;
         report.nodes_up = nodes_up;
-        report.known_pairs = look.nodes[..nodes].iter().map(|node| node.alive as u64).sum();
+        report.known_pairs = sample.nodes[..nodes].iter().map(|node| node.alive as u64).sum();
         report.seconds = (now - self.began_at).as_secs_f64();
-        report.know_all_us = self.know_all.summary();
+        report.discovery_us = self.know_all.summary();
         report.wire_bytes = wire_bytes;
-        report.by_cause_bytes = bytes_by_cause(&look.sent, self.ip);
+        report.by_cause_bytes = bytes_by_cause(&sample.sent, self.ip);
         report.wire_bytes_per_node = if nodes > 0 { wire_bytes as f64 / nodes as f64 } else { 0.0 };
     }
 
     /// Replaces the polled boot times by the exact times that the nodes have recorded, if there are any.
-    fn record_stamps(&mut self, began: Time, stamps: &[BootStamps]) {
+    fn record_stamps(&mut self, began: Time, stamps: &[BootTimes]) {
         let Some(stamps) = stamps.get(..self.knew_all.len()) else { return };
         let mut know_all = Histogram::default();
         for at in stamps.iter().filter_map(|stamps| stamps.knew_all_at) {
             know_all.record(at - began);
         }
-        self.report.know_all_us = know_all.summary();
+        self.report.discovery_us = know_all.summary();
         let up_at: Option<Vec<Time>> = stamps.iter().map(|stamps| stamps.up_at).collect();
         let is_complete = self.report.nodes_up == stamps.len() as u64;
         if is_complete && let Some(last) = up_at.into_iter().flatten().max() {
@@ -228,10 +228,10 @@ impl<'a> BootProgress<'a> {
     }
 
     /// Marks the nodes that have all their links now, and returns the number of nodes that are up.
-    fn update_nodes_up(&mut self, look: &Look) -> usize {
+    fn update_nodes_up(&mut self, sample: &ProgressSample) -> usize {
         let nodes = self.knew_all.len();
         let mut up = 0;
-        for (node, was_linked) in look.nodes.iter().zip(&mut self.was_linked) {
+        for (node, was_linked) in sample.nodes.iter().zip(&mut self.was_linked) {
             let knows_all = is_member(&self.traits, node.alive, nodes) && !node.crashed;
             *was_linked |= knows_all && node.links_pending == 0;
             if knows_all && *was_linked {

@@ -1,7 +1,8 @@
 use std::{error, io, net::SocketAddr, sync::Arc, time::Duration};
 
 use rumormill_metrics::{
-    BootStamps, Capabilities, CounterSnapshot, FleetResult, Histogram, Look, MachineUsage, TimedEvent,
+    BootTimes, Capabilities, CounterSnapshot, FleetResult, Histogram, MachineUsage, ProgressSample,
+    TimedEvent,
 };
 use rumormill_protocol::{Contact, DriverFailure, IpVersion, NodeId, NodeSet, Time};
 use thiserror::Error;
@@ -62,7 +63,7 @@ pub trait Cluster {
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    fn boot_stamps(&mut self) -> Result<Vec<BootStamps>, ClusterError> {
+    fn boot_times(&mut self) -> Result<Vec<BootTimes>, ClusterError> {
         Ok(Vec::new())
     }
 
@@ -92,7 +93,7 @@ pub trait Cluster {
 
     /// Records all packets from and to these nodes, until [`drain_transfers`](Self::drain_transfers).
     /// Only simulated clusters can do this.
-    fn follow(&mut self, _nodes: Arc<NodeSet>) {}
+    fn capture_packets(&mut self, _nodes: Arc<NodeSet>) {}
 
     /// Passes on the packets of followed nodes since the last call, in any order.
     fn drain_transfers(&mut self, _into: &mut dyn FnMut(Transfer)) {}
@@ -107,8 +108,8 @@ pub trait Cluster {
     ///
     /// # Errors
     /// If the cluster cannot continue.
-    fn look(&mut self) -> Result<Look, ClusterError> {
-        self.snapshot().map(Look::from)
+    fn sample_progress(&mut self) -> Result<ProgressSample, ClusterError> {
+        self.snapshot().map(ProgressSample::from)
     }
 
     /// Reads how late nodes woke up since the run began, without delaying them. Empty if the cluster cannot tell it immediately.
@@ -197,12 +198,12 @@ pub enum ClusterError {
     Fleet(String),
     /// A host has too few resources for its nodes. Holds a full sentence.
     #[error("{0}")]
-    Refused(String),
+    Rejected(String),
     /// Programs cannot run as nodes, or one ended during the boot. Holds a full sentence.
     #[error("{0}")]
     Programs(String),
     /// A library in virtual time cannot continue.
-    #[error("{}", .0.sentence)]
+    #[error("{}", .0.message)]
     Library(DriverFailure),
     /// The user interrupted the run before it began.
     #[error("interrupted before the cluster was ready")]

@@ -36,11 +36,11 @@ pub(crate) struct Dispatch {
     /// The scheduled time.
     pub(crate) at: Time,
     pub(crate) actions: Vec<(NodeId, Action)>,
-    pub(crate) note: Note,
+    pub(crate) note: RecorderNote,
 }
 
 /// The meaning of a step for the recorder.
-pub(crate) enum Note {
+pub(crate) enum RecorderNote {
     /// The recorder needs it before the events that it causes.
     Request(Request),
     /// The recorder needs it after all earlier events, and before all later ones.
@@ -119,18 +119,18 @@ impl<'a> Dispatcher<'a> {
             && self.next_at() == Some(at)
         {
             self.exits.pop_front();
-            return Some(Dispatch { at, actions: vec![(node, Action::Crash)], note: Note::Nothing });
+            return Some(Dispatch { at, actions: vec![(node, Action::Crash)], note: RecorderNote::Nothing });
         }
         let (at, step) = self.schedule.pop(until, values)?;
         let (actions, note) = match step {
             ScheduledStep::Write { .. } if now > at + WRITE_DELAY_MAX => {
-                (Vec::new(), Note::Request(Request::DroppedWrite))
+                (Vec::new(), RecorderNote::Request(Request::DroppedWrite))
             }
             ScheduledStep::Write { writer, key, value } => {
                 self.last_write_number += 1;
                 let number = self.last_write_number;
                 let value_bytes = value.as_ref().map(|value| value.len());
-                let note = Note::Request(Request::Write { writer, key: key.clone(), value_bytes });
+                let note = RecorderNote::Request(Request::Write { writer, key: key.clone(), value_bytes });
                 let command = match value {
                     Some(value) => Command::Put { number, key, value },
                     None => Command::Delete { number, key },
@@ -142,7 +142,7 @@ impl<'a> Dispatcher<'a> {
                 let actions = values
                     .into_iter()
                     .map(|(node, value)| (node, Action::Command(Command::Propose { slot, value })));
-                (actions.collect(), Note::Request(Request::Proposal { slot, proposers }))
+                (actions.collect(), RecorderNote::Request(Request::Proposal { slot, proposers }))
             }
             ScheduledStep::Begin(fault) => {
                 let actions = self.faults.begin(fault);
@@ -180,7 +180,7 @@ impl<'a> Dispatcher<'a> {
         &mut self,
         kind: TransitionKind,
         mut actions: Vec<(NodeId, Action)>,
-    ) -> (Vec<(NodeId, Action)>, Note) {
+    ) -> (Vec<(NodeId, Action)>, RecorderNote) {
         // A node that is down cannot be paused or blocked. A node that is about to leave still needs its
         // faults to end, because it has to say goodbye first.
         actions.retain(|(node, action)| {
@@ -209,7 +209,7 @@ impl<'a> Dispatcher<'a> {
             TransitionKind::Leave(node) | TransitionKind::Crash(node) => self.set_liveness(&[node], false),
             TransitionKind::Begin(_) | TransitionKind::End(_) | TransitionKind::Period => {}
         }
-        (actions, Note::Transition(Transition { kind, paused }))
+        (actions, RecorderNote::Transition(Transition { kind, paused }))
     }
 
     fn set_liveness(&mut self, nodes: &[NodeId], is_up: bool) {
@@ -228,7 +228,7 @@ impl Request {
     pub(crate) fn record(self, at: Time, recorder: &mut Recorder<'_>) {
         match self {
             Self::Write { writer, key, value_bytes } => {
-                recorder.intend(writer, at, &key, value_bytes);
+                recorder.schedule_write(writer, at, &key, value_bytes);
             }
             Self::DroppedWrite => recorder.drop_write(),
             Self::Proposal { slot, proposers } => recorder.intend_to_settle(slot, at, &proposers),

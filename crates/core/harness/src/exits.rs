@@ -13,14 +13,14 @@ const DELIVERY_LATENCIES: u32 = 10;
 
 /// The times at which nodes end after their goodbye, in ascending order. The warm-up begins at `start`.
 pub(crate) fn exits(scenario: &Scenario, start: Time) -> VecDeque<(Time, NodeId)> {
-    let head_start = scenario.phases.head_start;
-    let faults_from = start + (scenario.phases.warm_up - head_start);
+    let fault_lead_time = scenario.phases.fault_lead_time;
+    let faults_from = start + (scenario.phases.warm_up - fault_lead_time);
     let grace = scenario.node.traits.leave_time + DELIVERY_TIME + DELIVERY_LATENCIES * scenario.latency_max();
     let faults = &scenario.plan.faults;
-    let holds: Vec<_> = faults.iter().filter(|fault| fault.kind.holds_up()).collect();
+    let holds: Vec<_> = faults.iter().filter(|fault| fault.kind.suspends_nodes()).collect();
     let mut exits = Vec::new();
     for &(at, node) in &scenario.plan.leaves {
-        exits.push((faults_from + release(&holds, node, head_start + at) + grace, node));
+        exits.push((faults_from + release(&holds, node, fault_lead_time + at) + grace, node));
     }
     for fault in faults.iter().filter(|fault| fault.kind == FaultKind::Leave) {
         for &node in &fault.nodes {

@@ -129,9 +129,9 @@ impl Experiment {
                 self.option("--programs", true)
             );
         }
-        for Variant { name, reduction, .. } in &self.variants {
-            let Some(reduction) = reduction else { continue };
-            let used = format_duration(Duration::from_micros(reduction.used_interval_us));
+        for Variant { name, interval_adjustment, .. } in &self.variants {
+            let Some(interval_adjustment) = interval_adjustment else { continue };
+            let used = format_duration(Duration::from_micros(interval_adjustment.used_interval_us));
             head += &format!(
                 "# \"{name}\" was measured at a node.sync_interval of {used}, which this machine can keep up with.\n"
             );

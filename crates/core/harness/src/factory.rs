@@ -42,8 +42,9 @@ impl NodeFactory {
         let protocol = self.name();
         let transport = self.spec.transport();
         let moves = scenario.plan.faults.iter().any(PlannedFault::moves);
-        let follows_moves = transport == Transport::Quic || scenario.node.traits.follows_moves;
-        if moves && !(backend.has_virtual_time() && follows_moves) {
+        let handles_address_changes =
+            transport == Transport::Quic || scenario.node.traits.handles_address_changes;
+        if moves && !(backend.has_virtual_time() && handles_address_changes) {
             return Err(Error::BadInput(format!(
                 "fault.address is \"new\", but {protocol} on {backend} cannot change an address: \
                  use --on sim with --protocol {RUMORMILL} or memberlist"
@@ -69,14 +70,14 @@ impl NodeFactory {
 
     /// Estimates the resources of a node.
     pub fn footprint(&self, scenario: &Scenario) -> Footprint {
-        self.footprint_among(scenario, scenario.nodes_ever())
+        self.footprint_among(scenario, scenario.total_nodes())
     }
 
-    /// Like [`footprint`](Self::footprint), if the cluster had `nodes_ever` nodes in all.
-    pub fn footprint_among(&self, scenario: &Scenario, nodes_ever: usize) -> Footprint {
+    /// Like [`footprint`](Self::footprint), if the cluster had `total_nodes` nodes in all.
+    pub fn footprint_among(&self, scenario: &Scenario, total_nodes: usize) -> Footprint {
         let mut setup = setup(scenario, scenario.run.on);
-        setup.cluster.nodes = setup.cluster.nodes.min(nodes_ever);
-        setup.cluster.nodes_ever = nodes_ever;
+        setup.cluster.nodes = setup.cluster.nodes.min(total_nodes);
+        setup.cluster.total_nodes = total_nodes;
         self.spec.footprint(&setup)
     }
 
@@ -108,8 +109,8 @@ impl NodeFactory {
 }
 
 /// The requested number of nodes, as the start of an error message.
-pub fn how_many(scenario: &Scenario) -> String {
-    shape(scenario, scenario.run.on).how_many()
+pub fn describe_size(scenario: &Scenario) -> String {
+    shape(scenario, scenario.run.on).describe_size()
 }
 
 fn setup(scenario: &Scenario, backend: BackendKind) -> NodeSetup {
@@ -122,12 +123,12 @@ fn shape(scenario: &Scenario, backend: BackendKind) -> ClusterShape {
     let data = scenario.initial_data();
     ClusterShape {
         nodes: cluster.nodes,
-        nodes_ever: scenario.nodes_ever(),
+        total_nodes: scenario.total_nodes(),
         zones: if scenario.zones.is_empty() { Vec::new() } else { scenario.zone_of_nodes() },
         seed_nodes: scenario.plan.seeds.clone(),
         boots_by_joining: cluster.boot == Boot::Join,
-        keys_per_node: data.keys as f64 / scenario.nodes_ever() as f64,
-        state_bytes_per_node: data.bytes as f64 / scenario.nodes_ever() as f64,
+        keys_per_node: data.keys as f64 / scenario.total_nodes() as f64,
+        state_bytes_per_node: data.bytes as f64 / scenario.total_nodes() as f64,
         writes_per_second: scenario.peak_writes_per_second(),
         has_proposals: scenario.workload.proposals_per_second > 0.0,
         has_virtual_time: backend.has_virtual_time(),

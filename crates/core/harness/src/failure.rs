@@ -34,7 +34,7 @@ impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::BadInput(sentence) | Self::Failed(sentence) => f.write_str(sentence),
-            Self::Library(failure) => f.write_str(&failure.sentence),
+            Self::Library(failure) => f.write_str(&failure.message),
             Self::Interrupted => f.write_str("interrupted, so there is no result"),
         }
     }
@@ -46,7 +46,7 @@ impl From<ClusterError> for Error {
     fn from(error: ClusterError) -> Self {
         match error {
             ClusterError::Interrupted => Self::Interrupted,
-            ClusterError::Refused(sentence) => Self::BadInput(sentence),
+            ClusterError::Rejected(sentence) => Self::BadInput(sentence),
             ClusterError::Library(failure) => Self::Library(failure),
             error => Self::Failed(error.to_string()),
         }

@@ -3,7 +3,7 @@ use std::{sync::Arc, time::Duration};
 use rumormill_metrics::INITIAL_WRITE;
 use rumormill_protocol::{Command, Contact, NodeId, NodeSet};
 
-use crate::{Action, Impairment, Pace, boot::random_members, moved, workload::entries};
+use crate::{Action, ClockRate, Impairment, boot::random_members, moved, workload::entries};
 use rumormill_scenario::{Direction, FaultKind, Host, PlannedFault, Scenario};
 
 /// Translates faults, joins and leaves of a scenario into actions on nodes. Faults are numbered by their
@@ -80,10 +80,10 @@ impl<'a> FaultInjector<'a> {
     /// The nodes that are up at a time after the start of the measured phase.
     fn members(&self, at: Duration) -> Vec<Contact> {
         let plan = &self.scenario.plan;
-        let head_start = self.scenario.phases.head_start;
+        let fault_lead_time = self.scenario.phases.fault_lead_time;
         let mut is_up = vec![false; self.contacts.len()];
         is_up[..self.scenario.cluster.nodes].fill(true);
-        for (_, node) in plan.joins.iter().filter(|(joined, _)| head_start + *joined <= at) {
+        for (_, node) in plan.joins.iter().filter(|(joined, _)| fault_lead_time + *joined <= at) {
             is_up[node.index()] = true;
         }
         for fault in self.faults().iter().filter(|fault| fault.kind == FaultKind::JoinStorm && fault.at <= at)
@@ -92,7 +92,7 @@ impl<'a> FaultInjector<'a> {
                 is_up[node.index()] = true;
             }
         }
-        for (_, node) in plan.leaves.iter().filter(|(left, _)| head_start + *left <= at) {
+        for (_, node) in plan.leaves.iter().filter(|(left, _)| fault_lead_time + *left <= at) {
             is_up[node.index()] = false;
         }
         for fault in self.faults().iter().filter(|fault| fault.kind.stops_nodes()) {
@@ -107,7 +107,7 @@ impl<'a> FaultInjector<'a> {
     fn address_changes(&self, node: NodeId, until: Duration) -> u16 {
         let mut moves = 0u16;
         for fault in self.faults().iter().filter(|fault| fault.moves() && fault.nodes.contains(&node)) {
-            let end = fault.at + fault.lasts.unwrap_or_default();
+            let end = fault.at + fault.duration.unwrap_or_default();
             moves = moves.saturating_add(u16::from(end <= until));
         }
         moves
@@ -118,14 +118,14 @@ impl<'a> FaultInjector<'a> {
     fn clock_speed_actions(&self, fault: &PlannedFault, at: Duration) -> Vec<(NodeId, Action)> {
         let mut actions = Vec::new();
         for &node in &fault.nodes {
-            let mut pace = 1.0;
+            let mut clock_rate = 1.0;
             for other in self.faults() {
                 // Faults other than a clock skew have a drift of 0, so they leave the pace unchanged.
                 if is_active(other, node, at) {
-                    pace *= 1.0 + other.settings.drift;
+                    clock_rate *= 1.0 + other.settings.drift;
                 }
             }
-            actions.push((node, Action::Pace(Pace::from_share(pace))));
+            actions.push((node, Action::ClockRate(ClockRate::from_fraction(clock_rate))));
         }
         actions
     }
@@ -136,8 +136,8 @@ impl<'a> FaultInjector<'a> {
         if fault.recurrence.is_some() {
             return Vec::new();
         }
-        let Some(lasts) = fault.lasts else { return Vec::new() };
-        let at = fault.at + lasts;
+        let Some(duration) = fault.duration else { return Vec::new() };
+        let at = fault.at + duration;
         match fault.kind {
             FaultKind::Crash | FaultKind::JoinStorm => Vec::new(),
             FaultKind::Leave | FaultKind::Restart => {
@@ -157,7 +157,7 @@ impl<'a> FaultInjector<'a> {
             | FaultKind::Slow
             | FaultKind::Filter
             | FaultKind::Rekey => {
-                action_for_each(&self.senders(fault), &Action::Repair { fault: as_u32(number) })
+                action_for_each(&self.senders(fault), &Action::Heal { fault: as_u32(number) })
             }
             FaultKind::Skew => self.clock_speed_actions(fault, at),
         }
@@ -186,8 +186,8 @@ impl<'a> FaultInjector<'a> {
     /// Disturbs the packets between the two groups of a fault.
     fn impair(&self, number: usize) -> Vec<(NodeId, Action)> {
         let fault = &self.faults()[number];
-        let loss = if fault.kind.cuts_off() { 1.0 } else { fault.settings.loss };
-        let udp_bytes_max = (fault.kind == FaultKind::Filter).then_some(fault.settings.longest);
+        let loss = if fault.kind.is_partition() { 1.0 } else { fault.settings.loss };
+        let udp_bytes_max = (fault.kind == FaultKind::Filter).then_some(fault.settings.max_udp_bytes);
         let sides = self.sides(fault);
         let inside = Arc::new(NodeSet::from_iter(sides.inside));
         let outside = Arc::new(NodeSet::from_iter(sides.outside));
@@ -242,7 +242,7 @@ fn action_for_each(nodes: &[NodeId], action: &Action) -> Vec<(NodeId, Action)> {
 
 /// The action that begins a pause or a block.
 fn hold_action(fault: &PlannedFault) -> Action {
-    let reading = fault.settings.reading;
+    let reading = fault.settings.drain_per_packet;
     if fault.kind == FaultKind::Block { Action::Block { reading } } else { Action::Pause }
 }
 

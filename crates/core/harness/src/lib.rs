@@ -15,7 +15,6 @@ mod experiment;
 mod factory;
 mod failure;
 mod faults;
-mod formed;
 mod machine;
 mod network;
 mod observer;
@@ -25,6 +24,7 @@ mod registry;
 mod remote;
 mod runner;
 mod schedule;
+mod stable_cluster;
 mod steady;
 mod steps;
 mod stop;
@@ -38,27 +38,27 @@ pub use boot::warm_boot;
 pub use change::Change;
 pub use cluster::{Cluster, ClusterError, Interrupted, Transfer, contacts};
 pub use experiment::Experiment;
-pub use factory::{NodeFactory, how_many};
+pub use factory::{NodeFactory, describe_size};
 pub use failure::Error;
 pub use machine::{
-    Contention, Gauge, Lock, MEMORY_SHARE, Pulse, Resources, SPARE_DESCRIPTORS, UsageMeter, busy_share,
-    cores, environment, interface_counters, raise_descriptor_limit, room_for, set_jobs, thread_cpu_time,
-    usable_cores,
+    Contention, Gauge, Lock, MEMORY_FRACTION, Resources, SPARE_DESCRIPTORS, StallMonitor, UsageMeter,
+    busy_fraction, cores, environment, interface_counters, max_parallel_runs, raise_descriptor_limit,
+    set_jobs, thread_cpu_time, usable_cores,
 };
 pub use network::{idle_timeout, network};
 pub use observer::Observer;
 pub use pool::{parallel_map, pool, repeat};
-pub use progress::{Light, LiveStatus, LiveWrites, NEW_LOGS, Progress, Silent, Strain};
+pub use progress::{LiveStatus, LiveWrites, LoadLevel, MachineLoad, NEW_LOGS, Progress, Silent};
 pub use registry::{Registry, SpecialNodes};
-pub use remote::{OUTAGE_MAX, RemoteCluster, Timetable};
+pub use remote::{MeasurementSchedule, OUTAGE_MAX, RemoteCluster};
 pub use runner::BootedCluster;
 pub use steps::Steps;
 pub use variant::{MeasuredVariant, Variant};
 
 pub use rumormill_metrics::{
-    BootStamps, Capabilities, CounterSnapshot, Delivery, Interface, Look, Phase, Stall, TimedEvent,
+    BootTimes, Capabilities, CounterSnapshot, Delivery, Interface, Phase, ProgressSample, Stall, TimedEvent,
     TransitTimes,
 };
 pub use rumormill_net::{
-    Action, ContentQuery, ContentReport, Impairment, Inspection, NodeLook, NodeSnapshot, Pace, moved,
+    Action, ClockRate, ContentQuery, ContentReport, Impairment, Inspection, NodeProgress, NodeSnapshot, moved,
 };

@@ -1,24 +1,24 @@
 //! Properties, limits and usage of the machine. Unavailable values are `None` or 0.
 
+mod budget;
 mod contention;
 mod environment;
 mod kernel;
 mod lock;
 mod proc;
-mod pulse;
 mod quota;
 mod resources;
-mod room;
+mod stall_monitor;
 mod usage;
 
+pub use budget::{MEMORY_FRACTION, SPARE_DESCRIPTORS, cores, max_parallel_runs, set_jobs};
 pub use contention::Contention;
 pub use environment::environment;
 pub(crate) use kernel::descriptor_limit;
 pub use kernel::{raise_descriptor_limit, thread_cpu_time};
 pub use lock::Lock;
 pub use proc::interface_counters;
-pub use pulse::Pulse;
 pub use quota::usable_cores;
 pub use resources::Resources;
-pub use room::{MEMORY_SHARE, SPARE_DESCRIPTORS, cores, room_for, set_jobs};
-pub use usage::{Gauge, UsageMeter, busy_share};
+pub use stall_monitor::StallMonitor;
+pub use usage::{Gauge, UsageMeter, busy_fraction};

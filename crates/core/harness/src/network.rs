@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_net::{Access, NetworkConfig, Path, Zones};
+use rumormill_net::{LinkCapacity, NetworkConfig, Path, Zones};
 use rumormill_protocol::LinkConfig;
 use rumormill_scenario::{NetworkSettings, Scenario};
 
@@ -16,17 +16,27 @@ pub fn idle_timeout(links: &LinkConfig) -> Duration {
 
 /// The modelled network of a scenario.
 pub fn network(scenario: &Scenario) -> NetworkConfig {
-    let &NetworkSettings { ip, latency, jitter, loss, burst, rate, down, reorder, duplicate, .. } =
-        &scenario.network;
+    let &NetworkSettings {
+        ip,
+        latency,
+        jitter,
+        loss,
+        loss_burst: burst,
+        rate,
+        downlink_rate: down,
+        reorder,
+        duplicate,
+        ..
+    } = &scenario.network;
     let zones = scenario.zones.len();
     let mut paths = Vec::new();
     for from in 0..zones {
         paths.push((0..zones).map(|to| path(scenario, from, to)).collect());
     }
     let zones = (zones > 0).then(|| Arc::new(Zones::new(scenario.zone_of_nodes(), paths)));
-    let groups = scenario
-        .rates()
-        .map(|(nodes, [up, down])| (nodes, Access { up: up.bits_per_second, down: down.bits_per_second }));
+    let groups = scenario.rates().map(|(nodes, [up, down])| {
+        (nodes, LinkCapacity { up: up.bits_per_second, down: down.bits_per_second })
+    });
     NetworkConfig {
         ip,
         latency,

@@ -14,10 +14,10 @@ pub trait Observer: Send + Sync {
     fn launched(&self, scenario: &Scenario, cluster: &mut dyn Cluster);
 
     /// An action on a node takes effect at this time.
-    fn acted(&self, _at: Time, _node: NodeId, _action: &Action) {}
+    fn on_action(&self, _at: Time, _node: NodeId, _action: &Action) {}
 
     /// A node reported an event. The events of one node come in order.
-    fn happened(&self, _event: &TimedEvent) {}
+    fn on_event(&self, _event: &TimedEvent) {}
 
     /// The cluster has run until this time, and all events until then were reported.
     fn advanced(&self, _now: Time, _cluster: &mut dyn Cluster) {}
@@ -55,15 +55,15 @@ impl<'a> ObservedCluster<'a> {
     }
 
     /// The time of the state that the next look returns.
-    pub(crate) fn look_time(&mut self) -> Time {
+    pub(crate) fn sample_time(&mut self) -> Time {
         let now = self.cluster.now();
-        self.cluster.remote().map_or(now, |remote| remote.looked_at())
+        self.cluster.remote().map_or(now, |remote| remote.sampled_at())
     }
 
     /// See [`Cluster::act_at`].
     pub(crate) fn act_at(&mut self, at: Time, node: NodeId, action: Action) -> Result<(), ClusterError> {
         for observer in self.observers {
-            observer.acted(at, node, &action);
+            observer.on_action(at, node, &action);
         }
         self.cluster.act_at(at, node, action)
     }
@@ -72,7 +72,7 @@ impl<'a> ObservedCluster<'a> {
     pub(crate) fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
         self.cluster.drain_events(&mut |event| {
             for observer in self.observers {
-                observer.happened(&event);
+                observer.on_event(&event);
             }
             into(event);
         });

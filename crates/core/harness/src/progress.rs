@@ -5,22 +5,22 @@ use std::{
 };
 
 use rumormill_metrics::{
-    BUSY_WARNING_SHARE, DROPS_SATURATED_SHARE, Histogram, LAG_SATURATED_US, LAG_WARNING_US, MachineUsage,
-    Phase, Recent, STALLED_SATURATED_SHARE, STALLED_WARNING_SHARE, Sample, TimeSeries,
+    BUSY_WARNING_FRACTION, DROPS_SATURATED_FRACTION, Histogram, LAG_SATURATED_US, LAG_WARNING_US,
+    MachineUsage, Phase, Recent, STALLED_SATURATED_FRACTION, STALLED_WARNING_FRACTION, Sample, TimeSeries,
 };
 use rumormill_protocol::{IpVersion, NodeId, NodeSet, Time};
 
-use crate::{Cluster, ClusterError, Interrupted, Look, NodeLook, machine::Gauge, stop::Abort};
+use crate::{Cluster, ClusterError, Interrupted, NodeProgress, ProgressSample, machine::Gauge, stop::Abort};
 use rumormill_scenario::{Phases, Scenario};
 
 /// Interval between two reports of the progress.
 const TICK: Duration = Duration::from_secs(1);
 
 /// Reading the state of thousands of real nodes delays them. The pause after a reading is at least this many times its duration.
-const LOOK_PAUSE_FACTOR: u32 = 50;
+const SAMPLE_PAUSE_FACTOR: u32 = 50;
 
 /// Approximate wall-clock interval between two checks for interruption.
-const CHECK_EVERY: Duration = Duration::from_millis(200);
+const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The first and shortest step of cluster time between two checks for interruption.
 const STEP_MIN: Duration = Duration::from_micros(100);
@@ -30,8 +30,8 @@ pub const NEW_LOGS: &str = "logs.new";
 
 /// Receives the progress of a run. Each method has a default that does nothing.
 pub trait Progress {
-    /// A phase begins. `lasts` is its duration or maximum duration, if known.
-    fn phase(&mut self, _phase: Phase, _lasts: Option<Duration>) {}
+    /// A phase begins. `duration` is its duration or maximum duration, if known.
+    fn phase(&mut self, _phase: Phase, _duration: Option<Duration>) {}
 
     /// Called about once per second.
     fn tick(&mut self, _status: &LiveStatus) {}
@@ -45,7 +45,7 @@ pub trait Progress {
     }
 
     /// A sentence about the run, such as an estimate of its duration.
-    fn say(&mut self, _sentence: &str) {}
+    fn notify(&mut self, _sentence: &str) {}
 
     /// A variant begins. `place` is its number among `variants`, from 1.
     fn begin(&mut self, _variant: &str, _place: usize, _variants: usize) {}
@@ -80,7 +80,7 @@ pub struct LiveStatus {
     /// The time since the current phase began.
     pub elapsed: Duration,
     /// The duration of the phase, if known.
-    pub lasts: Option<Duration>,
+    pub duration: Option<Duration>,
     /// Nodes that are up. Excludes nodes that crashed, left or have not joined yet.
     pub nodes_up: usize,
     /// Established connections, each counted once.
@@ -97,8 +97,8 @@ pub struct LiveStatus {
     /// The writes since the last status. `None` before the warm-up.
     pub writes: Option<LiveWrites>,
     /// The usage of the machine. `None` in virtual time.
-    pub strain: Option<Strain>,
-    /// The host whose CPU and memory `strain` shows. `None` for this machine.
+    pub machine_load: Option<MachineLoad>,
+    /// The host whose CPU and memory `machine_load` shows. `None` for this machine.
     pub busiest_host: Option<String>,
 }
 
@@ -128,22 +128,22 @@ impl LiveWrites {
 
 /// The usage of the machine since the last status, rated by the limits of the verdict.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Strain {
+pub struct MachineLoad {
     /// The share of the time in which the cores were busy, from 0 to 1. `None` if it cannot be read.
-    pub busy_share: Option<f64>,
+    pub busy_fraction: Option<f64>,
     /// How late nodes woke up.
-    pub lag: Light,
+    pub lag: LoadLevel,
     /// CPU use.
-    pub cpu: Light,
+    pub cpu: LoadLevel,
     /// Packets that the kernel dropped.
-    pub drops: Light,
+    pub drops: LoadLevel,
     /// Swapping, and waiting for memory.
-    pub memory: Light,
+    pub memory: LoadLevel,
 }
 
 /// A rating by the limits of the verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Light {
+pub enum LoadLevel {
     /// Within all limits.
     Good,
     /// Would cause a warning.
@@ -152,7 +152,7 @@ pub enum Light {
     Saturated,
 }
 
-impl Light {
+impl LoadLevel {
     fn from_thresholds(value: f64, warning: f64, saturated: f64) -> Self {
         match value {
             value if value > saturated => Self::Saturated,
@@ -162,23 +162,29 @@ impl Light {
     }
 }
 
-impl Strain {
-    fn from_usage(lag_p99_us: u64, usage: &MachineUsage, dropped_share: f64) -> Self {
+impl MachineLoad {
+    fn from_usage(lag_p99_us: u64, usage: &MachineUsage, dropped_fraction: f64) -> Self {
         let swapped_in = usage.swapped_in_pages.is_some_and(|pages| pages > 0);
-        let stalled = usage.memory_stalled_share.unwrap_or(0.0);
+        let stalled = usage.memory_stalled_fraction.unwrap_or(0.0);
         Self {
-            busy_share: usage.machine_busy_share,
-            lag: Light::from_thresholds(lag_p99_us as f64, LAG_WARNING_US as f64, LAG_SATURATED_US as f64),
+            busy_fraction: usage.machine_busy_fraction,
+            lag: LoadLevel::from_thresholds(
+                lag_p99_us as f64,
+                LAG_WARNING_US as f64,
+                LAG_SATURATED_US as f64,
+            ),
             // Busy cores alone spoil no metric.
-            cpu: Light::from_thresholds(
-                usage.machine_busy_share.unwrap_or(0.0),
-                BUSY_WARNING_SHARE,
+            cpu: LoadLevel::from_thresholds(
+                usage.machine_busy_fraction.unwrap_or(0.0),
+                BUSY_WARNING_FRACTION,
                 f64::INFINITY,
             ),
-            drops: Light::from_thresholds(dropped_share, 0.0, DROPS_SATURATED_SHARE),
+            drops: LoadLevel::from_thresholds(dropped_fraction, 0.0, DROPS_SATURATED_FRACTION),
             memory: match swapped_in {
-                true => Light::Saturated,
-                false => Light::from_thresholds(stalled, STALLED_WARNING_SHARE, STALLED_SATURATED_SHARE),
+                true => LoadLevel::Saturated,
+                false => {
+                    LoadLevel::from_thresholds(stalled, STALLED_WARNING_FRACTION, STALLED_SATURATED_FRACTION)
+                }
             },
         }
     }
@@ -191,7 +197,7 @@ pub(crate) struct Ticker<'a> {
     began_at: Time,
     /// The phases so far with their start times.
     timeline: Vec<(Phase, Time)>,
-    lasts: Option<Duration>,
+    duration: Option<Duration>,
     /// The durations of the phases after `settle`.
     phases: Phases,
     last: Time,
@@ -200,7 +206,7 @@ pub(crate) struct Ticker<'a> {
     last_drops: u64,
     last_lag: Histogram,
     /// The cluster time that the last reading of all nodes took.
-    look_took: Duration,
+    sample_took: Duration,
     /// Nodes that have not joined yet or have left. They count as down.
     absent_nodes: NodeSet,
     series: TimeSeries,
@@ -228,13 +234,13 @@ impl<'a> Ticker<'a> {
             phase: Phase::Boot,
             began_at: now,
             timeline: Vec::new(),
-            lasts: None,
+            duration: None,
             last: now,
             last_wire_bytes: 0,
             last_packets: 0,
             last_drops: 0,
             last_lag: Histogram::default(),
-            look_took: Duration::ZERO,
+            sample_took: Duration::ZERO,
             absent_nodes: NodeSet::default(),
             series: TimeSeries::new(ip),
             ip,
@@ -245,15 +251,15 @@ impl<'a> Ticker<'a> {
         }
     }
 
-    pub(crate) fn begin(&mut self, phase: Phase, now: Time, lasts: Option<Duration>) {
+    pub(crate) fn begin(&mut self, phase: Phase, now: Time, duration: Option<Duration>) {
         self.phase = phase;
         self.began_at = now;
-        self.lasts = lasts;
+        self.duration = duration;
         self.timeline.push((phase, now));
         if phase == Phase::Measure {
             self.series.measure_from(now - Time::ZERO);
         }
-        self.progress.phase(phase, lasts);
+        self.progress.phase(phase, duration);
     }
 
     /// Notes that nodes joined or left.
@@ -287,10 +293,10 @@ impl<'a> Ticker<'a> {
                 return Err(Abort::Interrupted);
             }
             let took = began.elapsed();
-            if took > CHECK_EVERY {
-                let share = CHECK_EVERY.as_secs_f64() / took.as_secs_f64();
-                self.step = (end - now).mul_f64(share).max(STEP_MIN);
-            } else if took < CHECK_EVERY / 4 {
+            if took > CHECK_INTERVAL {
+                let fraction = CHECK_INTERVAL.as_secs_f64() / took.as_secs_f64();
+                self.step = (end - now).mul_f64(fraction).max(STEP_MIN);
+            } else if took < CHECK_INTERVAL / 4 {
                 self.step = (self.step * 2).min(TICK);
             }
             if end == until {
@@ -309,50 +315,53 @@ impl<'a> Ticker<'a> {
 
     /// The time until the next look. It is at least `pause`, and longer if looks are slow.
     pub(crate) fn pause(&self, pause: Duration) -> Duration {
-        pause.max(self.look_took * LOOK_PAUSE_FACTOR)
+        pause.max(self.sample_took * SAMPLE_PAUSE_FACTOR)
     }
 
     /// Reads the state of the cluster and measures how long that takes.
-    pub(crate) fn take_timed_look(&mut self, cluster: &mut dyn Cluster) -> Result<Look, ClusterError> {
+    pub(crate) fn take_timed_sample(
+        &mut self,
+        cluster: &mut dyn Cluster,
+    ) -> Result<ProgressSample, ClusterError> {
         let began = cluster.now();
-        let look = cluster.look()?;
-        self.look_took = cluster.now() - began;
-        Ok(look)
+        let sample = cluster.sample_progress()?;
+        self.sample_took = cluster.now() - began;
+        Ok(sample)
     }
 
     /// The nodes that are up.
-    fn live<'b>(&self, look: &'b Look) -> impl Iterator<Item = &'b NodeLook> {
-        let nodes = (0..).map(NodeId).zip(&look.nodes);
+    fn live<'b>(&self, sample: &'b ProgressSample) -> impl Iterator<Item = &'b NodeProgress> {
+        let nodes = (0..).map(NodeId).zip(&sample.nodes);
         nodes.filter(|(id, node)| !node.crashed && !self.absent_nodes.contains(*id)).map(|(_, node)| node)
     }
 
     /// Whether all live nodes consider exactly as many members alive as there are.
-    pub(crate) fn all_agree(&self, look: &Look) -> bool {
-        let nodes_up = self.live(look).count();
-        self.live(look).all(|node| node.alive == nodes_up)
+    pub(crate) fn all_agree(&self, sample: &ProgressSample) -> bool {
+        let nodes_up = self.live(sample).count();
+        self.live(sample).all(|node| node.alive == nodes_up)
     }
 
     /// Reports a status to the user and adds it to the time series.
-    pub(crate) fn tick(&mut self, now: Time, look: &Look, recent: Option<Recent>) {
-        let live: Vec<&NodeLook> = self.live(look).collect();
+    pub(crate) fn tick(&mut self, now: Time, sample: &ProgressSample, recent: Option<Recent>) {
+        let live: Vec<&NodeProgress> = self.live(sample).collect();
         let nodes_up = live.len();
-        let wire_bytes = look.sent.wire_bytes(self.ip);
+        let wire_bytes = sample.sent.wire_bytes(self.ip);
         let node_seconds = nodes_up as f64 * (now - self.last).as_secs_f64();
         let new_bytes = wire_bytes.saturating_sub(self.last_wire_bytes) as f64;
-        let packets = look.sent.packets;
-        let lag_p99_us = look.lag.since(&self.last_lag).summary().p99;
+        let packets = sample.sent.packets;
+        let lag_p99_us = sample.lag.since(&self.last_lag).summary().p99;
         let new_packets = packets.saturating_sub(self.last_packets);
-        let new_drops = look.kernel_drops.saturating_sub(self.last_drops);
-        let dropped_share = new_drops as f64 / new_packets.max(1) as f64;
+        let new_drops = sample.kernel_drops.saturating_sub(self.last_drops);
+        let dropped_fraction = new_drops as f64 / new_packets.max(1) as f64;
         // Halve the sum, because both ends count each connection.
-        let links_up = look.nodes.iter().map(|node| node.links_up).sum::<usize>() / 2;
+        let links_up = sample.nodes.iter().map(|node| node.links_up).sum::<usize>() / 2;
         let known_pairs = live.iter().map(|node| node.alive as u64).sum();
         let nodes_agreed = live.iter().filter(|node| node.alive == nodes_up).count();
-        self.series.look(Sample {
+        self.series.sample_progress(Sample {
             at: now - Time::ZERO,
             wall: self.wall.elapsed(),
             phase: self.phase.name(),
-            sent: look.sent.clone(),
+            sent: sample.sent.clone(),
             nodes_up: nodes_up as u64,
             links_up: links_up as u64,
             known_pairs,
@@ -360,13 +369,13 @@ impl<'a> Ticker<'a> {
             delivered_writes: recent.map_or(0.0, |recent| recent.delivered_writes),
             convergence_p99_us: recent.and_then(|recent| recent.convergence_p99_us),
         });
-        let (busiest_host, usage) = look.busiest_host.clone().unzip();
+        let (busiest_host, usage) = sample.busiest_host.clone().unzip();
         let usage = usage.or_else(|| self.gauge.as_mut().map(Gauge::take_report));
         self.progress.tick(&LiveStatus {
             at: now,
             phase: self.phase,
             elapsed: now - self.began_at,
-            lasts: self.lasts,
+            duration: self.duration,
             nodes_up,
             links_up,
             wire_bytes_per_node_per_second: if node_seconds > 0.0 { new_bytes / node_seconds } else { 0.0 },
@@ -374,14 +383,14 @@ impl<'a> Ticker<'a> {
             nodes_agreed,
             left: self.time_left(now),
             writes: recent.map(|recent| LiveWrites::new(&recent, now - self.last)),
-            strain: usage.map(|usage| Strain::from_usage(lag_p99_us, &usage, dropped_share)),
+            machine_load: usage.map(|usage| MachineLoad::from_usage(lag_p99_us, &usage, dropped_fraction)),
             busiest_host,
         });
         self.last = now;
         self.last_wire_bytes = wire_bytes;
-        self.last_lag = look.lag.clone();
+        self.last_lag = sample.lag.clone();
         self.last_packets = packets;
-        self.last_drops = look.kernel_drops;
+        self.last_drops = sample.kernel_drops;
     }
 
     /// Sets the durations of the phases of the next measurement.
@@ -415,7 +424,7 @@ impl<'a> Ticker<'a> {
             Phase::CoolDown if is_real_time => Duration::ZERO,
             Phase::CoolDown | Phase::Crashes => return None,
         };
-        Some(self.lasts?.saturating_sub(now - self.began_at) + later)
+        Some(self.duration?.saturating_sub(now - self.began_at) + later)
     }
 }
 
@@ -440,11 +449,14 @@ mod tests {
         }
     }
 
-    fn look(packets: u64) -> Look {
+    fn sample_progress(packets: u64) -> ProgressSample {
         let traffic_counters = TrafficCounters { packets, ..TrafficCounters::default() };
         let live = NodeSnapshot { traffic_counters, links_up: 1, alive: 2, ..NodeSnapshot::default() };
         let crashed = NodeSnapshot { crashed: true, ..NodeSnapshot::default() };
-        Look::from(CounterSnapshot { nodes: vec![live.clone(), live, crashed], ..CounterSnapshot::default() })
+        ProgressSample::from(CounterSnapshot {
+            nodes: vec![live.clone(), live, crashed],
+            ..CounterSnapshot::default()
+        })
     }
 
     #[test]
@@ -453,13 +465,13 @@ mod tests {
         let at = |seconds| Time::ZERO + Duration::from_secs(seconds);
         let mut ticker = Ticker::new(&mut seen, at(0), &scenario(), false);
         assert!(!ticker.is_due(at(0)) && ticker.is_due(at(1)));
-        ticker.tick(at(2), &look(10), None);
-        ticker.tick(at(4), &look(30), None);
+        ticker.tick(at(2), &sample_progress(10), None);
+        ticker.tick(at(4), &sample_progress(30), None);
         // An empty packet has 28 bytes of headers.
         let rates: Vec<_> = seen.0.iter().map(|snapshot| snapshot.wire_bytes_per_node_per_second).collect();
         assert_eq!(rates, [28.0 * 10.0 / 2.0, 28.0 * 20.0 / 2.0]);
         assert_eq!((seen.0[1].nodes_up, seen.0[1].links_up, seen.0[1].nodes_agreed), (2, 1, 2));
-        assert_eq!((seen.0[1].left, seen.0[1].strain), (None, None));
+        assert_eq!((seen.0[1].left, seen.0[1].machine_load), (None, None));
     }
 
     #[test]
@@ -470,35 +482,41 @@ mod tests {
         let phases = &scenario.phases;
         let mut ticker = Ticker::new(&mut seen, at(0), &scenario, true);
         ticker.begin(Phase::Measure, at(10), Some(phases.measure));
-        ticker.tick(at(12), &look(10), None);
+        ticker.tick(at(12), &sample_progress(10), None);
         assert_eq!(seen.0[0].left, Some(phases.measure - Duration::from_secs(2) + phases.cool_down));
-        assert!(seen.0[0].strain.is_some());
+        assert!(seen.0[0].machine_load.is_some());
     }
 
     #[test]
     fn ratings_follow_the_limits_of_the_verdict() {
-        let usage = |busy| MachineUsage { machine_busy_share: Some(busy), ..MachineUsage::default() };
-        let good = Strain {
-            busy_share: Some(0.65),
-            lag: Light::Good,
-            cpu: Light::Good,
-            drops: Light::Good,
-            memory: Light::Good,
+        let usage = |busy| MachineUsage { machine_busy_fraction: Some(busy), ..MachineUsage::default() };
+        let good = MachineLoad {
+            busy_fraction: Some(0.65),
+            lag: LoadLevel::Good,
+            cpu: LoadLevel::Good,
+            drops: LoadLevel::Good,
+            memory: LoadLevel::Good,
         };
-        assert_eq!(Strain::from_usage(25_000, &usage(0.65), 0.0), good);
-        let warned = Strain {
-            busy_share: Some(0.9),
-            lag: Light::Warning,
-            cpu: Light::Warning,
-            drops: Light::Warning,
+        assert_eq!(MachineLoad::from_usage(25_000, &usage(0.65), 0.0), good);
+        let warned = MachineLoad {
+            busy_fraction: Some(0.9),
+            lag: LoadLevel::Warning,
+            cpu: LoadLevel::Warning,
+            drops: LoadLevel::Warning,
             ..good
         };
-        assert_eq!(Strain::from_usage(100_000, &usage(0.9), 0.001), warned);
+        assert_eq!(MachineLoad::from_usage(100_000, &usage(0.9), 0.001), warned);
         let swapping = MachineUsage { swapped_in_pages: Some(1), ..usage(0.91) };
-        let all = Light::Saturated;
+        let all = LoadLevel::Saturated;
         assert_eq!(
-            Strain::from_usage(100_001, &swapping, 0.002),
-            Strain { busy_share: Some(0.91), lag: all, cpu: Light::Warning, drops: all, memory: all }
+            MachineLoad::from_usage(100_001, &swapping, 0.002),
+            MachineLoad {
+                busy_fraction: Some(0.91),
+                lag: all,
+                cpu: LoadLevel::Warning,
+                drops: all,
+                memory: all
+            }
         );
     }
 }

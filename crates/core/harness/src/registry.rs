@@ -104,7 +104,7 @@ impl Registry {
     /// The nodes with a special task: the protocol's server, and the scenario's seed nodes.
     pub fn special_nodes(&self, scenario: &Scenario) -> Vec<SpecialNodes> {
         let factory = self.named("protocol", &scenario.protocol).ok();
-        let task = factory.and_then(|factory| factory.spec.task_of_first());
+        let task = factory.and_then(|factory| factory.spec.first_node_role());
         let first = task.map(|name| SpecialNodes { name, nodes: vec![NodeId(0)], are_seeds: false });
         let seeds = scenario.plan.seeds.clone();
         let name = if seeds.len() == 1 { "the seed node" } else { "the seed nodes" };

@@ -21,7 +21,7 @@ pub trait RemoteCluster {
 
     /// Schedules the readings of a measurement. The nodes take each reading on time.
     /// The cluster returns a reading when it has advanced to that time.
-    fn order(&mut self, timetable: &Timetable);
+    fn schedule_queries(&mut self, measurement_schedule: &MeasurementSchedule);
 
     /// Sends the waiting actions, and waits for a moment for the reports until this time. Returns whether all have arrived.
     fn poll_reports(&mut self, until: Time) -> bool;
@@ -32,13 +32,13 @@ pub trait RemoteCluster {
     /// Whether an agent is permanently lost. The cluster's time then stops, and the run must end.
     fn has_lost_agent(&self) -> bool;
 
-    /// The time of the state that [`Cluster::look`](crate::Cluster::look) returns. The nodes report it at regular times.
-    fn looked_at(&self) -> Time;
+    /// The time of the state that [`Cluster::sample_progress`](crate::Cluster::sample_progress) returns. The nodes report it at regular times.
+    fn sampled_at(&self) -> Time;
 }
 
 /// The times of one measurement.
 #[derive(Clone, Debug)]
-pub struct Timetable {
+pub struct MeasurementSchedule {
     /// The start of the warm-up.
     pub start: Time,
     /// The measured phase. It begins with a snapshot. The machine's usage is measured for the whole phase,

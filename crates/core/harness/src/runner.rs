@@ -1,21 +1,21 @@
-mod ahead;
 mod crashes;
+mod send_ahead;
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use rumormill_metrics::{
-    Ending, InitialState, LAG_WARNING_US, MachineUsage, PARTS, Recorder, Recording, TimedSnapshot,
+    InitialState, LAG_WARNING_US, MachineUsage, PARTS, Recorder, Recording, RunOutcome, TimedSnapshot,
     VariantResult,
 };
 use rumormill_protocol::{Dot, NodeId, NodeSet, Time};
 use rumormill_scenario::Scenario;
 
 use crate::{
-    Action, Cluster, ClusterError, ContentReport, Observer, Phase, Progress, Timetable, UsageMeter,
-    dispatch::{Dispatch, Dispatcher, Note, Request, Transition},
-    formed::Formed,
+    Action, Cluster, ClusterError, ContentReport, MeasurementSchedule, Observer, Phase, Progress, UsageMeter,
+    dispatch::{Dispatch, Dispatcher, RecorderNote, Request, Transition},
     observer::ObservedCluster,
     progress::Ticker,
+    stable_cluster::StableCluster,
     stop::Abort,
     workload::{WrittenValues, initial_keys, initial_version},
 };
@@ -43,7 +43,7 @@ const CATCH_UP_FACTOR: u32 = 6;
 pub struct BootedCluster<'a> {
     cluster: ObservedCluster<'a>,
     ticker: Ticker<'a>,
-    formed: Formed,
+    formed: StableCluster,
     /// The state from which the next measurement begins.
     state: InitialState,
     values: WrittenValues<'a>,
@@ -69,9 +69,9 @@ impl<'a> BootedCluster<'a> {
         let mut ticker =
             Ticker::new(progress, cluster.now(), scenario, cluster.capabilities().is_real_time());
         ticker.is_remote = cluster.remote().is_some();
-        let mut formed = Formed::default();
-        let is_interrupted = was_interrupted(formed.form(scenario, &mut cluster, &mut ticker))?;
-        let nodes = (0..scenario.nodes_ever() as u32).map(NodeId);
+        let mut formed = StableCluster::default();
+        let is_interrupted = was_interrupted(formed.form_cluster(scenario, &mut cluster, &mut ticker))?;
+        let nodes = (0..scenario.total_nodes() as u32).map(NodeId);
         let state = InitialState {
             at: cluster.now(),
             nodes: cluster.nodes(),
@@ -132,7 +132,7 @@ impl<'a> BootedCluster<'a> {
             is_interrupted = was_interrupted(warm_up.and_then(|_| run.run_phases()))?;
         }
         let ending =
-            Ending { name: name.to_owned(), protocol: protocol.to_owned(), ..run.end(is_interrupted)? };
+            RunOutcome { name: name.to_owned(), protocol: protocol.to_owned(), ..run.end(is_interrupted)? };
         let state = run.recorder.continued_state(run.cluster.now());
         let (mut variant, recording) = run.recorder.finish(&ending, run.ticker.take_series());
         self.state = state;
@@ -148,7 +148,7 @@ impl<'a> BootedCluster<'a> {
         Run {
             scenario,
             dispatcher: Dispatcher::new(scenario, self.cluster.contacts(), self.state.at, &recorder),
-            timetable: timetable(scenario, self.state.at),
+            measurement_schedule: measurement_schedule(scenario, self.state.at),
             cluster: &mut self.cluster,
             ticker: &mut self.ticker,
             values: &mut self.values,
@@ -166,7 +166,7 @@ impl<'a> BootedCluster<'a> {
     fn surviving_initial_writes(&mut self, scenario: &Scenario) -> Result<Vec<(NodeId, Dot)>, ClusterError> {
         let stopped: NodeSet = scenario.plan.stops().collect();
         let restarts =
-            scenario.plan.faults.iter().filter(|fault| fault.kind.stops_nodes() && fault.lasts.is_some());
+            scenario.plan.faults.iter().filter(|fault| fault.kind.stops_nodes() && fault.duration.is_some());
         let mut writers: Vec<_> = restarts.flat_map(|fault| fault.nodes.iter().copied()).collect();
         writers.retain(|&writer| scenario.owner_index(writer).is_some());
         writers.sort_unstable();
@@ -192,11 +192,11 @@ impl<'a> BootedCluster<'a> {
 }
 
 /// The times of a measurement whose warm-up begins at `start`.
-fn timetable(scenario: &Scenario, start: Time) -> Timetable {
+fn measurement_schedule(scenario: &Scenario, start: Time) -> MeasurementSchedule {
     let phases = &scenario.phases;
     let begin = start + phases.warm_up;
     let part_ends = (1..=PARTS as u32).map(|part| begin + phases.measure * part / PARTS as u32).collect();
-    Timetable { start, measured: begin..begin + phases.measure, part_ends, ip: scenario.network.ip }
+    MeasurementSchedule { start, measured: begin..begin + phases.measure, part_ends, ip: scenario.network.ip }
 }
 
 /// Tells an interruption from a failure.
@@ -214,9 +214,9 @@ struct Run<'run, 'a> {
     cluster: &'run mut ObservedCluster<'a>,
     ticker: &'run mut Ticker<'a>,
     values: &'run mut WrittenValues<'a>,
-    formed: &'run Formed,
+    formed: &'run StableCluster,
     dispatcher: Dispatcher<'run>,
-    timetable: Timetable,
+    measurement_schedule: MeasurementSchedule,
     recorder: Recorder<'run>,
     /// Measures the usage of the machine during the measured phase.
     usage_meter: Option<UsageMeter>,
@@ -243,16 +243,16 @@ impl Run<'_, '_> {
     fn warm_up(&mut self, is_first: bool) -> Result<WarmUp, Abort> {
         let phases = &self.scenario.phases;
         if let Some(remote) = self.cluster.remote() {
-            remote.order(&self.timetable);
-            self.send_ahead_until_reported(self.timetable.start)?;
+            remote.schedule_queries(&self.measurement_schedule);
+            self.send_ahead_until_reported(self.measurement_schedule.start)?;
         }
-        let start = self.timetable.start;
+        let start = self.measurement_schedule.start;
         self.ticker.begin(Phase::WarmUp, start, Some(phases.warm_up));
         let can_repeat = is_first
             && self.cluster.capabilities().is_real_time()
             && self.cluster.remote().is_none()
             && self.scenario.workload.writes_per_second > 0.0
-            && phases.head_start.is_zero();
+            && phases.fault_lead_time.is_zero();
         if !can_repeat {
             return self.advance(start + phases.warm_up).map(|()| WarmUp::Done);
         }
@@ -260,9 +260,9 @@ impl Run<'_, '_> {
         if !self.is_late_during(|run| run.advance(start + phases.warm_up))? {
             return Ok(WarmUp::Done);
         }
-        self.ticker
-            .progress()
-            .say("This machine is behind the first writes. The warm-up begins again when it has caught up.");
+        self.ticker.progress().notify(
+            "This machine is behind the first writes. The warm-up begins again when it has caught up.",
+        );
         let deadline = self.cluster.now() + phases.warm_up * CATCH_UP_FACTOR;
         while self.cluster.now() < deadline && self.is_late_during(Self::pause_writes)? {}
         Ok(WarmUp::Overloaded)
@@ -285,7 +285,7 @@ impl Run<'_, '_> {
     /// Runs the measured phase, the cool-down and the final inspection.
     fn run_phases(&mut self) -> Result<(), Abort> {
         let phases = &self.scenario.phases;
-        let time = self.timetable.measured.clone();
+        let time = self.measurement_schedule.measured.clone();
         self.ticker.begin(Phase::Measure, time.start, Some(phases.measure));
         self.measure()?;
 
@@ -299,7 +299,7 @@ impl Run<'_, '_> {
         let snapshot = self.take_snapshot()?;
         self.recorder.begin_measured(snapshot);
         self.begin_usage();
-        for part_end in self.timetable.part_ends.clone() {
+        for part_end in self.measurement_schedule.part_ends.clone() {
             let began = self.cluster.now();
             while let Some(second_end) = self.recorder.end_of_second().filter(|&end| end <= part_end) {
                 self.advance(second_end)?;
@@ -339,19 +339,19 @@ impl Run<'_, '_> {
                 self.dispatcher.pop(due, self.cluster.now(), self.values)
             {
                 match note {
-                    Note::Request(request) => {
+                    RecorderNote::Request(request) => {
                         request.record(at, &mut self.recorder);
                         for (node, action) in actions {
                             self.cluster.act_at(at, node, action)?;
                         }
                     }
-                    Note::Transition(transition) => {
+                    RecorderNote::Transition(transition) => {
                         self.drain();
                         let now = self.cluster.now();
                         transition.record(now, self.scenario, &mut self.recorder, self.ticker);
                         self.act_on_all(now, actions)?;
                     }
-                    Note::Nothing => self.act_on_all(at, actions)?,
+                    RecorderNote::Nothing => self.act_on_all(at, actions)?,
                 }
             }
         }
@@ -373,7 +373,7 @@ impl Run<'_, '_> {
             let done = self.dispatcher.is_done()
                 && self.sent_requests.is_empty()
                 && self.sent_transitions.is_empty()
-                && !self.recorder.can_alarm(self.cluster.now())
+                && !self.recorder.can_report_false_positive(self.cluster.now())
                 && self.recorder.settled()
                 && !self.cluster.has_open_suspicions();
             if done && self.cluster.now() >= next_comparison && self.check_agreement()? {
@@ -395,8 +395,8 @@ impl Run<'_, '_> {
         if self.cluster.capabilities().has_partial_views(self.scenario) {
             return Ok(true);
         }
-        let look = self.ticker.take_timed_look(&mut **self.cluster)?;
-        if !self.ticker.all_agree(&look) {
+        let sample = self.ticker.take_timed_sample(&mut **self.cluster)?;
+        if !self.ticker.all_agree(&sample) {
             return Ok(false);
         }
         for members in self.recorder.restarted().chunks(INSPECTED_AT_ONCE) {
@@ -411,11 +411,11 @@ impl Run<'_, '_> {
     /// Collects events, and reports progress if it is due.
     fn collect(&mut self) -> Result<(), ClusterError> {
         self.drain();
-        let now = self.cluster.look_time();
+        let now = self.cluster.sample_time();
         if self.ticker.is_due(now) {
-            let look = self.ticker.take_timed_look(&mut **self.cluster)?;
-            self.ticker.tick(now, &look, Some(self.recorder.take_recent()));
-            self.recorder.look(now, &look);
+            let sample = self.ticker.take_timed_sample(&mut **self.cluster)?;
+            self.ticker.tick(now, &sample, Some(self.recorder.take_recent()));
+            self.recorder.sample_progress(now, &sample);
         }
         Ok(())
     }
@@ -455,10 +455,10 @@ impl Run<'_, '_> {
     }
 
     /// Takes the last readings. The names in the result are empty.
-    fn end(&mut self, is_interrupted: bool) -> Result<Ending, ClusterError> {
+    fn end(&mut self, is_interrupted: bool) -> Result<RunOutcome, ClusterError> {
         self.drain();
         self.end_usage();
-        Ok(Ending {
+        Ok(RunOutcome {
             boot: self.formed.boot.clone(),
             is_steady: self.formed.is_steady,
             is_interrupted,
@@ -467,7 +467,7 @@ impl Run<'_, '_> {
             capabilities: self.cluster.capabilities(),
             usage: self.machine_usage,
             timeline: self.ticker.take_timeline(),
-            ..Ending::default()
+            ..RunOutcome::default()
         })
     }
 

@@ -51,9 +51,9 @@ impl Schedule {
     /// Creates the schedule of a scenario whose warm-up begins at `start`.
     pub(crate) fn new(scenario: &Scenario, plan: &FaultPlan, start: Time) -> Self {
         let measured = start + scenario.phases.warm_up;
-        let head_start = scenario.phases.head_start;
+        let fault_lead_time = scenario.phases.fault_lead_time;
         // Times of faults count from here.
-        let faults_from = start + (scenario.phases.warm_up - head_start);
+        let faults_from = start + (scenario.phases.warm_up - fault_lead_time);
         let mut events = Vec::new();
         let mut down = BTreeMap::<_, Vec<_>>::new();
         // At the same time, the next key change comes before the end of the previous one. So no link works in between.
@@ -63,10 +63,12 @@ impl Schedule {
             events.push((at, ScheduledStep::Begin(number)));
             events.extend(periods(fault, number, faults_from));
             let ends = if fault.kind == FaultKind::Rekey { &mut key_changes } else { &mut events };
-            ends.extend(fault.ends_after().map(|lasts| (at + lasts, ScheduledStep::End(number))));
+            ends.extend(fault.ends_after().map(|duration| (at + duration, ScheduledStep::End(number))));
             let absence = match fault.kind {
                 FaultKind::JoinStorm => Time::ZERO..at,
-                kind if kind.stops_nodes() => at..fault.lasts.map_or(Time(u64::MAX), |lasts| at + lasts),
+                kind if kind.stops_nodes() => {
+                    at..fault.duration.map_or(Time(u64::MAX), |duration| at + duration)
+                }
                 _ => continue,
             };
             for &node in &fault.nodes {
@@ -75,7 +77,7 @@ impl Schedule {
         }
         events.append(&mut key_changes);
         for &(at, node) in &plan.joins {
-            events.push((measured + at, ScheduledStep::Join(node, head_start + at)));
+            events.push((measured + at, ScheduledStep::Join(node, fault_lead_time + at)));
             down.entry(node).or_default().push(Time::ZERO..measured + at);
         }
         for &(at, node) in &plan.leaves {
@@ -116,10 +118,10 @@ impl Schedule {
 /// The start and end times of a recurring fault at each of its nodes.
 fn periods(fault: &PlannedFault, number: usize, measured: Time) -> Vec<(Time, ScheduledStep)> {
     let Some(recurrence) = &fault.recurrence else { return Vec::new() };
-    let Some(lasts) = fault.lasts else { return Vec::new() };
+    let Some(duration) = fault.duration else { return Vec::new() };
     let mut steps = Vec::new();
     for index in 0..fault.nodes.len() {
-        for period in recurrence.periods(index, lasts) {
+        for period in recurrence.periods(index, duration) {
             let begin = fault.at + period.start;
             let end = fault.at + period.end;
             steps.push((measured + begin, ScheduledStep::BeginPeriod(number, index)));
@@ -218,7 +220,7 @@ mod tests {
         let restart = |at_seconds, nodes: &[u32]| PlannedFault {
             at: Duration::from_secs(at_seconds),
             kind: FaultKind::Restart,
-            lasts: Some(Duration::from_secs(10)),
+            duration: Some(Duration::from_secs(10)),
             settings: FaultSettings::default(),
             nodes: nodes.iter().copied().map(NodeId).collect(),
             apart: None,

@@ -32,11 +32,11 @@ pub(crate) fn wait_until_steady(
     let window = WINDOW_MIN.max(2 * scenario.node.traits.period);
     let tiny = (cluster.nodes() * TINY_BYTES_PER_NODE) as u64;
     let began = cluster.now();
-    let mut sent = cluster.look()?.sent.wire_bytes(scenario.network.ip);
+    let mut sent = cluster.sample_progress()?.sent.wire_bytes(scenario.network.ip);
     let mut last = None;
     for _ in 0..WINDOWS_MAX {
         let lasted = run_idle(cluster, ticker, window, record)?;
-        let total = cluster.look()?.sent.wire_bytes(scenario.network.ip);
+        let total = cluster.sample_progress()?.sent.wire_bytes(scenario.network.ip);
         let window_bytes = (total.saturating_sub(sent) as f64 * window.div_duration_f64(lasted)) as u64;
         sent = total;
         report.settle_seconds = (cluster.now() - began).as_secs_f64();
@@ -59,9 +59,9 @@ fn run_idle(
     time: Duration,
     record: &mut dyn FnMut(TimedEvent),
 ) -> Result<Duration, Abort> {
-    let began = cluster.look_time();
+    let began = cluster.sample_time();
     let end = began + time;
-    while cluster.look_time() < end {
+    while cluster.sample_time() < end {
         ticker.check_interruption()?;
         let now = cluster.now();
         // The next look of a remote cluster can come after the end.
@@ -72,13 +72,13 @@ fn run_idle(
         };
         ticker.advance_cluster(&mut **cluster, until)?;
         cluster.drain_events(record);
-        let now = cluster.look_time();
+        let now = cluster.sample_time();
         if ticker.is_due(now) {
-            let look = ticker.take_timed_look(&mut **cluster)?;
-            ticker.tick(now, &look, None);
+            let sample = ticker.take_timed_sample(&mut **cluster)?;
+            ticker.tick(now, &sample, None);
         }
     }
-    Ok(cluster.look_time() - began)
+    Ok(cluster.sample_time() - began)
 }
 
 /// The relative difference between two windows, as a share of the larger.

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_metrics::{Problem, Record, Reduction, ReplicationResult, VariantResult};
+use rumormill_metrics::{IntervalAdjustment, Problem, Record, ReplicationResult, VariantResult};
 use rumormill_protocol::NodeKind;
 use rumormill_scenario::{Scenario, without_effect};
 
@@ -27,7 +27,7 @@ pub struct Variant {
     /// The backend that runs the nodes.
     pub backend: Arc<dyn Backend>,
     /// If set, nodes exchange state at a longer interval than requested.
-    pub reduction: Option<Reduction>,
+    pub interval_adjustment: Option<IntervalAdjustment>,
     /// Problems that are known before the run. They become a part of the verdict.
     pub warnings: Vec<Problem>,
     /// Observers of all actions and events of the cluster.
@@ -55,7 +55,7 @@ impl Variant {
             factory: None,
             scenario,
             backend,
-            reduction: None,
+            interval_adjustment: None,
             warnings: Vec::new(),
             observers: Vec::new(),
             steps: None,
@@ -114,7 +114,7 @@ impl Variant {
     /// If its cluster cannot start or continue.
     pub fn measure(&self, progress: &mut dyn Progress) -> Result<MeasuredVariant, Error> {
         for problem in &self.warnings {
-            progress.say(&format!("{}: {problem}", self.name));
+            progress.notify(&format!("{}: {problem}", self.name));
         }
         self.backend.run(self, progress)
     }
@@ -180,9 +180,9 @@ impl Variant {
     ) -> Result<MeasuredVariant, Error> {
         let (mut variant, recording) = cluster.measure(scenario, self.name, self.protocol)?;
         variant.backend = Some(self.backend.name());
-        variant.follows = self.command().map(str::to_owned).or(variant.follows.take());
+        variant.model_of = self.command().map(str::to_owned).or(variant.model_of.take());
         variant.fidelity = self.backend.fidelity().map(|fidelity| fidelity.name().to_owned());
-        variant.bandwidth.reduction = self.reduction;
+        variant.bandwidth.interval_adjustment = self.interval_adjustment;
         variant.replication = ReplicationResult::new(scenario, &variant);
         for problem in self.warnings.iter().cloned() {
             variant.verdict.add(problem);
@@ -190,7 +190,7 @@ impl Variant {
         let record = Record {
             histograms: recording.histograms,
             spans: recording.series.spans(),
-            opinions: Some(recording.opinions),
+            status_changes: Some(recording.status_changes),
             nodes: recording.nodes,
         };
         Ok(MeasuredVariant { variant, record, capabilities: capabilities.clone() })

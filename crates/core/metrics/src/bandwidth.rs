@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use rumormill_protocol::{
     Cause, IpVersion,
-    Unit::{Bytes, Count, Plain, Precise, Rate, Share},
+    Unit::{Bytes, Count, Fraction, Plain, Precise, Rate},
 };
 
 use rumormill_net::TrafficCounters;
@@ -16,9 +16,9 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Basis,
     Better::{Higher, Lower, Neither},
-    Family, Item,
+    Family, IntervalAdjustment, Item,
     Level::{Compared, Exported, Full, Listed, Matrix},
-    Metric, MetricSpec, Percentiles, Reduction, Section, SpreadResult,
+    Metric, MetricSpec, NodeDistribution, Percentiles, Section,
     Statistic::{Max, Mean, P50, P99},
     Summary, VariantResult,
     field::{Readable, field},
@@ -36,7 +36,7 @@ pub(crate) use kernel_check::KERNEL_TOLERANCE;
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Bandwidth {
     /// Bytes on the wire.
-    pub wire_bytes_per_node_per_second: SpreadResult,
+    pub wire_bytes_per_node_per_second: NodeDistribution,
     /// The histogram of bandwidth. One sample is the number of bytes on the wire that one node sent in one second
     /// of the phase. A node has a sample for each second in which it was up. If the phase ends within a second,
     /// the last samples cover less time.
@@ -47,11 +47,11 @@ pub struct Bandwidth {
     /// The share by which zstd reduced the bytes on the wire, from 0 to 1.
     /// It leaves out the headers of saved packets. Missing if zstd is not in use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub zstd_saved_share: Option<f64>,
+    pub zstd_saved_fraction: Option<f64>,
     /// The mean bytes on the wire in the measured phase without its faults and the recovery from them. Missing if there are
     /// no faults, or if less than 10 s are left.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub undisturbed_wire_bytes_per_node_per_second: Option<f64>,
+    pub fault_free_wire_bytes_per_node_per_second: Option<f64>,
     /// Sent bytes, measured at each layer from the message to the wire.
     pub layers_bytes_per_node_per_second: Layers,
     /// The bytes on the wire by cause. Causes of the protocol count bytes as given to the transport, and the
@@ -77,22 +77,22 @@ pub struct Bandwidth {
     pub reported_wire_bytes: u64,
     /// The part of `reported_wire_bytes` that reached the kernel, to compare with the kernel's count. It
     /// excludes packets that the modelled network lost, and includes its duplicates.
-    pub handed_over_wire_bytes: u64,
+    pub submitted_wire_bytes: u64,
     /// The reported bytes by zone of the sender, then by zone of the receiver. Empty without zones.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub between_zones: BTreeMap<String, BTreeMap<String, u64>>,
     /// The reported bytes between nodes of different zones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub across_zones_wire_bytes: Option<u64>,
+    pub cross_zone_wire_bytes: Option<u64>,
     /// The monthly cost of the traffic between zones, in the unit of `price_per_gb`. A month has 730 hours.
     /// The rate is that of the measured phase without its faults and the recovery from them.
     /// Missing if faults disturb the whole phase.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub across_zones_cost_per_month: Option<f64>,
+    pub cross_zone_cost_per_month: Option<f64>,
     /// The cost of the traffic between zones in the measured phase, in the unit of `price_per_gb`.
     /// Only if the scenario has faults.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub across_zones_cost: Option<f64>,
+    pub cross_zone_cost: Option<f64>,
     /// Applied writes, counted once per node. The bytes for writes depend on this number.
     pub writes_applied: u64,
     /// Copies of a write that were sent, per node that applied it. At least 1. Missing if a message can carry
@@ -113,7 +113,7 @@ pub struct Bandwidth {
     pub wire_bytes_per_write_byte: Option<f64>,
     /// Set if nodes exchanged state less often than the scenario asks, because the machine could not keep up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub reduction: Option<Reduction>,
+    pub interval_adjustment: Option<IntervalAdjustment>,
 }
 
 /// Bytes per node and second at each layer, from the inside to the outside. Each layer contains the one before.
@@ -134,7 +134,7 @@ pub struct Layers {
 const HANDSHAKE: &str = "quic-handshake";
 
 /// Nodes that were up for a smaller share of the phase are left out of the percentiles.
-const SHORTEST_SHARE: f64 = 0.1;
+const SHORTEST_FRACTION: f64 = 0.1;
 
 impl Bandwidth {
     /// Computes the bandwidth from the traffic counters of each node and the seconds that it was up. Percentiles leave
@@ -165,12 +165,12 @@ impl Bandwidth {
         };
         // The rate of a node that was up only briefly says little.
         let longest = lived().map(|(_, seconds)| seconds).fold(0.0, f64::max);
-        let stayed = lived().filter(|&(_, seconds)| seconds >= longest * SHORTEST_SHARE);
-        let over_nodes = SpreadResult::over(
+        let stayed = lived().filter(|&(_, seconds)| seconds >= longest * SHORTEST_FRACTION);
+        let over_nodes = NodeDistribution::over(
             stayed.map(|(counters, seconds)| counters.wire_bytes(ip) as f64 / seconds).collect(),
         );
         Self {
-            wire_bytes_per_node_per_second: SpreadResult { mean: layers.wire, ..over_nodes },
+            wire_bytes_per_node_per_second: NodeDistribution { mean: layers.wire, ..over_nodes },
             layers_bytes_per_node_per_second: layers,
             by_cause_bytes_per_node_per_second: wire_bytes_by_cause(&total, ip)
                 .map(|(cause, bytes)| (cause.to_owned(), rate(bytes as f64)))
@@ -180,7 +180,7 @@ impl Bandwidth {
             packets_per_node_per_second: rate(total.packets as f64),
             messages_per_node_per_second: rate(total.messages.iter().sum::<u64>() as f64),
             reported_wire_bytes: total.wire_bytes(ip),
-            handed_over_wire_bytes: total.kernel_bytes(ip),
+            submitted_wire_bytes: total.kernel_bytes(ip),
             ..Self::default()
         }
     }
@@ -188,7 +188,7 @@ impl Bandwidth {
 
 impl Bandwidth {
     /// The share of the bytes on the wire that set up connections.
-    pub fn handshake_share(&self) -> f64 {
+    pub fn handshake_fraction(&self) -> f64 {
         let wire = self.wire_bytes_per_node_per_second.mean;
         let handshakes = self.by_cause_bytes_per_node_per_second.get(HANDSHAKE).copied().unwrap_or(0.0);
         if wire > 0.0 { handshakes / wire } else { 0.0 }
@@ -211,20 +211,20 @@ impl Bandwidth {
                 across += if to == from { 0 } else { *bytes };
             }
         }
-        self.across_zones_wire_bytes = Some(across);
+        self.cross_zone_wire_bytes = Some(across);
     }
 
     /// Fills in the cost of the traffic between zones. `undisturbed` has bytes between zones in a time without faults, and
     /// the length of that time in seconds.
     pub fn add_cost(&mut self, price_per_gb: f64, undisturbed: (u64, f64), has_faults: bool) {
         const SECONDS_PER_MONTH: f64 = 730.0 * 3_600.0;
-        if let Some(across) = self.across_zones_wire_bytes
+        if let Some(across) = self.cross_zone_wire_bytes
             && price_per_gb > 0.0
         {
             let (bytes, seconds) = undisturbed;
-            self.across_zones_cost_per_month =
+            self.cross_zone_cost_per_month =
                 (seconds > 0.0).then(|| bytes as f64 / 1e9 * price_per_gb * SECONDS_PER_MONTH / seconds);
-            self.across_zones_cost = has_faults.then(|| across as f64 / 1e9 * price_per_gb);
+            self.cross_zone_cost = has_faults.then(|| across as f64 / 1e9 * price_per_gb);
         }
     }
 }
@@ -318,11 +318,11 @@ pub const CLUSTER: MetricSpec = ROW
     .named("bandwidth-cluster", "Bandwidth of the whole cluster")
     .one(field!(bandwidth.cluster_wire_bytes_per_second), Rate, Lower, Full);
 
-/// The row of `bandwidth.zstd_saved_share`.
+/// The row of `bandwidth.zstd_saved_fraction`.
 #[rustfmt::skip]
 pub const ZSTD_SAVED: MetricSpec = ROW
     .named("zstd-saved", "Bandwidth that zstd saves")
-    .one(field!(bandwidth.zstd_saved_share), Share, Higher, Full);
+    .one(field!(bandwidth.zstd_saved_fraction), Fraction, Higher, Full);
 
 /// The row of `bandwidth.packets_per_node_per_second`.
 #[rustfmt::skip]
@@ -339,7 +339,7 @@ pub const MESSAGES: MetricSpec = ROW
 /// The row of `bandwidth.control_messages_per_write`.
 #[rustfmt::skip]
 pub const CONTROL_MESSAGES: MetricSpec = ROW
-    .named("control", "Messages per write that carry no write")
+    .named("control-messages", "Messages per write that carry no write")
     .one(field!(bandwidth.control_messages_per_write), Plain, Lower, Listed);
 
 /// The row of `transport.messages_dropped`.
@@ -364,8 +364,8 @@ pub const PAYLOAD: MetricSpec = ROW
 pub(crate) fn section() -> Section {
     Section::new("Bandwidth, sent per node and second")
         .with(WIRE)
-        .with(ROW.named("bandwidth-undisturbed", "Bandwidth without faults, mean")
-            .one(field!(bandwidth.undisturbed_wire_bytes_per_node_per_second), Rate, Lower, Full))
+        .with(ROW.named("bandwidth-fault-free", "Bandwidth without faults, mean")
+            .one(field!(bandwidth.fault_free_wire_bytes_per_node_per_second), Rate, Lower, Full))
         .with(TCP)
         .with(ROW.named("bandwidth-node-p50", "Bandwidth (sent per node), p50 of nodes")
             .one(field!(bandwidth.wire_bytes_per_node_per_second).at(P50), Rate, Lower, Full))
@@ -381,16 +381,16 @@ pub(crate) fn section() -> Section {
         .with(ROW.named("duplicates", "Copies of a write for each node, beyond the first")
             .one(field!(bandwidth.duplicates_per_write), Precise, Lower, Listed))
         .with(CONTROL_MESSAGES)
-        .with(ROW.named("write-multiple", "Sent per node for a write, as a multiple of its size")
+        .with(ROW.named("write-amplification", "Sent per node for a write, as a multiple of its size")
             .one(field!(bandwidth.wire_bytes_per_write_byte), Precise, Lower, Compared))
         .with(ROW.named("bandwidth-total", "Sent by all nodes in the measured phase")
             .one(field!(bandwidth.reported_wire_bytes), Bytes, Lower, Full))
-        .with(ROW.named("bandwidth-across", "Sent to other zones in the measured phase, all nodes")
-            .one(field!(bandwidth.across_zones_wire_bytes), Bytes, Lower, Compared))
-        .with(ROW.named("cost-across", "Monthly cost between zones, in your currency")
-            .one(field!(bandwidth.across_zones_cost_per_month), Precise, Lower, Matrix))
-        .with(ROW.named("cost-across-phase", "Cost between zones in the measured phase, in your currency")
-            .one(field!(bandwidth.across_zones_cost), Precise, Lower, Full))
+        .with(ROW.named("bandwidth-cross-zone", "Sent to other zones in the measured phase, all nodes")
+            .one(field!(bandwidth.cross_zone_wire_bytes), Bytes, Lower, Compared))
+        .with(ROW.named("cost-cross-zone", "Monthly cost between zones, in your currency")
+            .one(field!(bandwidth.cross_zone_cost_per_month), Precise, Lower, Matrix))
+        .with(ROW.named("cost-cross-zone-measured", "Cost between zones in the measured phase, in your currency")
+            .one(field!(bandwidth.cross_zone_cost), Precise, Lower, Full))
         .with(ROW.named("kernel-total", "Sent by all nodes in the measured phase, as the kernel counted")
             .one(field!(bandwidth.kernel_wire_bytes), Bytes, Neither, Full))
         .with(DROPPED)
@@ -420,7 +420,7 @@ const BY_CAUSE: &str = "bandwidth.by_cause_bytes_per_node_per_second";
 pub(crate) const CAUSE_PREFIX: &str = "bandwidth-for-";
 
 /// Tables and comparisons leave out a cause below this share of the wire bytes of every variant.
-const SMALL_SHARE: f64 = 0.005;
+const SMALL_FRACTION: f64 = 0.005;
 
 /// The path of the bytes that are sent for a cause.
 pub fn cause_path(cause: &str) -> String {
@@ -429,32 +429,32 @@ pub fn cause_path(cause: &str) -> String {
 
 /// The causes with at least 0.5 % of the wire bytes of a variant, the largest first.
 pub fn causes(variants: &[VariantResult]) -> Vec<String> {
-    let large = shares(variants).into_iter().take_while(|&(_, share)| share >= SMALL_SHARE);
+    let large = fractions(variants).into_iter().take_while(|&(_, fraction)| fraction >= SMALL_FRACTION);
     large.map(|(cause, _)| cause.to_owned()).collect()
 }
 
 /// Each cause with its largest share of the wire bytes of any variant. The largest share comes first.
-fn shares(variants: &[VariantResult]) -> Vec<(&str, f64)> {
-    let mut shares = BTreeMap::<&str, f64>::new();
+fn fractions(variants: &[VariantResult]) -> Vec<(&str, f64)> {
+    let mut fractions = BTreeMap::<&str, f64>::new();
     for VariantResult { bandwidth, .. } in variants {
         let wire = bandwidth.wire_bytes_per_node_per_second.mean;
         let wire = if wire > 0.0 { wire } else { f64::INFINITY };
         for (cause, bytes) in &bandwidth.by_cause_bytes_per_node_per_second {
-            let largest = shares.entry(cause).or_default();
+            let largest = fractions.entry(cause).or_default();
             *largest = largest.max(bytes.abs() / wire);
         }
     }
-    let mut shares: Vec<_> = shares.into_iter().collect();
-    shares.sort_by(|left, right| right.1.total_cmp(&left.1));
-    shares
+    let mut fractions: Vec<_> = fractions.into_iter().collect();
+    fractions.sort_by(|left, right| right.1.total_cmp(&left.1));
+    fractions
 }
 
 fn each_cause(variants: &[VariantResult]) -> Vec<Metric> {
-    shares(variants).into_iter().map(|(cause, share)| for_cause(cause, share)).collect()
+    fractions(variants).into_iter().map(|(cause, fraction)| for_cause(cause, fraction)).collect()
 }
 
 /// The bytes for a cause. Tables leave out a cause with a small share.
-pub(crate) fn for_cause(cause: &str, share: f64) -> Metric {
+pub(crate) fn for_cause(cause: &str, fraction: f64) -> Metric {
     let row = ItemSpec {
         item: Item::Cause(cause.to_owned()),
         field: BY_CAUSE,
@@ -463,7 +463,7 @@ pub(crate) fn for_cause(cause: &str, share: f64) -> Metric {
         label: format!("Sent for {cause}"),
         unit: Rate,
         better: Lower,
-        level: if share < SMALL_SHARE { Exported } else { Compared },
+        level: if fraction < SMALL_FRACTION { Exported } else { Compared },
     };
     let cause = cause.to_owned();
     row.metric(ROW, move |variant| {
@@ -572,7 +572,7 @@ mod tests {
         assert_eq!(alone, beside_a_dead_node);
         assert_eq!(
             Bandwidth::from_counters_by_node(&[], &[], IpVersion::V6).wire_bytes_per_node_per_second,
-            SpreadResult::default()
+            NodeDistribution::default()
         );
     }
 }

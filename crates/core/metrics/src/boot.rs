@@ -33,7 +33,7 @@ pub struct BootResult {
     pub seconds: f64,
     /// For each node, the time until it first considered all members alive. Real nodes note it themselves. For simulated
     /// nodes and programs, the resolution is the interval at which the runner looks.
-    pub know_all_us: Summary,
+    pub discovery_us: Summary,
     /// Bytes on the wire that the whole cluster sent in the boot.
     pub wire_bytes: u64,
     /// Bytes on the wire that the whole cluster sent in the boot, divided by the number of nodes.
@@ -57,11 +57,11 @@ const ROW: MetricGroup = MetricGroup {
 pub const ALL_UP: MetricSpec =
     ROW.named("boot", "All nodes are up after their start").one(field!(boot.seconds), Seconds, Lower, Full);
 
-/// The row of `boot.know_all_us`.
+/// The row of `boot.discovery_us`.
 #[rustfmt::skip]
 pub const KNOW_ALL: Percentiles = ROW
-    .named("boot-known", "A node knows all nodes after its start")
-    .times(field!(boot.know_all_us), Full, Full);
+    .named("boot-discovery", "A node knows all nodes after its start")
+    .times(field!(boot.discovery_us), Full, Full);
 
 /// The row of `boot.wire_bytes_per_node`.
 #[rustfmt::skip]

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use crate::{AtLeast, Histogram, Summary, histogram::MAX_US};
+use crate::{Histogram, LowerBounds, Summary, histogram::MAX_US};
 
 /// The percentiles of a [`Summary`].
 const PERCENTILES: [f64; 4] = [0.5, 0.9, 0.99, 0.999];
@@ -47,22 +47,22 @@ impl CensoredHistogram {
         let at_least = (missing > 0).then(|| {
             let all = self.at_least();
             let Summary { p50, p90, p99, p999, max, .. } = all.summary();
-            let from = PERCENTILES.into_iter().find(|share| self.is_lower_bound(&all, *share));
-            let from = from.map_or(max, |share| all.counts().value_at_quantile(share));
-            AtLeast { missing, from: from.min(MAX_US), p50, p90, p99, p999, max }
+            let from = PERCENTILES.into_iter().find(|fraction| self.is_lower_bound(&all, *fraction));
+            let from = from.map_or(max, |fraction| all.counts().value_at_quantile(fraction));
+            LowerBounds { missing, from: from.min(MAX_US), p50, p90, p99, p999, max }
         });
         let observed = self.observed.summary();
         Summary { at_least: at_least.or(observed.at_least), ..observed }
     }
 
     /// Whether the missing events decide this percentile, so that its true value could be longer.
-    fn is_lower_bound(&self, all: &Histogram, share: f64) -> bool {
-        let rank = share * all.count() as f64;
+    fn is_lower_bound(&self, all: &Histogram, fraction: f64) -> bool {
+        let rank = fraction * all.count() as f64;
         // The middle of this rank. At its end, a rounding error could select the next event.
-        let share_of_observed = (rank.ceil() - 0.5) / self.observed.count() as f64;
+        let fraction_of_observed = (rank.ceil() - 0.5) / self.observed.count() as f64;
         rank > self.observed.count() as f64
-            || self.observed.quantile(share_of_observed) as f64
-                > all.quantile(share) as f64 * (1.0 + PRECISION)
+            || self.observed.quantile(fraction_of_observed) as f64
+                > all.quantile(fraction) as f64 * (1.0 + PRECISION)
     }
 
     /// The times of the events that happened.

@@ -27,12 +27,12 @@ pub struct Churn {
     /// Nodes that left.
     pub left: u64,
     /// For each node that joined, the time from the join command until all nodes that were up then considered it alive.
-    pub known_us: Summary,
+    pub join_propagation_us: Summary,
     /// For each node that joined, the time from the join command until it considered all nodes alive that
     /// were up for the whole run.
-    pub knows_us: Summary,
+    pub join_discovery_us: Summary,
     /// For each node that left, the time from its leave message until all nodes that were up for the whole run knew of it.
-    pub missed_us: Summary,
+    pub leave_propagation_us: Summary,
     /// For each node that joined or restarted, the time from its start until it had all data that the cluster had then.
     /// Empty if there were no data, or if the protocol does not store writes as state.
     pub data_us: Summary,
@@ -78,13 +78,19 @@ pub const RESTART_MISSING: Percentiles = ROW
     .measuring_outages()
     .not_compared();
 
-/// The row of `churn.known_us`.
-pub const KNOWN: Percentiles =
-    ROW.named("join-known", "All nodes know a new node").times(field!(churn.known_us), Compared, Full);
+/// The row of `churn.join_propagation_us`.
+pub const KNOWN: Percentiles = ROW.named("join-propagation", "All nodes know a new node").times(
+    field!(churn.join_propagation_us),
+    Compared,
+    Full,
+);
 
-/// The row of `churn.knows_us`.
-pub const KNOWS: Percentiles =
-    ROW.named("join-knows", "A new node knows all nodes").times(field!(churn.knows_us), Compared, Full);
+/// The row of `churn.join_discovery_us`.
+pub const KNOWS: Percentiles = ROW.named("join-discovery", "A new node knows all nodes").times(
+    field!(churn.join_discovery_us),
+    Compared,
+    Full,
+);
 
 /// The row of `churn.data_us`.
 pub const DATA: Percentiles = ROW.named("data", "A new or restarted node has all data").times(
@@ -93,9 +99,9 @@ pub const DATA: Percentiles = ROW.named("data", "A new or restarted node has all
     Compared,
 );
 
-/// The row of `churn.missed_us`.
-pub const MISSED: Percentiles = ROW.named("leave-known", "All nodes know that a node left").times(
-    field!(churn.missed_us),
+/// The row of `churn.leave_propagation_us`.
+pub const MISSED: Percentiles = ROW.named("leave-propagation", "All nodes know that a node left").times(
+    field!(churn.leave_propagation_us),
     Compared,
     Full,
 );

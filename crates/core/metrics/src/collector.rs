@@ -5,7 +5,7 @@ use rumormill_protocol::{Dot, Event, NodeId, Status, Time};
 use rumormill_scenario::Scenario;
 
 use crate::{
-    Anomaly, Capabilities, CounterSnapshot, Histograms, Look, MachineUsage,
+    Anomaly, Capabilities, CounterSnapshot, Histograms, MachineUsage, ProgressSample,
     traffic::Traffic,
     truth::{GroundTruth, Pair, Reach, WriteRequest},
 };
@@ -69,7 +69,7 @@ pub(crate) enum Observation<'a> {
     /// The fault with this number ended, and its nodes are up again.
     FaultEnded(usize),
     /// The state of all nodes. It comes about once per second of the measured phase.
-    Looked(&'a Look),
+    ProgressSampled(&'a ProgressSample),
     /// The counters of all nodes. They come at the start of the measured phase, and after each of its parts.
     Counted(&'a CounterSnapshot),
     /// The final views that nodes have of some members. Each member comes once.
@@ -90,7 +90,7 @@ pub(crate) struct Departure {
     pub(crate) node: NodeId,
     pub(crate) kind: DepartureKind,
     /// Whether the node was up for the whole run until now.
-    pub(crate) was_throughout: bool,
+    pub(crate) was_always_up: bool,
     /// Whether an observer already suspected the node.
     pub(crate) was_suspected: bool,
     /// The observers that already considered the node dead. They will not report it again.

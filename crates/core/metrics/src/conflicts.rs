@@ -35,7 +35,7 @@ pub struct Conflicts {
     /// Concurrent pairs that no node reported.
     pub missed_pairs: u64,
     /// Reported conflicts between writes that were not concurrent.
-    pub invented_pairs: u64,
+    pub spurious_pairs: u64,
 }
 
 const ROW: MetricGroup = MetricGroup::new(Family::Conflicts, Basis::Times);
@@ -52,6 +52,6 @@ pub(crate) fn section() -> Section {
             .one(field!(conflicts?.reported_pairs), Count, Neither, Full))
         .with(ROW.named("conflicts-missed", "Pairs that no node reported as a conflict")
             .one(field!(conflicts?.missed_pairs), Count, Lower, Full))
-        .with(ROW.named("conflicts-invented", "Conflicts reported between writes in sequence")
-            .one(field!(conflicts?.invented_pairs), Count, Lower, Full))
+        .with(ROW.named("conflicts-spurious", "Conflicts reported between writes in sequence")
+            .one(field!(conflicts?.spurious_pairs), Count, Lower, Full))
 }

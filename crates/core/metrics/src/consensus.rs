@@ -25,14 +25,14 @@ pub struct ConsensusResult {
     pub proposals: u64,
     /// Slots whose agreed value reached all nodes that were up in the whole run. After a rolling restart of all nodes,
     /// the nodes that were up since the proposal count.
-    pub settled: u64,
+    pub decided: u64,
     /// For each settled slot, the time from the scheduled proposal until the value had reached all nodes that
     /// were up in the whole run.
     pub agreement_us: Summary,
     /// For each slot, the time until the first node acted on a value.
     pub first_us: Summary,
     /// Slots for which different values were acted on, by two nodes or by the same node.
-    pub acted_on_two: u64,
+    pub conflicting_decisions: u64,
     /// Slots for which no node acted on a value, grouped by reason.
     pub open: Vec<OpenSlots>,
 }
@@ -65,11 +65,11 @@ const ROW: MetricGroup = MetricGroup::new(Family::Consensus, Basis::Times);
 
 /// The row of `consensus.agreement_us`.
 pub const AGREEMENT: Percentiles =
-    ROW.named("agree", "All nodes act on a value").times(field!(consensus?.agreement_us), Judged, Full);
+    ROW.named("decision", "All nodes act on a value").times(field!(consensus?.agreement_us), Judged, Full);
 
 /// The row of `consensus.first_us`.
 pub const FIRST: Percentiles =
-    ROW.named("agree-first", "First node acts on a value").times(field!(consensus?.first_us), Full, Full);
+    ROW.named("decision-first", "First node acts on a value").times(field!(consensus?.first_us), Full, Full);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
@@ -77,10 +77,10 @@ pub(crate) fn section() -> Section {
     Section::new("Consensus")
         .with(ROW.named("proposals", "Slots (numbered decisions) with proposals")
             .one(field!(consensus?.proposals), Count, Neither, Full))
-        .with(ROW.named("settled", "Slots that all nodes settled")
-            .one(field!(consensus?.settled), Count, Higher, Compared))
+        .with(ROW.named("decided", "Slots that all nodes settled")
+            .one(field!(consensus?.decided), Count, Higher, Compared))
         .with(AGREEMENT)
         .with(FIRST)
-        .with(ROW.named("acted-on-two", "Slots in which nodes acted on different values")
-            .one(field!(consensus?.acted_on_two), Count, Lower, Full))
+        .with(ROW.named("conflicting-decisions", "Slots in which nodes acted on different values")
+            .one(field!(consensus?.conflicting_decisions), Count, Lower, Full))
 }

@@ -34,10 +34,10 @@ pub struct ContentResult {
 pub enum NotChecked {
     /// The protocol stores no keys, or a live node did not show them.
     #[display("the nodes do not show their keys and values")]
-    NotShown,
+    NotReported,
     /// A partition, pause or block lasted until the end.
     #[display("a partition or pause lasted until the end")]
-    FaultLasts,
+    FaultActive,
     /// Writes were still missing, less than 60 s after the last write or fault.
     #[display("writes were still missing, less than {} s after the last write or fault", collector::QUIET_TIME.as_secs())]
     WritesMissing,

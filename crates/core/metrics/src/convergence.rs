@@ -1,14 +1,14 @@
 //! Metrics about the dissemination of writes: their block of `result.json` and their rows of the catalogue.
 
 mod collector;
-mod last_deliveries;
+mod critical_path;
 mod over_time;
 mod spread;
 mod staleness;
 
 use std::collections::BTreeMap;
 
-use rumormill_protocol::Unit::{Count, Micros, Precise, Share};
+use rumormill_protocol::Unit::{Count, Fraction, Micros, Precise};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -34,7 +34,7 @@ pub struct Convergence {
     pub writes: u64,
     /// Pairs of a write and a node that should apply it. Equals the count of `pairs_us` if every write
     /// reached every node. A node that restarted or joined counts from when it has caught up.
-    pub awaited_pairs: u64,
+    pub expected_deliveries: u64,
     /// For each pair of a write and a live node that applied it, the time until the node applied it.
     pub pairs_us: Summary,
     /// For each write, the time until half of the live nodes had it.
@@ -52,20 +52,20 @@ pub struct Convergence {
     pub last_hops: Option<f64>,
     /// The parts of the time until the last node had a write. Missing if the backend does not know it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub last_times: Option<LastTimes>,
+    pub critical_path: Option<CriticalPath>,
     /// The mean share of live nodes that a write reached. Missing without writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reliability: Option<f64>,
     /// The lowest `reliability` of any part in `over_time`. Missing without writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub lowest_reliability: Option<f64>,
+    pub min_reliability: Option<f64>,
     /// How writes spread in each fiftieth of the measured phase. Parts without writes are missing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub over_time: Vec<WritesAt>,
+    pub over_time: Vec<ConvergenceWindow>,
     /// Writes that a live node lacked at the end.
-    pub unconverged_writes: u64,
+    pub undelivered_writes: u64,
     /// Pairs of a write and a node that joined or restarted before it, but lacked it at the end.
-    /// `unconverged_writes` leaves out such a node until it has received its first write.
+    /// `undelivered_writes` leaves out such a node until it has received its first write.
     /// Missing if no node joined or restarted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub missed_by_new_nodes: Option<u64>,
@@ -77,10 +77,10 @@ pub struct Convergence {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disappeared_of_healthy: Option<u64>,
     /// Writes and deletes that were scheduled in the measured phase, but refused by their nodes.
-    pub refused_writes: u64,
+    pub rejected_writes: u64,
     /// Writes that were scheduled in the measured phase but never made, because their nodes were down or
     /// paused.
-    pub unmade_writes: u64,
+    pub unissued_writes: u64,
     /// Times until nodes applied a write, by the zone of these nodes. Empty without zones.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub by_zone: BTreeMap<String, ZoneConvergence>,
@@ -90,21 +90,21 @@ pub struct Convergence {
 /// Means over the writes that reached all nodes, in microseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct LastTimes {
+pub struct CriticalPath {
     /// The latency of the paths between the nodes.
-    pub distance_us: u64,
+    pub propagation_us: u64,
     /// Waiting for limited uplinks and downlinks, and passing them.
-    pub links_us: u64,
+    pub queueing_us: u64,
     /// Waiting for packets that were lost.
-    pub losses_us: u64,
+    pub retransmission_us: u64,
     /// The rest, which passes in the nodes: validation, and waiting for the next heartbeat.
-    pub nodes_us: u64,
+    pub processing_us: u64,
 }
 
 /// How the writes of one part of the measured phase spread.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct WritesAt {
+pub struct ConvergenceWindow {
     /// Start of the part, in microseconds since the beginning of the measured phase.
     pub from_us: u64,
     /// Writes that were due in the part.
@@ -143,10 +143,10 @@ pub const DELIVERY: Percentiles = ROW
 pub const T100_MEAN: MetricSpec = ROW
     .named("convergence-mean", "Convergence (all nodes have a write), mean")
     .one(field!(convergence.t100_us).at(Mean), Micros, Lower, Full);
-/// The row of `convergence.lowest_reliability`.
+/// The row of `convergence.min_reliability`.
 pub const LOWEST_RELIABILITY: MetricSpec = ROW
-    .named("reliability-lowest", "Share of live nodes that a write reaches, lowest in any fiftieth")
-    .one(field!(convergence.lowest_reliability), Share, Higher, Full);
+    .named("reliability-min", "Share of live nodes that a write reaches, lowest in any fiftieth")
+    .one(field!(convergence.min_reliability), Fraction, Higher, Full);
 
 /// The row of `convergence.t50_us`.
 pub const T50: Percentiles = ROW
@@ -178,24 +178,24 @@ pub const T100: Percentiles = ROW
     .times(field!(convergence.t100_us), Matrix, Compared)
     .with_histogram();
 
-/// The row of `convergence.unconverged_writes`.
+/// The row of `convergence.undelivered_writes`.
 #[rustfmt::skip]
 pub const UNDELIVERED: MetricSpec = ROW
     .named("undelivered", "Undelivered writes")
-    .one(field!(convergence.unconverged_writes), Count, Lower, Matrix);
+    .one(field!(convergence.undelivered_writes), Count, Lower, Matrix);
 
-/// The row of `convergence.unmade_writes`.
-pub const UNMADE: MetricSpec = ROW.named("unmade", "Writes that were never made").one(
-    field!(convergence.unmade_writes),
+/// The row of `convergence.unissued_writes`.
+pub const UNISSUED: MetricSpec = ROW.named("unissued-writes", "Writes that were never made").one(
+    field!(convergence.unissued_writes),
     Count,
     Lower,
     Compared,
 );
 
-/// The row of `staleness.share`.
+/// The row of `staleness.fraction`.
 pub const STALE_READS: MetricSpec = MetricGroup { family: Family::Staleness, ..ROW }
     .named("stale", "Stale reads")
-    .one(field!(staleness?.share), Share, Lower, Compared);
+    .one(field!(staleness?.fraction), Fraction, Lower, Compared);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
@@ -206,7 +206,7 @@ pub(crate) fn section() -> Section {
         .with(ROW.named("delivery-mean", "Delivery (one node has a write), mean")
             .one(field!(convergence.pairs_us).at(Mean), Micros, Lower, Listed))
         .with(ROW.named("reliability", "Share of live nodes that a write reaches")
-            .one(field!(convergence.reliability), Share, Higher, Listed))
+            .one(field!(convergence.reliability), Fraction, Higher, Listed))
         .with(LOWEST_RELIABILITY)
         .with(T50)
         .with(T90)
@@ -216,14 +216,14 @@ pub(crate) fn section() -> Section {
         .with(T100_MEAN)
         .with(ROW.named("hops", "Hops of the last delivery of a write, mean")
             .one(field!(convergence.last_hops), Precise, Lower, Compared))
-        .with(ROW.named("last-distance", "Last delivery of a write: latency of the paths, mean")
-            .one(field!(convergence.last_times?.distance_us), Micros, Lower, Full))
-        .with(ROW.named("last-links", "Last delivery of a write: limited uplinks and downlinks, mean")
-            .one(field!(convergence.last_times?.links_us), Micros, Lower, Full))
-        .with(ROW.named("last-losses", "Last delivery of a write: lost packets, mean")
-            .one(field!(convergence.last_times?.losses_us), Micros, Lower, Full))
-        .with(ROW.named("last-nodes", "Last delivery of a write: in the nodes, mean")
-            .one(field!(convergence.last_times?.nodes_us), Micros, Lower, Full))
+        .with(ROW.named("critical-path-propagation", "Last delivery of a write: latency of the paths, mean")
+            .one(field!(convergence.critical_path?.propagation_us), Micros, Lower, Full))
+        .with(ROW.named("critical-path-queueing", "Last delivery of a write: limited uplinks and downlinks, mean")
+            .one(field!(convergence.critical_path?.queueing_us), Micros, Lower, Full))
+        .with(ROW.named("critical-path-retransmission", "Last delivery of a write: lost packets, mean")
+            .one(field!(convergence.critical_path?.retransmission_us), Micros, Lower, Full))
+        .with(ROW.named("critical-path-processing", "Last delivery of a write: in the nodes, mean")
+            .one(field!(convergence.critical_path?.processing_us), Micros, Lower, Full))
         .with(UNDELIVERED)
         .with(ROW.named("undelivered-new", "Writes that new nodes missed, each node counted")
             .one(field!(convergence.missed_by_new_nodes), Count, Lower, Compared))
@@ -231,8 +231,8 @@ pub(crate) fn section() -> Section {
             .one(field!(convergence.disappeared), Count, Lower, Compared))
         .with(ROW.named("disappeared-healthy", "The same, without writers and nodes with a fault")
             .one(field!(convergence.disappeared_of_healthy), Count, Lower, Full))
-        .with(ROW.named("refused", "Writes that nodes refused")
-            .one(field!(convergence.refused_writes), Count, Lower, Full))
-        .with(UNMADE)
+        .with(ROW.named("rejected-writes", "Writes that nodes refused")
+            .one(field!(convergence.rejected_writes), Count, Lower, Full))
+        .with(UNISSUED)
         .with(STALE_READS)
 }

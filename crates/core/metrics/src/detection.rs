@@ -5,7 +5,7 @@ mod crash_cost;
 mod failures;
 mod false_positive_pairs;
 mod false_positives;
-mod sightings;
+mod wrong_views;
 
 use std::collections::BTreeMap;
 
@@ -57,23 +57,23 @@ pub struct Detection {
     /// to the end of the run. Also counts live nodes that such a node considered dead or gone at the end.
     pub false_positives: u64,
     /// Part of `false_positives`: at least two nodes considered the node dead at the same time.
-    pub false_positives_by_several: u64,
+    pub false_positives_multi_observer: u64,
     /// When and for how long the nodes of `false_positives` were considered dead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub deaths_in_reach: Option<DeathsInReach>,
+    pub false_positive_details: Option<FalsePositiveDetails>,
     /// How often a node without a fault was declared dead, counted for each observer (Lifeguard's false
     /// positives). A fault with `between` hits the nodes of one group only in the view of the other group.
     pub false_positives_of_healthy: u64,
     /// Part of `false_positives_of_healthy`: declarations by observers without a fault (Lifeguard's false
     /// positives at healthy members).
     pub false_positives_of_healthy_at_healthy: u64,
-    /// The longest `noticed_50_us` of the partitions. Missing if there were none, or if one was not noticed.
+    /// The longest `detected_50_us` of the partitions. Missing if there were none, or if one was not noticed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partition_50_us: Option<u64>,
-    /// The longest `noticed_99_us` of the partitions.
+    /// The longest `detected_99_us` of the partitions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partition_99_us: Option<u64>,
-    /// The longest `noticed_us` of the partitions.
+    /// The longest `detected_us` of the partitions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partition_us: Option<u64>,
     /// The longest `no_false_positive_us` of the faults. Missing if no fault ended, or if a live node was considered dead
@@ -92,11 +92,11 @@ pub struct Detection {
     pub recovery_us: Option<u64>,
     /// A lower bound of `recovery_us`, if a fault had not healed when the run ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub at_least: Option<RecoveryAtLeast>,
+    pub at_least: Option<RecoveryLowerBound>,
     /// The times of each failure, ordered by node. Empty if there are 20 failures or more, because
     /// percentiles describe them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub each: Vec<FailureTimes>,
+    pub per_failure: Vec<FailureTimes>,
     /// Detection times and false alarms, by the zone of the detecting nodes. Empty without zones.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub by_zone: BTreeMap<String, ZoneDetection>,
@@ -106,14 +106,14 @@ pub struct Detection {
 /// nodes, if there are any. They are in microseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct DeathsInReach {
+pub struct FalsePositiveDetails {
     /// Number of these nodes, the same as `false_positives`. A node that was declared dead several times counts once.
     pub nodes: u64,
     /// Part of `nodes`: no fault of the scenario hits them.
     pub healthy: u64,
     /// Part of `nodes`: nobody in reach declared them dead while they were up, but a node in reach considered them
     /// dead or gone at the end. A partition or a restart that the cluster has not overcome leaves such nodes.
-    pub lasting: u64,
+    pub persistent: u64,
     /// The position in `faults` of the fault that has hit the other nodes last before their death.
     /// Missing unless it is the same for all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -131,7 +131,7 @@ pub struct DeathsInReach {
 /// The recovery time of a run in which a fault had not healed at the end.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct RecoveryAtLeast {
+pub struct RecoveryLowerBound {
     /// The longest time in microseconds from the end of a fault that had not healed until the run ended.
     pub recovery_us: u64,
 }
@@ -196,14 +196,14 @@ pub const ALL_DEAD: Percentiles = ROW
 
 /// The row of `detection.pairs_us`.
 pub const PAIRS: Percentiles = ROW
-    .named("detection-one", "Detection by one node")
+    .named("detection-per-observer", "Detection by one node")
     .times(field!(detection.pairs_us), Compared, Compared)
     .with_histogram();
 
 /// The row of `detection.undetected`.
 #[rustfmt::skip]
 pub const UNDETECTED: MetricSpec = ROW
-    .named("unnoticed", "Dead nodes that some node missed")
+    .named("undetected", "Dead nodes that some node missed")
     .one(field!(detection.undetected), Count, Lower, Matrix);
 
 /// The row of `detection.wire_bytes_per_node_per_crash`.
@@ -235,7 +235,7 @@ pub const PARTITION: MetricSpec = ROW
     .one(field!(detection.partition_us), Micros, Lower, Judged);
 
 /// The row of `detection.false_suspicions`.
-pub const FALSE_SUSPICIONS: MetricSpec = ROW.named("false-suspect", "False suspicions of live nodes").one(
+pub const FALSE_SUSPICIONS: MetricSpec = ROW.named("false-suspicions", "False suspicions of live nodes").one(
     field!(detection.false_suspicions),
     Count,
     Lower,
@@ -289,8 +289,8 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(PARTITION)
         .with(FALSE_SUSPICIONS)
         .with(FALSE_POSITIVES)
-        .with(ROW.named("false-positives-several", "False positives shared by several observers")
-            .one(field!(detection.false_positives_by_several), Count, Lower, Listed))
+        .with(ROW.named("false-positives-multi-observer", "False positives shared by several observers")
+            .one(field!(detection.false_positives_multi_observer), Count, Lower, Listed))
         .with(FALSE_POSITIVES_OF_HEALTHY)
         .with(ROW.named("false-positives-both-healthy", "False positives about healthy nodes, at healthy observers")
             .one(field!(detection.false_positives_of_healthy_at_healthy), Count, Lower, Full))
@@ -304,7 +304,7 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
 
 /// The times of single failures. Results have them if there are too few failures for percentiles.
 fn each_failure(variants: &[VariantResult]) -> Vec<Metric> {
-    let all = variants.iter().map(|variant| &variant.detection.each).max_by_key(|all| all.len());
+    let all = variants.iter().map(|variant| &variant.detection.per_failure).max_by_key(|all| all.len());
     let all = all.map_or(&[][..], Vec::as_slice);
     let mut metrics = Vec::new();
     for (index, FailureTimes { node, .. }) in all.iter().enumerate() {
@@ -322,7 +322,7 @@ fn each_failure(variants: &[VariantResult]) -> Vec<Metric> {
 fn failure_time(index: usize, key: &str, label: String, time: fn(&FailureTimes) -> Option<u64>) -> Metric {
     let row = ItemSpec {
         item: Item::Failure,
-        field: "detection.each",
+        field: "detection.per_failure",
         key: format!("{index}.{key}"),
         name: String::new(),
         label,
@@ -330,7 +330,7 @@ fn failure_time(index: usize, key: &str, label: String, time: fn(&FailureTimes) 
         better: Neither,
         level: Full,
     };
-    row.metric(ROW, move |variant| time(variant.detection.each.get(index)?).read(None))
+    row.metric(ROW, move |variant| time(variant.detection.per_failure.get(index)?).read(None))
 }
 
 /// The time from the end of a fault until no live node was considered dead. If the run ended first, it is a lower bound.
@@ -338,7 +338,7 @@ fn recovery(variant: &VariantResult) -> Option<MetricValue> {
     match (variant.detection.no_false_positive_us, variant.detection.at_least) {
         // A cluster that is split at the end hasn't recovered, even if it overcame an earlier fault.
         (Some(us), _) => {
-            Some(MetricValue { value: us as f64, is_bound: variant.membership.wrongly_gone_pairs > 0 })
+            Some(MetricValue { value: us as f64, is_bound: variant.membership.false_positive_pairs > 0 })
         }
         (None, waited) => {
             waited.map(|waited| MetricValue { value: waited.recovery_us as f64, is_bound: true })

@@ -75,7 +75,7 @@ pub(crate) fn of_state(traffic: &Traffic<'_>, truth: &GroundTruth, writes: u64) 
     let pairs = traffic.before.snapshot.nodes.iter().zip(&traffic.after.snapshot.nodes);
     for (id, (first, last)) in (0..).map(NodeId).zip(pairs) {
         if let Some((first, last)) = first.own_bytes.zip(last.own_bytes)
-            && truth.generations.is_throughout(id)
+            && truth.generations.is_always_up(id)
         {
             before.add(first as f64);
             after.add(last as f64);

@@ -40,7 +40,7 @@ const ROW: MetricGroup = MetricGroup::new(Family::Election, Basis::Times);
 /// The row of `election.agreement_us`.
 #[rustfmt::skip]
 pub const AGREEMENT: Percentiles = ROW
-    .named("leader-known", "All nodes follow a new leader")
+    .named("election-latency", "All nodes follow a new leader")
     .times(field!(election?.agreement_us), Judged, Full);
 
 /// The row of `election.without_leader_us`.

@@ -144,7 +144,7 @@ pub struct Milestone<'a> {
     /// Its key in `result.json`.
     pub key: &'static str,
     /// The share of the nodes.
-    pub share: f64,
+    pub fraction: f64,
     /// The measured rounds.
     pub rounds: &'a Rounds,
     /// The theoretical mean.
@@ -160,7 +160,7 @@ impl EpidemicResult {
             ("rounds_to_99", 0.99, &self.rounds_to_99, self.theory.rounds_to_99),
             ("rounds_to_100", 1.0, &self.rounds_to_100, self.theory.rounds_to_100),
         ]
-        .map(|(key, share, rounds, theory)| Milestone { key, share, rounds, theory })
+        .map(|(key, fraction, rounds, theory)| Milestone { key, fraction, rounds, theory })
     }
 }
 
@@ -248,7 +248,7 @@ const DEFINITIONS: [Definition; 12] = [
     },
     Definition {
         name: "complete", label: "Share of repetitions in which all knew",
-        path: "epidemic.complete", unit: Unit::Share, better: Better::Higher, level: Level::Matrix,
+        path: "epidemic.complete", unit: Unit::Fraction, better: Better::Higher, level: Level::Matrix,
         read: |result| Estimate::new(result.complete?, result.standard_errors.complete, result.repetitions),
     },
     Definition {

@@ -32,9 +32,9 @@ pub struct Delivery {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TransitTimes {
     /// The latency of the path.
-    pub distance_us: u32,
+    pub propagation_us: u32,
     /// Waiting for limited uplinks and downlinks, and passing them.
-    pub links_us: u32,
+    pub queueing_us: u32,
     /// Waiting for packets that were lost.
-    pub losses_us: u32,
+    pub retransmission_us: u32,
 }

@@ -11,7 +11,7 @@ use crate::{
     Better::Neither,
     Family, Item,
     Level::Full,
-    Metric, RecoveryAtLeast, Section, VariantResult,
+    Metric, RecoveryLowerBound, Section, VariantResult,
     field::Readable,
     metric_spec::{ItemSpec, MetricGroup},
 };
@@ -33,19 +33,19 @@ pub struct FaultReport {
     pub until_us: Option<i64>,
     /// How long it lasted at each node. Missing if it does not end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub lasts_us: Option<u64>,
+    pub duration_us: Option<u64>,
     /// For a partition: the number of its nodes that others declared dead before its end.
     pub declared_dead: u64,
     /// For a partition: time from its start until half of the separated pairs of nodes considered each other
     /// dead. Missing if that was not reached, or if the partition separates only two groups of several.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub noticed_50_us: Option<u64>,
+    pub detected_50_us: Option<u64>,
     /// The same for 99 % of the pairs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub noticed_99_us: Option<u64>,
+    pub detected_99_us: Option<u64>,
     /// The same for all pairs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub noticed_us: Option<u64>,
+    pub detected_us: Option<u64>,
     /// Time from the end of the fault until at least 95 % of all pairs of live nodes considered each other
     /// alive, and stayed so. Missing for restarts and joins, because nodes then wait for news and have no
     /// wrong view.
@@ -92,11 +92,11 @@ impl FaultReport {
 
     /// A lower bound of the recovery time. `None` if all faults that ended have healed. The run ended `end_us`
     /// after the beginning of the measured phase.
-    pub fn recovery_at_least(faults: &[Self], end_us: u64) -> Option<RecoveryAtLeast> {
+    pub fn recovery_at_least(faults: &[Self], end_us: u64) -> Option<RecoveryLowerBound> {
         let unhealed = faults.iter().filter(|fault| fault.healed_us.is_none());
         let ends = unhealed.filter_map(|fault| fault.until_us);
         let recovery_us = ends.map(|until| end_us.saturating_add_signed(until.saturating_neg())).max()?;
-        Some(RecoveryAtLeast { recovery_us })
+        Some(RecoveryLowerBound { recovery_us })
     }
 }
 

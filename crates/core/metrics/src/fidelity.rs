@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     FEW_FAILURES, Family, Metric, Statistic, VariantResult,
     bandwidth::{PACKETS, WIRE},
-    catalogue::sections,
+    catalog::sections,
 };
 
 /// Allowed relative difference of bytes on the wire.
@@ -42,17 +42,17 @@ pub struct Difference {
 
 impl Difference {
     /// The difference relative to the reference. `None` if only the reference is 0.
-    pub fn share(&self) -> Option<f64> {
+    pub fn fraction(&self) -> Option<f64> {
         if self.value == self.expected {
             return Some(0.0);
         }
-        let share = self.value / self.expected - 1.0;
-        share.is_finite().then_some(share)
+        let fraction = self.value / self.expected - 1.0;
+        fraction.is_finite().then_some(fraction)
     }
 
     /// The largest allowed difference, relative to the reference.
-    pub fn allowed_share(&self) -> Option<f64> {
-        self.allowed.map(|allowed| allowed / self.expected).filter(|share| share.is_finite())
+    pub fn allowed_fraction(&self) -> Option<f64> {
+        self.allowed.map(|allowed| allowed / self.expected).filter(|fraction| fraction.is_finite())
     }
 }
 
@@ -132,7 +132,7 @@ fn is_reliable(metric: &Metric, variant: &VariantResult) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Bandwidth, Convergence, Detection, SpreadResult, Summary};
+    use crate::{Bandwidth, Convergence, Detection, NodeDistribution, Summary};
 
     fn summary(count: u64, us: u64) -> Summary {
         Summary { count, p50: us, ..Summary::default() }
@@ -154,7 +154,10 @@ mod tests {
             nodes: 10,
             measured_seconds: 60.0,
             bandwidth: Bandwidth {
-                wire_bytes_per_node_per_second: SpreadResult { mean: wire, ..SpreadResult::default() },
+                wire_bytes_per_node_per_second: NodeDistribution {
+                    mean: wire,
+                    ..NodeDistribution::default()
+                },
                 by_cause_bytes_per_node_per_second: [("probe", wire * 0.5), ("leave", wire * 0.001)]
                     .map(|(cause, bytes)| (cause.to_owned(), bytes))
                     .into(),
@@ -190,8 +193,8 @@ mod tests {
         assert_eq!(within("convergence.t100_us.p50"), Some(true));
         let wire = find(&all, "bandwidth.wire_bytes_per_node_per_second.mean");
         assert_eq!((wire.variant.as_str(), wire.reference.as_str()), ("sim", "local"));
-        assert!(wire.share().is_some_and(|share| (share - 0.029).abs() < 1e-9));
-        assert!(wire.allowed_share().is_some_and(|share| (share - 0.03).abs() < 1e-9));
+        assert!(wire.fraction().is_some_and(|fraction| (fraction - 0.029).abs() < 1e-9));
+        assert!(wire.allowed_fraction().is_some_and(|fraction| (fraction - 0.03).abs() < 1e-9));
     }
 
     #[test]
@@ -200,7 +203,7 @@ mod tests {
         let many = variant("local", 1.0, 1.0, (20, 1_000_000), (0, 0));
         let all = differences(&[few, many], 0);
         let dead = find(&all, "detection.first_dead_us.p50");
-        assert_eq!((dead.within, dead.share()), (None, Some(4.0)));
+        assert_eq!((dead.within, dead.fraction()), (None, Some(4.0)));
         assert!(all.iter().all(|difference| !difference.metric.starts_with("convergence.t")));
     }
 
@@ -218,9 +221,9 @@ mod tests {
     #[test]
     fn a_difference_from_zero_has_no_share() {
         let mut nothing = find(&differences(&pair(), 0), "detection.undetected").clone();
-        assert_eq!(nothing.share(), Some(0.0));
+        assert_eq!(nothing.fraction(), Some(0.0));
         nothing.value = 3.0;
-        assert_eq!(nothing.share(), None);
+        assert_eq!(nothing.fraction(), None);
     }
 
     fn pair() -> [VariantResult; 2] {

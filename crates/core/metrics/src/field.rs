@@ -1,6 +1,6 @@
 //! Reads the numbers of a variant, and names their places in `result.json`.
 
-use crate::{SpreadResult, Summary, VariantResult};
+use crate::{NodeDistribution, Summary, VariantResult};
 
 /// The value of a metric in a variant.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -142,7 +142,7 @@ impl<T: Readable> Readable for Option<T> {
     }
 }
 
-impl Readable for SpreadResult {
+impl Readable for NodeDistribution {
     fn read(&self, statistic: Option<Statistic>) -> Option<MetricValue> {
         match statistic? {
             Statistic::Mean => self.mean.read(None),

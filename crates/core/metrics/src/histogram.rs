@@ -59,10 +59,10 @@ impl Histogram {
         self.counts.count_between(0, self.counts.lowest_equivalent((value as u64).saturating_add(1)) - 1)
     }
 
-    /// The quantile: the smallest recorded value that at least `share` of all values do not
-    /// exceed. `share` is between 0 and 1.
-    pub fn quantile(&self, share: f64) -> u64 {
-        self.counts.value_at_quantile(share.max(f64::MIN_POSITIVE))
+    /// The quantile: the smallest recorded value that at least `fraction` of all values do not
+    /// exceed. `fraction` is between 0 and 1.
+    pub fn quantile(&self, fraction: f64) -> u64 {
+        self.counts.value_at_quantile(fraction.max(f64::MIN_POSITIVE))
     }
 
     /// Reads an exported histogram. `None` if its precision or its range differs.
@@ -130,11 +130,11 @@ mod tests {
     fn counts_and_quantiles_are_inverse() {
         let mut histogram = Histogram::default();
         (1..=5_000).for_each(|index| histogram.record(Duration::from_micros(index * index % 9_999_991)));
-        for share in [0.01, 0.5, 0.99, 1.0] {
-            let us = histogram.quantile(share) as f64;
-            let wanted = share * histogram.count() as f64;
-            assert!(histogram.count_until(us) as f64 >= wanted, "{share}");
-            assert!((histogram.count_until(us - 1.0) as f64) < wanted, "{share}");
+        for fraction in [0.01, 0.5, 0.99, 1.0] {
+            let us = histogram.quantile(fraction) as f64;
+            let wanted = fraction * histogram.count() as f64;
+            assert!(histogram.count_until(us) as f64 >= wanted, "{fraction}");
+            assert!((histogram.count_until(us - 1.0) as f64) < wanted, "{fraction}");
         }
         assert_eq!((histogram.count_until(0.0), Histogram::default().quantile(0.5)), (0, 0));
     }

@@ -1,13 +1,13 @@
 //! Turns the events of a run into metrics, statistics and a verdict. This crate does no I/O.
 //!
 //! Read [`RunResult`] first. It is the content of `result.json`. [`Recorder`] turns a run into one of its variants,
-//! and [`judge()`] decides whether that can be trusted. Each family of metrics is one module,
+//! and [`validate()`] decides whether that can be trusted. Each family of metrics is one module,
 //! such as [`detection`], with its block, its rows and its collector.
 
 pub mod bandwidth;
 mod bits;
 pub mod boot;
-mod catalogue;
+mod catalog;
 mod censored;
 pub mod churn;
 mod collector;
@@ -26,7 +26,6 @@ mod fidelity;
 mod field;
 mod histogram;
 mod histograms;
-mod judge;
 mod log;
 pub mod membership;
 mod metric;
@@ -53,20 +52,21 @@ mod truth;
 mod unreported;
 pub mod usage;
 pub mod utilization;
+mod validity;
 pub mod workload;
 mod write_sample;
 mod zone_times;
 
 pub use bandwidth::{Bandwidth, Layers, bytes_by_cause, cause_path, causes, wire_bytes_by_cause};
 pub use boot::{BootResult, is_member};
-pub use catalogue::{all_sections, metrics, sections};
+pub use catalog::{all_sections, metrics, sections};
 pub use censored::CensoredHistogram;
 pub use churn::Churn;
 pub use conflicts::Conflicts;
 pub use consensus::{ConsensusResult, OpenReason, OpenSlots};
 pub use content::{ContentResult, NotChecked};
-pub use convergence::{Convergence, LastTimes, WritesAt};
-pub use detection::{DeathsInReach, Detection, FailureTimes, RecoveryAtLeast, TrafficWindow};
+pub use convergence::{Convergence, ConvergenceWindow, CriticalPath};
+pub use detection::{Detection, FailureTimes, FalsePositiveDetails, RecoveryLowerBound, TrafficWindow};
 pub use drift::Drift;
 pub use election::ElectionResult;
 pub use epidemic::{EpidemicResult, EpidemicRun, EpidemicTheory, Milestone, Rounds, StandardErrors, mean};
@@ -77,29 +77,24 @@ pub use fidelity::{Difference, differences};
 pub use field::{MetricValue, Statistic};
 pub use histogram::Histogram;
 pub use histograms::Histograms;
-pub use judge::{
-    BUSY_SATURATED_SHARE, BUSY_WARNING_SHARE, Conditions, DROPS_SATURATED_SHARE, FEW_FAILURES, Handshaking,
-    LAG_SATURATED_US, LAG_WARNING_US, Learning, ProbeTimeoutTooShort, RealTime, STALLED_SATURATED_SHARE,
-    STALLED_WARNING_SHARE, judge,
-};
 pub use log::{host_name, is_host_name, is_log, log_name, stem};
 pub use membership::MembershipResult;
 pub use metric::{Better, Item, Level, Metric, Section};
 pub use metric_spec::{MetricSpec, Percentiles};
 pub use phase::Phase;
 pub use problem::{
-    Awaited, Direction, Leaderless, LongestStall, MissingEvents, Problem, Relief, Severity, Split,
+    Awaited, Direction, Leaderless, LongestStall, MissingEvents, Problem, Remedy, Severity, Split,
     StallEffect,
 };
 pub use queues::{QueueDepth, QueueDepths};
 pub use reading::ParseResultError;
 pub use record::{Measurement, Record};
-pub use recorder::{EarlierRuns, Ending, InitialState, Recent, Recorder};
-pub use recording::{NodeTraffic, OPINIONS_MAX, Opinion, Opinions, Recording};
+pub use recorder::{EarlierRuns, InitialState, Recent, Recorder, RunOutcome};
+pub use recording::{NodeTraffic, Recording, STATUS_CHANGES_MAX, StatusChange, StatusChanges};
 pub use result::*;
 pub use schema::RESULT_SCHEMA;
 pub use series::{SAMPLES_MAX, Sample, Span, TimeSeries};
-pub use snapshot::{BootStamps, Capabilities, CounterSnapshot, Interface, Look, TimedSnapshot};
+pub use snapshot::{BootTimes, Capabilities, CounterSnapshot, Interface, ProgressSample, TimedSnapshot};
 pub use stages::StageResult;
 pub use stall::Stall;
 pub use threshold::{Selector, Threshold, ThresholdError};
@@ -107,4 +102,9 @@ pub use throughput::Throughput;
 pub use traffic::PARTS;
 pub use usage::{CpuQuota, MachineUsage};
 pub use utilization::{Busiest, Utilization};
+pub use validity::{
+    BUSY_SATURATED_FRACTION, BUSY_WARNING_FRACTION, Conditions, DROPS_SATURATED_FRACTION, DetectorWarmUp,
+    FEW_FAILURES, Handshaking, LAG_SATURATED_US, LAG_WARNING_US, ProbeTimeoutTooShort, RealTime,
+    STALLED_SATURATED_FRACTION, STALLED_WARNING_FRACTION, validate,
+};
 pub use workload::WorkloadResult;

@@ -30,13 +30,13 @@ pub struct MembershipResult {
     /// Live members that the observer suspects.
     pub suspect_pairs: u64,
     /// Live members that the observer considers dead or gone.
-    pub wrongly_gone_pairs: u64,
+    pub false_positive_pairs: u64,
     /// Live members that the observer does not know.
     pub unknown_pairs: u64,
     /// Dead or gone members that the observer considers alive or only suspects.
     pub phantom_pairs: u64,
     /// Restarted members that the observer knows only from before their restart.
-    pub old_life_pairs: u64,
+    pub stale_generation_pairs: u64,
 }
 
 /// An interrupted run does not measure the block.
@@ -55,15 +55,15 @@ pub const SUSPECT_PAIRS: MetricSpec = ROW
 #[rustfmt::skip]
 pub(crate) fn section() -> Section {
     Section::new("What nodes believed at the end, in pairs")
-        .with(ROW.named("pairs-right", "Live, and believed to be alive")
+        .with(ROW.named("pairs-alive", "Live, and believed to be alive")
             .one(field!(membership.alive_pairs), Count, Higher, Full))
         .with(SUSPECT_PAIRS)
-        .with(ROW.named("pairs-gone", "Live, and believed to be dead or gone")
-            .one(field!(membership.wrongly_gone_pairs), Count, Lower, Full))
+        .with(ROW.named("pairs-false-positive", "Live, and believed to be dead or gone")
+            .one(field!(membership.false_positive_pairs), Count, Lower, Full))
         .with(ROW.named("pairs-unknown", "Live, and not known")
             .one(field!(membership.unknown_pairs), Count, Lower, Full))
         .with(ROW.named("pairs-phantom", "Gone, and believed to be alive")
             .one(field!(membership.phantom_pairs), Count, Lower, Full))
         .with(ROW.named("pairs-outdated", "Restarted, and not known to be")
-            .one(field!(membership.old_life_pairs), Count, Lower, Full))
+            .one(field!(membership.stale_generation_pairs), Count, Lower, Full))
 }

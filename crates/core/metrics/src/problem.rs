@@ -1,22 +1,21 @@
-//! The problems of a measurement, as values. `judge` finds most of them, and `text` has the words of all.
+//! The problems of a measurement, as values. `validate` finds most of them, and `text` has the words of all.
 
 mod details;
 mod text;
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
-use rumormill_protocol::Refusal;
-use strum::{IntoStaticStr, VariantNames};
+use rumormill_protocol::RejectReason;
 
-pub use details::{Awaited, Direction, Leaderless, LongestStall, MissingEvents, Relief, Split, StallEffect};
+pub use details::{Awaited, Direction, Leaderless, LongestStall, MissingEvents, Remedy, Split, StallEffect};
 
-use crate::{CpuQuota, Drift, LostPackets, QueueDepth, Reduction, VerdictStatus};
+use crate::{CpuQuota, Drift, IntervalAdjustment, LostPackets, QueueDepth, VerdictStatus};
 
 /// A reason or a warning of a verdict. Its `Display` states the problem, and then the remedy. Shares range from 0 to 1.
 ///
-/// The name of a variant is its [code](Self::code), which scripts rely on. `docs/reference/verdicts.md` lists all codes.
-#[derive(Clone, Debug, PartialEq, IntoStaticStr, VariantNames)]
-#[strum(serialize_all = "kebab-case")]
+/// Variants that call for the same action share a [code](Self::code), which scripts rely on. `docs/reference/verdicts.md` lists all codes.
+#[derive(Clone, Debug, PartialEq)]
+#[cfg_attr(test, derive(strum::IntoStaticStr, strum::VariantNames))]
 #[expect(missing_docs, reason = "the comment of each variant explains its fields")]
 pub enum Problem {
     // Missing data.
@@ -25,7 +24,7 @@ pub enum Problem {
     /// The command ended before this run started.
     MissingVariant,
     /// The cluster of this variant could not start or continue.
-    FailedVariant,
+    RunFailed,
     /// The measured phase took no time, or nodes sent no packet in it.
     NothingMeasured,
     /// Only `booted` nodes knew all members when the measured phase began.
@@ -38,19 +37,19 @@ pub enum Problem {
     /// The scenario has writes, but none fell into the measured phase.
     NoWriteScheduled,
     /// No node made any of the `due` writes.
-    NoWriteMade { due: u64, refusal: Option<Refusal> },
+    NoWriteMade { due: u64, rejection: Option<RejectReason> },
 
     // The scenario and the nodes.
-    /// Nodes refused some of the `due` writes. `refusal` is the most frequent reason.
-    RefusedWrites { refused: u64, due: u64, refusal: Refusal },
+    /// Nodes refused some of the `due` writes. `rejection` is the most frequent reason.
+    RejectedWrites { rejected: u64, due: u64, rejection: RejectReason },
     /// The scenario uses features that the program does not support or does not log.
     Unsupported { features: Vec<&'static str> },
     /// The user set these keys, but the run ignores them.
     SettingsWithoutEffect { settings: Vec<String> },
     /// The machine could not carry the requested interval of full state.
-    LongerInterval(Reduction),
+    SyncIntervalRaised(IntervalAdjustment),
     /// Busy links let a periodic strategy complete only this share of its scheduled rounds.
-    SyncBehind { share: f64 },
+    SyncBehind { fraction: f64 },
     /// The traffic of writes needs a longer warm-up to become steady.
     ShortWarmUp { warm_up: Duration, needed: Duration },
     /// The traffic still changed by this share between two windows when the warm-up began.
@@ -66,7 +65,7 @@ pub enum Problem {
     /// The recipe changes these defaults of its program.
     RecipeChangesDefaults { changes: Vec<String> },
     /// The same seed can give other metrics with this library.
-    LibraryNotRepeatable,
+    NondeterministicLibrary,
     /// Live nodes miss the probe timeout. `needs_handshake` limits this to probes that first have to open a connection.
     ShortProbeTimeout { round_trip_us: u64, timeout_us: u64, needs_handshake: bool },
     /// A fault came while the failure detector was still learning.
@@ -75,7 +74,7 @@ pub enum Problem {
     /// A fault stopped all `seeds` seed nodes together, and others replaced them.
     ReplacedSeeds { seeds: u64 },
     /// Events had not reached all nodes when the run ended.
-    MissingEvents(MissingEvents),
+    NotConverged(MissingEvents),
 
     // Agreement.
     /// The nodes had no leader in the whole measured phase.
@@ -83,7 +82,7 @@ pub enum Problem {
     /// The nodes had more than one leader for this time.
     TwoLeaders { time_us: u64, cause: Split },
     /// Nodes acted on different values for this number of slots.
-    TwoValues { slots: u64, cause: Split },
+    ConflictingDecisions { slots: u64, cause: Split },
 
     // Links, queues and connections.
     /// Packets exceeded the rate of their sender.
@@ -93,31 +92,31 @@ pub enum Problem {
     /// Too much work waited for simulated CPUs.
     CpuDrops { packets: u64 },
     /// Simulated nodes need no CPU time, but the busiest one would need this share of a real core.
-    NoCpuTime { packets_per_second: f64, core_share: f64 },
+    CpuNotModeled { packets_per_second: f64, core_fraction: f64 },
     /// The simulation has no congestion control, which would limit a connection to about `limit_bytes_per_second`.
     NoCongestionControl { limit_bytes_per_second: f64, sent_bytes_per_second: f64 },
     /// Simulated nodes sent datagrams above the limit of UDP.
-    LongDatagrams { datagrams: u64 },
+    OversizedDatagrams { datagrams: u64 },
     /// Messages about members filled the packets, so writes waited.
     WritesBehindMembers { members: QueueDepth },
     /// Nodes would log `warnings` lines about long queues. `depth_max` is the longest queue of a node, in messages.
     LongQueues { warnings: u64, depth_max: u64, dropped: u64 },
     /// Connections were closed, because too much data waited for the peer.
     /// `is_by_fault` means that a fault kept nodes from receiving.
-    Overflows { connections: u64, is_by_fault: bool },
+    SendQueueOverflow { connections: u64, is_by_fault: bool },
     /// Handshakes make up this share of the bytes, because nodes connect for the first time.
-    FirstContacts { share: f64 },
+    FirstContacts { fraction: f64 },
     /// Handshakes make up this share of the bytes, because nodes try to reach crashed nodes.
-    DialsToDeadNodes { share: f64, dials: u64, failed: u64 },
+    DialsToDeadNodes { fraction: f64, dials: u64, failed: u64 },
     /// Handshakes make up this share of the bytes, because nodes open connections again and again.
-    RepeatedHandshakes { share: f64 },
+    RepeatedHandshakes { fraction: f64 },
 
     // The machine of real nodes.
     /// Nodes woke up late. `changes_bytes` means that late nodes share enough packets to lower the bytes.
-    Lag { severity: Severity, p99_us: u64, changes_bytes: bool, relief: Relief },
+    Lag { severity: Severity, p99_us: u64, changes_bytes: bool, remedy: Remedy },
     /// The machine can have added `delay_us` to the way of a message through the cluster.
     /// That is a large part of a measured time.
-    DelayedTimes { delay_us: u64, lag_p99_us: u64, relief: Relief },
+    DelayedTimes { delay_us: u64, lag_p99_us: u64, remedy: Remedy },
     /// A process stood still after the warm-up began. Only a fleet has a `host`.
     Stall { stall: LongestStall, host: Option<String> },
     /// A process stood still before the warm-up.
@@ -129,15 +128,15 @@ pub enum Problem {
     /// The operating system does not report the usage of the machine.
     UnknownLoad,
     /// The cores were busy for this share of the time.
-    BusyCores { severity: Severity, share: f64, relief: Relief },
+    BusyCores { severity: Severity, fraction: f64, remedy: Remedy },
     /// Other programs used this share of the CPU.
-    OtherPrograms { share: f64 },
+    OtherPrograms { fraction: f64 },
     /// The kernel throttled the container.
     Throttled { severity: Severity, quota: CpuQuota },
     /// The machine read pages back from swap. About `fitting_nodes` fit into its memory.
     Swap { pages: u64, fitting_nodes: Option<u64> },
     /// Processes waited for memory for this share of the time.
-    MemoryWaits { severity: Severity, share: f64, fitting_nodes: Option<u64> },
+    MemoryWaits { severity: Severity, fraction: f64, fitting_nodes: Option<u64> },
     /// Little memory was free beside that of the run.
     LittleMemory { free_bytes: u64, used_bytes: u64 },
     /// The kernel dropped some of the `sent` packets, because socket buffers were full.
@@ -147,7 +146,7 @@ pub enum Problem {
     /// Nodes received packets that no node had sent.
     ForeignPackets { packets: u64 },
     /// The kernel counted other bytes than the nodes.
-    KernelDisagrees { node_bytes: u64, kernel_bytes: u64 },
+    ByteCountMismatch { node_bytes: u64, kernel_bytes: u64 },
 
     // The hosts of a fleet.
     /// Writes or faults reached the nodes of a host late.
@@ -157,9 +156,9 @@ pub enum Problem {
     /// The coordinator gave up an agent, whose last report came at this time of the run.
     LostHost { host: String, at_us: u64, why: String },
     /// Some times are shorter than the error of the clocks.
-    UncertainClocks { severity: Severity, uncertainty_us: u64 },
+    ClockUncertainty { severity: Severity, uncertainty_us: u64 },
     /// The coordinator needed this multiple of the measured phase to record it.
-    SlowCoordinator { busy_share: f64 },
+    SlowCoordinator { busy_fraction: f64 },
     /// A problem of a machine, on the worst host of a fleet. `others` are as bad. It has the code of `problem`.
     OnHost { host: String, others: Vec<String>, problem: Box<Problem> },
 }
@@ -189,11 +188,82 @@ impl Severity {
 }
 
 impl Problem {
-    /// The name of the problem in `result.json`, such as `busy-cores`.
+    /// The codes that several variants share.
+    const SHARED_CODES: &[&str] = &[
+        "interrupted",
+        "nothing-measured",
+        "short-warm-up",
+        "node-exited",
+        "rejected-writes",
+        "link-drops",
+        "gossip-backlog",
+        "handshake-overhead",
+        "cpu-overload",
+        "stall",
+        "background-load",
+        "low-memory",
+        "kernel-drops",
+    ];
+
+    /// Whether two saved `(code, message)` pairs report the same problem, possibly with different figures.
+    ///
+    /// Results don't record the variant, so problems that share a code are told apart by their wording.
+    pub fn is_same((code, text): (&str, &str), (other_code, other_text): (&str, &str)) -> bool {
+        code == other_code && (!Self::SHARED_CODES.contains(&code) || wording(text) == wording(other_text))
+    }
+
+    /// The name of the problem in `result.json`, such as `cpu-overload`.
     pub fn code(&self) -> &'static str {
         match self {
+            Self::Interrupted | Self::MissingVariant => "interrupted",
+            Self::RunFailed => "run-failed",
+            Self::NothingMeasured | Self::NoWriteScheduled => "nothing-measured",
+            Self::IncompleteBoot { .. }
+            | Self::ShortWarmUp { .. }
+            | Self::UnsteadyTraffic { .. }
+            | Self::YoungDetector { .. }
+            | Self::FirstContacts { .. } => "short-warm-up",
+            Self::LostNodes { .. } | Self::ProgramEnded { .. } => "node-exited",
+            Self::NoWriteMade { .. } | Self::RejectedWrites { .. } => "rejected-writes",
+            Self::Unsupported { .. } => "unsupported",
+            Self::SettingsWithoutEffect { .. } => "settings-without-effect",
+            Self::SyncIntervalRaised(_) => "sync-interval-raised",
+            Self::SyncBehind { .. } => "sync-behind",
+            Self::Drift(_) => "drift",
+            Self::RepeatedValues { .. } => "repeated-values",
+            Self::ReplacedValues => "replaced-values",
+            Self::RecipeWithoutSteadyAfter => "recipe-without-steady-after",
+            Self::RecipeChangesDefaults { .. } => "recipe-changes-defaults",
+            Self::NondeterministicLibrary => "nondeterministic-library",
+            Self::ShortProbeTimeout { .. } => "short-probe-timeout",
+            Self::ReplacedSeeds { .. } => "replaced-seeds",
+            Self::NotConverged(_) => "not-converged",
+            Self::NoLeader(_) => "no-leader",
+            Self::TwoLeaders { .. } => "two-leaders",
+            Self::ConflictingDecisions { .. } => "conflicting-decisions",
+            Self::UplinkDrops { .. } | Self::DownlinkDrops { .. } => "link-drops",
+            Self::CpuDrops { .. } => "cpu-drops",
+            Self::CpuNotModeled { .. } => "cpu-not-modeled",
+            Self::NoCongestionControl { .. } => "no-congestion-control",
+            Self::OversizedDatagrams { .. } => "oversized-datagrams",
+            Self::WritesBehindMembers { .. } | Self::LongQueues { .. } => "gossip-backlog",
+            Self::SendQueueOverflow { .. } => "send-queue-overflow",
+            Self::DialsToDeadNodes { .. } | Self::RepeatedHandshakes { .. } => "handshake-overhead",
+            Self::Lag { .. } | Self::DelayedTimes { .. } | Self::BusyCores { .. } => "cpu-overload",
+            Self::Stall { .. } | Self::BootStall(_) | Self::ShortStalls(_) => "stall",
+            Self::DisturbedSteps { .. } | Self::OtherPrograms { .. } => "background-load",
+            Self::UnknownLoad => "unknown-load",
+            Self::Throttled { .. } => "throttled",
+            Self::Swap { .. } | Self::MemoryWaits { .. } | Self::LittleMemory { .. } => "low-memory",
+            Self::KernelDrops { .. } | Self::RefusedPackets { .. } => "kernel-drops",
+            Self::ForeignPackets { .. } => "foreign-packets",
+            Self::ByteCountMismatch { .. } => "byte-count-mismatch",
+            Self::LateActions { .. } => "late-actions",
+            Self::NetworkLoss { .. } => "network-loss",
+            Self::LostHost { .. } => "lost-host",
+            Self::ClockUncertainty { .. } => "clock-uncertainty",
+            Self::SlowCoordinator { .. } => "slow-coordinator",
             Self::OnHost { problem, .. } => problem.code(),
-            other => other.into(),
         }
     }
 
@@ -202,7 +272,7 @@ impl Problem {
         match self {
             Self::Interrupted
             | Self::MissingVariant
-            | Self::FailedVariant
+            | Self::RunFailed
             | Self::NothingMeasured
             | Self::IncompleteBoot { .. }
             | Self::LostNodes { .. }
@@ -217,7 +287,7 @@ impl Problem {
             | Self::Throttled { severity, .. }
             | Self::MemoryWaits { severity, .. }
             | Self::KernelDrops { severity, .. }
-            | Self::UncertainClocks { severity, .. }
+            | Self::ClockUncertainty { severity, .. }
             | Self::LateActions { severity, .. }
             | Self::NetworkLoss { severity, .. } => *severity,
             Self::OnHost { problem, .. } => problem.severity(),
@@ -227,8 +297,19 @@ impl Problem {
 
     /// Whether the run ended before everything was measured.
     pub(crate) const fn is_unfinished(&self) -> bool {
-        matches!(self, Self::Interrupted | Self::LostHost { .. } | Self::MissingVariant | Self::FailedVariant)
+        matches!(self, Self::Interrupted | Self::LostHost { .. } | Self::MissingVariant | Self::RunFailed)
     }
+}
+
+/// The words of a message, without figures and the units that follow them.
+fn wording(text: &str) -> BTreeSet<&str> {
+    let is_figure = |word: &str| word.contains(|c: char| c.is_ascii_digit());
+    let previous = std::iter::once("").chain(text.split_whitespace());
+    text.split_whitespace()
+        .zip(previous)
+        .filter(|(word, previous)| !is_figure(word) && !is_figure(previous))
+        .map(|(word, _)| word)
+        .collect()
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-use crate::{Environment, EpidemicRun, Histograms, NodeTraffic, Opinions, RunResult, Span, Verdict};
+use crate::{Environment, EpidemicRun, Histograms, NodeTraffic, RunResult, Span, StatusChanges, Verdict};
 
 /// The recorded data of one variant that exporters need. It comes from a run or from its files.
 #[derive(Clone, Debug, Default)]
@@ -8,7 +8,7 @@ pub struct Record {
     /// The time series.
     pub spans: Vec<Span>,
     /// The opinions of nodes about each other. `None` if the record comes from files, because no other file needs it.
-    pub opinions: Option<Opinions>,
+    pub status_changes: Option<StatusChanges>,
     /// The traffic of each node. Empty if the record comes from files.
     pub nodes: Vec<NodeTraffic>,
 }

@@ -19,10 +19,10 @@ use std::{
 };
 
 use rumormill_protocol::{Key, NodeId, Time};
-use rumormill_scenario::{CountedNodes, FaultKind, Scenario};
+use rumormill_scenario::{FaultKind, MeasuredNodes, Scenario};
 
 use crate::{
-    Capabilities, Look, TimedEvent, TimedSnapshot,
+    Capabilities, ProgressSample, TimedEvent, TimedSnapshot,
     collector::{Departure, DepartureKind, Observation},
     traffic::Meter,
     truth::{ExpectedKeys, GroundTruth, Pair, WriteRequest, ZoneMap},
@@ -32,7 +32,7 @@ pub use continuation::EarlierRuns;
 use folding::FoldSchedule;
 pub use recent::Recent;
 use recent::RecentWrites;
-pub use result::Ending;
+pub use result::RunOutcome;
 
 /// The state of a cluster when its warm-up begins.
 #[derive(Clone, Debug, Default)]
@@ -75,16 +75,17 @@ pub struct Recorder<'a> {
 impl<'a> Recorder<'a> {
     /// Creates the recorder of a run of this scenario.
     pub fn new(scenario: &'a Scenario, start: &InitialState) -> Self {
-        let residents = scenario.cluster.nodes.min(start.nodes);
+        let initial_nodes = scenario.cluster.nodes.min(start.nodes);
         let begin = start.at + scenario.phases.warm_up;
         let measured = begin..begin + scenario.phases.measure;
         let faults = scenario.plan.faults.clone();
         let versions = start.initial_versions.clone();
-        let mut truth = GroundTruth::new(residents, start.nodes - residents, measured, versions, faults);
+        let mut truth =
+            GroundTruth::new(initial_nodes, start.nodes - initial_nodes, measured, versions, faults);
         truth.keys = ExpectedKeys::new(scenario, start);
         truth.zones = ZoneMap::from_scenario(scenario);
         truth.writes.from_origin = start.capabilities.writes_count_from_origin;
-        if scenario.workload.counted == CountedNodes::Healthy {
+        if scenario.workload.measured_nodes == MeasuredNodes::Healthy {
             truth.writes.ignored_nodes = truth.faults.all_hit();
         }
         // A probe that began during a fault can fail up to one protocol period later.
@@ -150,28 +151,28 @@ impl<'a> Recorder<'a> {
     }
 
     /// Records the state of all nodes. It counts only in the measured phase.
-    pub fn look(&mut self, at: Time, look: &Look) {
+    pub fn sample_progress(&mut self, at: Time, sample: &ProgressSample) {
         if self.is_measuring() {
-            self.observe(at, Observation::Looked(look));
+            self.observe(at, Observation::ProgressSampled(sample));
         }
     }
 
     /// A node will be asked to write a key. `at` is the scheduled time. A delete has no `value_bytes`.
     /// Returns the number of the write.
-    pub fn intend(&mut self, writer: NodeId, at: Time, key: &Key, value_bytes: Option<usize>) -> u64 {
+    pub fn schedule_write(&mut self, writer: NodeId, at: Time, key: &Key, value_bytes: Option<usize>) -> u64 {
         if self.is_measuring() {
             self.writes_due += 1;
         }
         self.recent.record_offer();
-        self.truth.writes.intend(WriteRequest { writer, at, key: key.clone(), value_bytes })
+        self.truth.writes.schedule_write(WriteRequest { writer, at, key: key.clone(), value_bytes })
     }
 
-    /// The number of the last [intended](Self::intend) write. Each write gets the next number.
+    /// The number of the last [intended](Self::schedule_write) write. Each write gets the next number.
     pub const fn last_write_number(&self) -> u64 {
         self.truth.writes.last_number()
     }
 
-    /// The generator gives up a write, instead of calling [`intend`](Self::intend). Calls before
+    /// The generator gives up a write, instead of calling [`schedule_write`](Self::schedule_write). Calls before
     /// [`begin_measured`](Self::begin_measured) do not count.
     pub fn drop_write(&mut self) {
         if self.meter.is_some() {
@@ -196,7 +197,7 @@ impl<'a> Recorder<'a> {
         for node in planned.nodes {
             match planned.kind {
                 FaultKind::JoinStorm => self.join(node, at),
-                FaultKind::Leave if planned.lasts.is_none() => {
+                FaultKind::Leave if planned.duration.is_none() => {
                     self.record_node_down(node, at, DepartureKind::Leave);
                 }
                 FaultKind::Crash => self.record_node_down(node, at, DepartureKind::Crash),
@@ -204,7 +205,7 @@ impl<'a> Recorder<'a> {
                 _ => {}
             }
             if planned.kind == FaultKind::Leave {
-                self.record_goodbye(node, at);
+                self.record_leave(node, at);
             }
         }
         self.check_recovery(at);
@@ -231,7 +232,7 @@ impl<'a> Recorder<'a> {
     /// A node leaves now.
     pub fn left(&mut self, node: NodeId, at: Time) {
         self.record_node_down(node, at, DepartureKind::Leave);
-        self.record_goodbye(node, at);
+        self.record_leave(node, at);
         self.check_recovery(at);
     }
 
@@ -246,7 +247,7 @@ impl<'a> Recorder<'a> {
     }
 
     /// Whether a fault that has ended can still cause new false alarms.
-    pub fn can_alarm(&self, now: Time) -> bool {
+    pub fn can_report_false_positive(&self, now: Time) -> bool {
         self.truth.faults.recently_ended(now).next().is_some()
     }
 
@@ -264,11 +265,11 @@ impl<'a> Recorder<'a> {
         self.truth.joins.record_join(at, node, &self.truth.generations);
     }
 
-    fn record_goodbye(&mut self, node: NodeId, at: Time) {
-        self.truth.keys.record_goodbye(node);
-        if self.scenario.node.traits.key_expiry.after_goodbye.is_some() {
-            self.truth.writes.record_goodbye(node, at);
-            self.truth.catch_up.record_goodbye(node);
+    fn record_leave(&mut self, node: NodeId, at: Time) {
+        self.truth.keys.record_leave(node);
+        if self.scenario.node.traits.key_expiry.after_leave.is_some() {
+            self.truth.writes.record_leave(node, at);
+            self.truth.catch_up.record_leave(node);
         }
     }
 
@@ -283,11 +284,11 @@ impl<'a> Recorder<'a> {
         let departure = Departure {
             node,
             kind,
-            was_throughout: truth.generations.is_throughout(node),
+            was_always_up: truth.generations.is_always_up(node),
             was_suspected: !truth.false_suspicions.holders(node).is_empty(),
             declared_dead_by: truth.false_positives.holders(node),
         };
-        truth.joins.record_down(at, node, departure.was_throughout);
+        truth.joins.record_down(at, node, departure.was_always_up);
         truth.generations.end(node, at);
         truth.writes.record_down(node);
         truth.keys.record_down(node, at);

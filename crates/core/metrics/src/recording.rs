@@ -11,7 +11,7 @@ pub struct Recording {
     /// The course of the run over time.
     pub series: TimeSeries,
     /// The changes of opinions in the measured phase and after it.
-    pub opinions: Opinions,
+    pub status_changes: StatusChanges,
     /// The traffic of each node, by its number.
     pub nodes: Vec<NodeTraffic>,
 }
@@ -31,35 +31,35 @@ pub struct NodeTraffic {
 
 /// The opinions of nodes about each other, in the order of time.
 #[derive(Clone, Debug, Default)]
-pub struct Opinions {
-    /// The first changes, at most [`OPINIONS_MAX`].
-    pub changes: Vec<Opinion>,
+pub struct StatusChanges {
+    /// The first changes, at most [`STATUS_CHANGES_MAX`].
+    pub changes: Vec<StatusChange>,
     /// The number of later ones.
-    pub left_out: u64,
+    pub omitted: u64,
 }
 
 /// Maximum number of opinions that a run keeps. They take 4 MB in a file.
-pub const OPINIONS_MAX: usize = 100_000;
+pub const STATUS_CHANGES_MAX: usize = 100_000;
 
 /// A node changes its opinion of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Opinion {
+pub struct StatusChange {
     /// Microseconds since the start of the measured phase.
     pub at_us: u64,
     /// The number of the node.
     pub node: u32,
     /// Its opinion from now on: `alive`, `suspect`, `dead` or `left`.
-    pub believes: &'static str,
+    pub status: &'static str,
     /// The number of the member.
-    pub about: u32,
+    pub member: u32,
 }
 
-impl Opinions {
+impl StatusChanges {
     /// Adds an observation if it is a change of an opinion after the warm-up.
     #[inline]
     pub(crate) fn observe(&mut self, at: Time, observation: &Observation<'_>, truth: &GroundTruth) {
         let Observation::Reported { node, event } = *observation else { return };
-        let (believes, about) = match event {
+        let (status, member) = match event {
             Event::Alive(member) => ("alive", member),
             Event::Suspected(member) => ("suspect", member),
             Event::DeclaredDead(member) => ("dead", member),
@@ -67,21 +67,21 @@ impl Opinions {
             _ => return,
         };
         if at >= truth.measured.start {
-            self.add(Opinion {
+            self.add(StatusChange {
                 at_us: micros(at - truth.measured.start),
                 node: node.0,
-                believes,
-                about: about.0,
+                status,
+                member: member.0,
             });
         }
     }
 
     /// Adds a change.
-    pub fn add(&mut self, opinion: Opinion) {
-        if self.changes.len() < OPINIONS_MAX {
+    pub fn add(&mut self, opinion: StatusChange) {
+        if self.changes.len() < STATUS_CHANGES_MAX {
             self.changes.push(opinion);
         } else {
-            self.left_out += 1;
+            self.omitted += 1;
         }
     }
 }

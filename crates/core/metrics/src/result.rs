@@ -3,10 +3,10 @@
 mod anomaly;
 mod environment;
 mod fleet;
-mod reduction;
+mod interval_adjustment;
+mod node_distribution;
+mod optimization;
 mod replication;
-mod shortcut;
-mod spread;
 mod staleness;
 mod summary;
 mod transport;
@@ -18,8 +18,8 @@ use rumormill_scenario::{BackendKind, Clock};
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    anomaly::*, environment::*, fleet::*, reduction::*, replication::*, shortcut::*, spread::*, staleness::*,
-    summary::*, transport::*, verdict::*, zones::*,
+    anomaly::*, environment::*, fleet::*, interval_adjustment::*, node_distribution::*, optimization::*,
+    replication::*, staleness::*, summary::*, transport::*, verdict::*, zones::*,
 };
 use crate::{
     Bandwidth, BootResult, Churn, Conflicts, ConsensusResult, ContentResult, Convergence, Detection,
@@ -28,7 +28,7 @@ use crate::{
 };
 
 /// Version of the field names. It increases if a field is renamed, removed or gets another unit.
-pub const SCHEMA_VERSION: u32 = 3;
+pub const SCHEMA_VERSION: u32 = 4;
 
 /// Version of the measuring method. Results with different versions are not comparable.
 pub const METHOD_VERSION: u32 = 1;
@@ -74,10 +74,10 @@ pub struct VariantResult {
     /// Name and version of the implementation that the protocol follows, if it simulates one.
     /// For nodes in another process, the command that started them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub follows: Option<String>,
+    pub model_of: Option<String>,
     /// A sentence that says what the model of a protocol or of QUIC leaves out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub leaves_out: Option<String>,
+    pub limitations: Option<String>,
     /// The sync strategy. Missing for protocols that offer no choice.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replication: Option<ReplicationResult>,
@@ -89,7 +89,7 @@ pub struct VariantResult {
     pub congestion_control: Option<String>,
     /// The reasons why real nodes were cheaper than separate processes. Each node always has its own socket.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub shortcuts: Vec<Shortcut>,
+    pub optimizations: Vec<Optimization>,
     /// Backend in which the nodes ran.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backend: Option<BackendKind>,
@@ -231,7 +231,7 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
-    use crate::{Layers, RecoveryAtLeast};
+    use crate::{Layers, RecoveryLowerBound};
 
     fn result() -> RunResult {
         let variant = VariantResult {
@@ -242,7 +242,7 @@ mod tests {
             nodes: 10,
             measured_seconds: 60.0,
             bandwidth: Bandwidth {
-                wire_bytes_per_node_per_second: SpreadResult {
+                wire_bytes_per_node_per_second: NodeDistribution {
                     mean: 0.1,
                     p50: 1.0 / 3.0,
                     p99: 1e9,
@@ -252,7 +252,7 @@ mod tests {
                 ..Bandwidth::default()
             },
             checks_per_period: 0.98,
-            load: MachineUsage { machine_busy_share: Some(0.25), ..MachineUsage::default() },
+            load: MachineUsage { machine_busy_fraction: Some(0.25), ..MachineUsage::default() },
             ..VariantResult::default()
         };
         RunResult {
@@ -287,7 +287,7 @@ mod tests {
         assert_eq!(json["backend"], "local");
         assert_eq!(json["verdict"]["status"], "valid");
         assert_eq!(json["variants"][0].get("event_hash"), None);
-        assert_eq!(json["variants"][0]["machine_busy_share"], 0.25);
+        assert_eq!(json["variants"][0]["machine_busy_fraction"], 0.25);
     }
 
     #[test]
@@ -299,7 +299,7 @@ mod tests {
     #[test]
     fn a_recovery_that_the_run_did_not_see_reads_back() {
         let mut result = result();
-        result.variants[0].detection.at_least = Some(RecoveryAtLeast { recovery_us: 7 });
+        result.variants[0].detection.at_least = Some(RecoveryLowerBound { recovery_us: 7 });
         let json = serde_json::to_value(&result).expect("a result is plain data");
         assert_eq!(read(&json), Ok(result));
     }
@@ -307,14 +307,14 @@ mod tests {
     #[test]
     fn results_with_impossible_metrics_are_rejected() {
         assert_eq!(read(&json()), Ok(result()));
-        let refusal = |path: &str, value: f64| {
+        let rejection = |path: &str, value: f64| {
             let mut json = json();
             *json.pointer_mut(path).expect("the field exists") = value.into();
             read(&json).expect_err("an impossible value").to_string()
         };
         let wire = "/variants/0/bandwidth/wire_bytes_per_node_per_second/mean";
         assert_eq!(
-            refusal(wire, -1e3),
+            rejection(wire, -1e3),
             "bandwidth.wire_bytes_per_node_per_second.mean of \"delta\" is -1e3, below 0"
         );
         let mut later = json();

@@ -17,9 +17,9 @@ pub const SAMPLES_MAX: usize = 1_024;
 pub struct TimeSeries {
     samples: Vec<Sample>,
     /// Number of snapshots per sample, a power of 2. 0 means 1.
-    looks_per_sample: u64,
+    polls_per_sample: u64,
     /// Snapshots since the last sample.
-    looks: u64,
+    progress_samples: u64,
     /// The snapshots since the last sample, merged.
     pending: Option<Sample>,
     measured_from: Option<Duration>,
@@ -69,16 +69,16 @@ impl TimeSeries {
     }
 
     /// Adds a snapshot of the cluster.
-    pub fn look(&mut self, mut sample: Sample) {
-        self.looks += 1;
+    pub fn sample_progress(&mut self, mut sample: Sample) {
+        self.progress_samples += 1;
         if let Some(before) = self.pending.take() {
             sample.merge(&before);
         }
-        if self.looks < self.looks_per_sample {
+        if self.progress_samples < self.polls_per_sample {
             self.pending = Some(sample);
             return;
         }
-        self.looks = 0;
+        self.progress_samples = 0;
         self.samples.push(sample);
         if self.samples.len() == SAMPLES_MAX {
             self.thin();
@@ -92,7 +92,7 @@ impl TimeSeries {
 
     /// Removes every other sample.
     fn thin(&mut self) {
-        self.looks_per_sample = self.looks_per_sample.max(1) * 2;
+        self.polls_per_sample = self.polls_per_sample.max(1) * 2;
         for [before, sample] in self.samples.as_chunks_mut().0 {
             sample.merge(before);
         }
@@ -194,7 +194,7 @@ mod tests {
     #[test]
     fn rates_count_the_bytes_between_two_samples() {
         let mut series = TimeSeries::default();
-        [1, 2, 4].into_iter().for_each(|second| series.look(sample(second)));
+        [1, 2, 4].into_iter().for_each(|second| series.sample_progress(sample(second)));
         series.measure_from(Duration::from_secs(1));
         let spans = series.spans();
         // An empty packet has 28 bytes of headers.
@@ -209,7 +209,7 @@ mod tests {
     #[test]
     fn a_long_series_has_few_samples_at_equal_distances() {
         let mut series = TimeSeries::default();
-        (1..=10_000).for_each(|second| series.look(sample(second)));
+        (1..=10_000).for_each(|second| series.sample_progress(sample(second)));
         let spans = series.spans();
         assert!((SAMPLES_MAX / 2..SAMPLES_MAX).contains(&spans.len()), "{}", spans.len());
         assert!(spans.windows(2).all(|pair| pair[1].run_seconds - pair[0].run_seconds == 16.0));

@@ -1,11 +1,11 @@
 //! The counters and properties of a cluster, as a backend reads them.
 
-use rumormill_net::{NodeLook, NodeSnapshot, TrafficCounters};
+use rumormill_net::{NodeProgress, NodeSnapshot, TrafficCounters};
 use rumormill_protocol::{IpVersion, Time, Unreported};
 use rumormill_scenario::{Clock, Scenario};
 use serde::{Deserialize, Serialize};
 
-use crate::{Histogram, MachineUsage, Shortcut, Stall};
+use crate::{Histogram, MachineUsage, Optimization, Stall};
 
 /// The counters of a cluster at one moment.
 #[derive(Clone, Debug, Default)]
@@ -64,11 +64,11 @@ pub struct TimedSnapshot {
 
 /// The state of a cluster at one moment, for progress reports.
 #[derive(Clone, Debug, Default)]
-pub struct Look {
+pub struct ProgressSample {
     /// Traffic that all nodes sent since the run began.
     pub sent: TrafficCounters,
     /// By node number.
-    pub nodes: Vec<NodeLook>,
+    pub nodes: Vec<NodeProgress>,
     /// How late nodes woke up for their timeouts, for all nodes since the run began.
     pub lag: Histogram,
     /// Packets that the kernel dropped since the run began, because a socket buffer was full.
@@ -77,17 +77,17 @@ pub struct Look {
     pub busiest_host: Option<(String, MachineUsage)>,
 }
 
-impl From<CounterSnapshot> for Look {
+impl From<CounterSnapshot> for ProgressSample {
     fn from(snapshot: CounterSnapshot) -> Self {
         let sent = snapshot.total();
-        let nodes = snapshot.nodes.iter().map(NodeSnapshot::look).collect();
+        let nodes = snapshot.nodes.iter().map(NodeSnapshot::sample_progress).collect();
         Self { sent, nodes, lag: snapshot.lag, kernel_drops: snapshot.kernel_drops, busiest_host: None }
     }
 }
 
 /// The times at which a node reached the goals of the boot. The node notes them itself. `None` means not yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BootStamps {
+pub struct BootTimes {
     /// The node considered all members alive for the first time.
     pub knew_all_at: Option<Time>,
     /// It also had all connections that it wants.
@@ -122,7 +122,7 @@ pub struct Capabilities {
     /// The crypto provider that QUIC uses.
     pub crypto_provider: Option<String>,
     /// The shortcuts that the nodes take in each run.
-    pub shortcuts: Vec<Shortcut>,
+    pub optimizations: Vec<Optimization>,
 }
 
 impl Capabilities {

@@ -23,7 +23,7 @@ pub struct StageResult {
     /// The start, as time since the start of the measured phase.
     pub from_us: u64,
     /// The duration.
-    pub lasts_us: u64,
+    pub duration_us: u64,
     /// Writes per second that were due in the stage.
     pub offered_per_second: f64,
     /// Writes per second that arrived in the stage: each delivery, divided by the receivers of its write.
@@ -47,7 +47,7 @@ pub(crate) struct StagesCollector {
     /// The writes by their stage, and by the second of the stage in which they were due.
     seconds: BTreeMap<(usize, u64), Second>,
     /// The time of each look, with the bytes that all nodes had sent, and the live nodes.
-    looks: Vec<(Time, u64, usize)>,
+    progress_samples: Vec<(Time, u64, usize)>,
     ip: IpVersion,
 }
 
@@ -74,7 +74,7 @@ impl StagesCollector {
             stages.push(Stage { time: start..start + stage.duration, ..Stage::default() });
             start += stage.duration;
         }
-        Self { stages, seconds: BTreeMap::new(), looks: Vec::new(), ip: scenario.network.ip }
+        Self { stages, seconds: BTreeMap::new(), progress_samples: Vec::new(), ip: scenario.network.ip }
     }
 
     fn position(&self, at: Time) -> Option<usize> {
@@ -144,7 +144,9 @@ impl StagesCollector {
     /// The bytes that a live node sent in this time.
     fn sent_per_node(&self, time: &Range<Time>) -> f64 {
         let mut bytes = 0.0;
-        for (&(from, before, _), &(to, after, nodes)) in self.looks.iter().zip(&self.looks[1..]) {
+        for (&(from, before, _), &(to, after, nodes)) in
+            self.progress_samples.iter().zip(&self.progress_samples[1..])
+        {
             let overlap = to.min(time.end).since(from.max(time.start));
             if !overlap.is_zero() {
                 bytes += after.saturating_sub(before) as f64 * overlap.div_duration_f64(to - from)
@@ -164,8 +166,12 @@ impl Collector for StagesCollector {
         match *observation {
             _ if self.stages.is_empty() => {}
             Observation::WriteFinished(reach) => self.add(reach, at),
-            Observation::Looked(look) => {
-                self.looks.push((at, look.sent.wire_bytes(self.ip), truth.generations.count_up()));
+            Observation::ProgressSampled(sample) => {
+                self.progress_samples.push((
+                    at,
+                    sample.sent.wire_bytes(self.ip),
+                    truth.generations.count_up(),
+                ));
             }
             _ => {}
         }
@@ -177,14 +183,18 @@ impl Collector for StagesCollector {
         let mut all = self.clone();
         writes.for_each_since(Time::ZERO, &generations.receivers(), |reach| all.add(reach, end.at));
         for timed in [&end.traffic.before, &end.traffic.after] {
-            all.looks.push((timed.at, timed.snapshot.total().wire_bytes(self.ip), generations.count_up()));
+            all.progress_samples.push((
+                timed.at,
+                timed.snapshot.total().wire_bytes(self.ip),
+                generations.count_up(),
+            ));
         }
-        all.looks.sort_unstable();
+        all.progress_samples.sort_unstable();
         let rate = |position: usize| end.scenario.stages.get(position).map(|stage| stage.writes_per_second);
         let mut results = Vec::new();
         for (position, stage) in all.stages.iter().enumerate().filter(|(_, stage)| stage.time.start < end.at)
         {
-            let lasts = stage.time.end.min(end.at) - stage.time.start;
+            let duration = stage.time.end.min(end.at) - stage.time.start;
             let is_spike = rate(position + 1).is_some_and(|next| Some(next) < rate(position))
                 && position.checked_sub(1).and_then(rate) <= rate(position);
             let recovery =
@@ -192,11 +202,11 @@ impl Collector for StagesCollector {
             details.histograms.stages.push(stage.convergence.clone().into_observed());
             results.push(StageResult {
                 from_us: micros(stage.time.start - first.time.start),
-                lasts_us: micros(lasts),
-                offered_per_second: stage.writes as f64 / lasts.as_secs_f64(),
-                delivered_per_second: stage.delivered_writes / lasts.as_secs_f64(),
+                duration_us: micros(duration),
+                offered_per_second: stage.writes as f64 / duration.as_secs_f64(),
+                delivered_per_second: stage.delivered_writes / duration.as_secs_f64(),
                 convergence_us: stage.convergence.summary(),
-                wire_bytes_per_node_per_second: all.sent_per_node(&stage.time) / lasts.as_secs_f64(),
+                wire_bytes_per_node_per_second: all.sent_per_node(&stage.time) / duration.as_secs_f64(),
                 is_spike,
                 recovery_us: recovery.map(micros),
             });

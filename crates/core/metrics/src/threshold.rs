@@ -102,7 +102,7 @@ impl Threshold {
             if !allows_change {
                 return Err(ErrorKind::NoSecondResult);
             }
-            Bound::Change(Unit::Share.parse(value)?)
+            Bound::Change(Unit::Fraction.parse(value)?)
         } else {
             Bound::Value(metric.unit.parse(value)?)
         };

@@ -4,7 +4,7 @@ mod backlog;
 mod collector;
 mod outstanding;
 
-use rumormill_protocol::Unit::{Count, Micros, Plain, Share};
+use rumormill_protocol::Unit::{Count, Fraction, Micros, Plain};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -20,7 +20,7 @@ use crate::{
 pub(crate) use collector::ThroughputCollector;
 
 /// A cluster has not kept up if more than this share of the offered writes is late.
-const LATE_SHARE_MAX: f64 = 0.05;
+const LATE_FRACTION_MAX: f64 = 0.05;
 
 /// Fewer late writes than this can come from a single hiccup.
 const LATE_WRITES_MIN: u64 = 10;
@@ -42,9 +42,9 @@ pub struct Throughput {
     /// Deliveries of the writes of the measured phase, until the end of the run.
     pub deliveries: u64,
     /// Share of the pairs of a write and a receiver in which a later write to the same key replaced the write on its way.
-    pub superseded_share: f64,
+    pub superseded_fraction: f64,
     /// Share of the pairs of a write and a receiver that had arrived or were superseded at the end of the run.
-    pub arrived_share: f64,
+    pub arrived_fraction: f64,
     /// Whether the latency of writes or the number of writes on their way rose steadily, until the end of the phase.
     pub backlog_grows: bool,
     /// Seconds of latency that writes gained per second. It is noise unless `backlog_grows` is true.
@@ -61,7 +61,7 @@ impl Throughput {
     /// Whether more than 5 % of the writes were late in a measured phase of this length, and at least 10.
     pub fn has_many_late_writes(&self, measured_seconds: f64) -> bool {
         self.late_writes >= LATE_WRITES_MIN
-            && self.late_writes as f64 > LATE_SHARE_MAX * self.offered_per_second * measured_seconds
+            && self.late_writes as f64 > LATE_FRACTION_MAX * self.offered_per_second * measured_seconds
     }
 }
 
@@ -79,17 +79,17 @@ pub const DELIVERED: MetricSpec = ROW
     .one(field!(throughput?.delivered_per_second), Plain, Neither, Compared)
     .basis(Basis::Facts);
 
-/// The row of `throughput.superseded_share`.
+/// The row of `throughput.superseded_fraction`.
 #[rustfmt::skip]
 pub const SUPERSEDED: MetricSpec = ROW
     .named("superseded", "Superseded writes")
-    .one(field!(throughput?.superseded_share), Share, Lower, Listed);
+    .one(field!(throughput?.superseded_fraction), Fraction, Lower, Listed);
 
-/// The row of `throughput.arrived_share`.
+/// The row of `throughput.arrived_fraction`.
 #[rustfmt::skip]
 pub const ARRIVED: MetricSpec = ROW
     .named("arrived", "Deliveries that arrived or were superseded")
-    .one(field!(throughput?.arrived_share), Share, Higher, Listed);
+    .one(field!(throughput?.arrived_fraction), Fraction, Higher, Listed);
 
 /// The row of `throughput.backlog_growth`.
 pub const BACKLOG_GROWTH: MetricSpec = ROW

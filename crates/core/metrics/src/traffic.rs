@@ -11,7 +11,7 @@ use rumormill_protocol::{Cause, Counter, NodeId};
 use rumormill_scenario::{FaultKind, Scenario};
 
 use crate::{
-    CounterSnapshot, FleetResult, Histogram, NodeTraffic, TimedSnapshot, TransportCounts, WritesAt,
+    ConvergenceWindow, CounterSnapshot, FleetResult, Histogram, NodeTraffic, TimedSnapshot, TransportCounts,
     time::micros,
     truth::{GroundTruth, ZoneMap},
 };
@@ -44,7 +44,7 @@ pub(crate) struct PartCounts {
     /// Traffic that was sent.
     pub(crate) traffic_counters: TrafficCounters,
     /// The part of the traffic that was sent to other zones.
-    pub(crate) across_zones_bytes: u64,
+    pub(crate) cross_zone_bytes: u64,
     /// How long the nodes were up, in seconds over all nodes.
     pub(crate) node_seconds: f64,
     /// Applied writes, counted once per node. The bytes for writes depend on this number.
@@ -92,7 +92,7 @@ impl<'a> Traffic<'a> {
     }
 
     /// The fraction of scheduled syncs that nodes sent in the measured phase. `None` if none was scheduled.
-    pub(crate) fn completed_sync_share(&self) -> Option<f64> {
+    pub(crate) fn completed_sync_fraction(&self) -> Option<f64> {
         let total = |counter| self.counters_by_node.iter().map(|node| node.counter(counter)).sum::<u64>();
         let sent = total(Counter::SyncsSent);
         let scheduled = sent + total(Counter::SyncsSkipped);
@@ -125,11 +125,11 @@ impl<'a> Traffic<'a> {
     }
 
     /// Adds the messages of each tenth of the phase to its writes.
-    pub(crate) fn add_messages(&self, over_time: &mut [WritesAt]) {
+    pub(crate) fn add_messages(&self, over_time: &mut [ConvergenceWindow]) {
         let length_us = micros(self.scenario.phases.measure) / PARTS as u64;
         for (index, part) in (0..).zip(&self.parts) {
             let tenth = index * length_us..(index + 1) * length_us;
-            let is_in_tenth = |writes: &WritesAt| tenth.contains(&writes.from_us);
+            let is_in_tenth = |writes: &ConvergenceWindow| tenth.contains(&writes.from_us);
             let writes: u64 = over_time.iter().filter(|at| is_in_tenth(at)).map(|at| at.writes).sum();
             let control: u64 =
                 CONTROL.iter().map(|cause| part.traffic_counters.messages[cause.index()]).sum();
@@ -174,7 +174,7 @@ impl<'a> Traffic<'a> {
             let agent_counters = self.counters_by_node.get(nodes).unwrap_or_default();
             agent.wire_bytes =
                 agent_counters.iter().map(|traffic_counters| traffic_counters.wire_bytes(ip)).sum();
-            agent.handed_over_wire_bytes =
+            agent.submitted_wire_bytes =
                 agent_counters.iter().map(|traffic_counters| traffic_counters.kernel_bytes(ip)).sum();
         }
         fleet

@@ -60,20 +60,20 @@ pub(crate) struct GroundTruth {
 }
 
 impl GroundTruth {
-    /// Creates the truth about `residents` nodes of the boot and `newcomers` that join later. `initial_versions` has
+    /// Creates the truth about `initial_nodes` nodes of the boot and `newcomers` that join later. `initial_versions` has
     /// the last initial write of each node. Initial writes do not count. Other writes count if their scheduled time
     /// is in the measured phase.
     pub(crate) fn new(
-        residents: usize,
+        initial_nodes: usize,
         newcomers: usize,
         measured: Range<Time>,
         initial_versions: Vec<u64>,
         faults: Vec<PlannedFault>,
     ) -> Self {
-        let owners = (0..residents as u32).zip(&initial_versions).filter(|(_, version)| **version > 0);
+        let owners = (0..initial_nodes as u32).zip(&initial_versions).filter(|(_, version)| **version > 0);
         let catch_up = CatchUp::new(owners.map(|(node, _)| NodeId(node)).collect());
         Self {
-            generations: Generations::new(residents, newcomers),
+            generations: Generations::new(initial_nodes, newcomers),
             joins: Joins::default(),
             faults: Faults::new(faults),
             writes: Writes::new(measured.clone(), initial_versions),

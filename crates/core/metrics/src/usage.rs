@@ -1,6 +1,6 @@
 //! Metrics about the usage of the machine: their block of `result.json` and their rows of the catalogue.
 
-use rumormill_protocol::Unit::{Bytes, Micros, Seconds, Share};
+use rumormill_protocol::Unit::{Bytes, Fraction, Micros, Seconds};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -8,7 +8,7 @@ use crate::{
     Better::{Lower, Neither},
     Family,
     Level::{Compared, Exported, Full, Judged},
-    Percentiles, Section, Shortcut, VariantResult,
+    Optimization, Percentiles, Section, VariantResult,
     field::field,
     metric_spec::MetricGroup,
 };
@@ -28,14 +28,14 @@ pub struct MachineUsage {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub nodes_cpu_seconds: Option<f64>,
     /// CPU use of all processes on these cores. Missing if it cannot be read.
-    pub machine_busy_share: Option<f64>,
+    pub machine_busy_fraction: Option<f64>,
     /// CPU use of other processes on these cores.
-    pub foreign_share: Option<f64>,
+    pub other_cpu_fraction: Option<f64>,
     /// Pages that the machine read back from swap.
     pub swapped_in_pages: Option<u64>,
     /// Share of time in which at least one process of the machine waited for memory. Missing if it cannot be
     /// read.
-    pub memory_stalled_share: Option<f64>,
+    pub memory_stalled_fraction: Option<f64>,
     /// Memory that this process could still allocate, at the beginning or end of the phase, whichever was
     /// less. Missing if it cannot be read.
     pub memory_available_bytes: Option<u64>,
@@ -62,7 +62,7 @@ pub struct CpuQuota {
     /// The limit in cores, such as 0.5.
     pub cores: f64,
     /// Share of the periods in which the group was throttled, from 0 to 1.
-    pub throttled_share: f64,
+    pub throttled_fraction: f64,
     /// Time for which the group was throttled, summed over all cores.
     pub throttled_seconds: f64,
 }
@@ -78,7 +78,7 @@ pub const SCHEDULER_LAG: Percentiles = MetricGroup { family: Family::Scheduler, 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]
 pub(crate) fn section(variants: &[VariantResult]) -> Section {
-    let shares_stores = variants.iter().any(|variant| variant.shortcuts.contains(&Shortcut::SharedStores));
+    let shares_stores = variants.iter().any(|variant| variant.optimizations.contains(&Optimization::SharedStores));
     let cpu_label =
         if shares_stores { "CPU per node and second (shared stores)" } else { "CPU per node and second" };
     Section::new("This machine")
@@ -92,9 +92,9 @@ pub(crate) fn section(variants: &[VariantResult]) -> Section {
         .with(ROW.named("cpu", "CPU time")
             .one(field!(@ [cpu_seconds], |variant| variant.load.cpu_seconds), Seconds, Lower, Compared))
         .with(ROW.named("busy", "Cores busy")
-            .one(field!(@ [machine_busy_share], |variant| variant.load.machine_busy_share), Share, Neither, Full))
-        .with(ROW.named("foreign", "Cores busy with other programs")
-            .one(field!(@ [foreign_share], |variant| variant.load.foreign_share), Share, Neither, Full))
+            .one(field!(@ [machine_busy_fraction], |variant| variant.load.machine_busy_fraction), Fraction, Neither, Full))
+        .with(ROW.named("other-cpu", "Cores busy with other programs")
+            .one(field!(@ [other_cpu_fraction], |variant| variant.load.other_cpu_fraction), Fraction, Neither, Full))
         .with(ROW.named("memory", "Peak memory")
             .one(field!(@ [peak_rss_bytes], |variant| variant.load.peak_rss_bytes), Bytes, Lower, Compared))
 }

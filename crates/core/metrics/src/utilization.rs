@@ -2,7 +2,7 @@
 
 mod collector;
 
-use rumormill_protocol::Unit::{Count, Plain, Share};
+use rumormill_protocol::Unit::{Count, Fraction, Plain};
 use rumormill_scenario::TYPICAL_CPU_PER_PACKET;
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,7 @@ use crate::{
 pub(crate) use collector::finish;
 
 /// A simulation without CPU time has a warning if a real node would need more than this share of a core.
-const CORE_WARNING_SHARE: f64 = 0.3;
+const CORE_WARNING_FRACTION: f64 = 0.3;
 
 /// How much of their links and CPUs the busiest nodes used in the measured phase.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -42,9 +42,9 @@ pub struct Busiest {
     /// The number of the node.
     pub node: u32,
     /// The share of the capacity that it used while it was up, from 0 to 1. Dropped packets use nothing.
-    pub share: f64,
+    pub fraction: f64,
     /// Its bytes or its CPU time, as a multiple of the mean of all nodes.
-    pub times_mean: f64,
+    pub imbalance: f64,
 }
 
 const ROW: MetricGroup = MetricGroup::new(Family::Utilization, Basis::Bytes);
@@ -57,17 +57,17 @@ pub(crate) fn section() -> Section {
         field!(@ [utilization packets_per_second_max], |variant| variant.utilization.packet_rate());
     Section::new("The busiest nodes")
         .with(ROW.named("uplink", "Fullest uplink")
-            .one(field!(utilization.uplink?.share), Share, Lower, Full))
-        .with(ROW.named("uplink-times-mean", "Fullest uplink, bytes as a multiple of the mean")
-            .one(field!(utilization.uplink?.times_mean), Plain, Lower, Full))
+            .one(field!(utilization.uplink?.fraction), Fraction, Lower, Full))
+        .with(ROW.named("uplink-imbalance", "Fullest uplink, bytes as a multiple of the mean")
+            .one(field!(utilization.uplink?.imbalance), Plain, Lower, Full))
         .with(ROW.named("downlink", "Fullest downlink")
-            .one(field!(utilization.downlink?.share), Share, Lower, Full))
-        .with(ROW.named("downlink-times-mean", "Fullest downlink, bytes as a multiple of the mean")
-            .one(field!(utilization.downlink?.times_mean), Plain, Lower, Full))
+            .one(field!(utilization.downlink?.fraction), Fraction, Lower, Full))
+        .with(ROW.named("downlink-imbalance", "Fullest downlink, bytes as a multiple of the mean")
+            .one(field!(utilization.downlink?.imbalance), Plain, Lower, Full))
         .with(ROW.named("node-cpu", "Busiest simulated CPU")
-            .one(field!(utilization.cpu?.share), Share, Lower, Full))
-        .with(ROW.named("node-cpu-times-mean", "Busiest simulated CPU, as a multiple of the mean")
-            .one(field!(utilization.cpu?.times_mean), Plain, Lower, Full))
+            .one(field!(utilization.cpu?.fraction), Fraction, Lower, Full))
+        .with(ROW.named("node-cpu-imbalance", "Busiest simulated CPU, as a multiple of the mean")
+            .one(field!(utilization.cpu?.imbalance), Plain, Lower, Full))
         .with(ROW.named("dropped-by-cpu", "Packets dropped by busy CPUs")
             .one(cpu_drops, Count, Lower, Full))
         .with(ROW.named("packets-node-max", "Packets sent and received per second, busiest node")
@@ -86,14 +86,14 @@ impl Utilization {
     }
 
     /// Warns if simulated nodes had too little CPU time, or if they would have needed some.
-    pub(crate) fn judge_simulation(&self, verdict: &mut Verdict) {
+    pub(crate) fn check_simulation(&self, verdict: &mut Verdict) {
         if self.dropped_by_cpu > 0 {
             verdict.add(Problem::CpuDrops { packets: self.dropped_by_cpu });
         }
         let packets_per_second = self.packets_per_second_max;
-        let core_share = packets_per_second * TYPICAL_CPU_PER_PACKET.as_secs_f64();
-        if self.cpu.is_none() && core_share > CORE_WARNING_SHARE {
-            verdict.add(Problem::NoCpuTime { packets_per_second, core_share });
+        let core_fraction = packets_per_second * TYPICAL_CPU_PER_PACKET.as_secs_f64();
+        if self.cpu.is_none() && core_fraction > CORE_WARNING_FRACTION {
+            verdict.add(Problem::CpuNotModeled { packets_per_second, core_fraction });
         }
     }
 }
@@ -104,8 +104,8 @@ mod tests {
 
     fn is_warned(utilization: Utilization) -> bool {
         let mut verdict = Verdict::default();
-        utilization.judge_simulation(&mut verdict);
-        verdict.warnings.iter().any(|warning| warning.code == "no-cpu-time")
+        utilization.check_simulation(&mut verdict);
+        verdict.warnings.iter().any(|warning| warning.code == "cpu-not-modeled")
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 mod collector;
 
-use rumormill_protocol::Unit::{Bytes, Plain, Share};
+use rumormill_protocol::Unit::{Bytes, Fraction, Plain};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -38,16 +38,16 @@ pub struct WorkloadResult {
     /// Share of the state's bytes that get a new value in one second, from 0 to 1.
     /// A key counts once in each second. Missing without a state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub changed_share_per_second: Option<f64>,
+    pub changed_fraction_per_second: Option<f64>,
 }
 
 const ROW: MetricGroup = MetricGroup::new(Family::Workload, Basis::Facts);
 
-/// The row of `workload.changed_share_per_second`.
+/// The row of `workload.changed_fraction_per_second`.
 #[rustfmt::skip]
 pub const CHANGED: MetricSpec = ROW
     .named("state-changes", "State that changes in one second")
-    .one(field!(workload?.changed_share_per_second), Share, Neither, Listed);
+    .one(field!(workload?.changed_fraction_per_second), Fraction, Neither, Listed);
 
 /// The rows of the family in the order of the tables.
 #[rustfmt::skip]

@@ -85,7 +85,7 @@ impl ZoneTimes {
     pub(crate) fn detection(&self) -> BTreeMap<String, ZoneDetection> {
         let mut all: BTreeMap<_, ZoneDetection> =
             self.zones.names().iter().map(|name| (name.clone(), ZoneDetection::default())).collect();
-        for node in 0..self.zones.residents as u32 {
+        for node in 0..self.zones.initial_nodes as u32 {
             if let Some(zone) = self.zones.name(NodeId(node)).and_then(|name| all.get_mut(name)) {
                 zone.nodes += 1;
             }

@@ -3,7 +3,7 @@ use std::time::Duration;
 use rumormill_protocol::Command;
 use serde::{Deserialize, Serialize};
 
-use crate::{Impairment, Pace};
+use crate::{ClockRate, Impairment};
 
 /// An action on a node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -33,9 +33,9 @@ pub enum Action {
     /// Ends [`Action::Block`] and delivers the queued packets.
     Unblock,
     /// Sets the speed of the node's clock.
-    Pace(Pace),
+    ClockRate(ClockRate),
     /// Ends the [`Action::Impair`] of this fault.
-    Repair {
+    Heal {
         /// The number of the fault.
         fault: u32,
     },
@@ -46,7 +46,7 @@ pub enum Action {
     /// nodes. The skipped variant must be the last one, so that the others have the same numbers at both ends.
     #[serde(skip)]
     Impair {
-        /// The number of the fault, which [`Action::Repair`] refers to.
+        /// The number of the fault, which [`Action::Heal`] refers to.
         fault: u32,
         /// The loss and delay that the fault adds.
         impairment: Impairment,

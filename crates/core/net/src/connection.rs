@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// Maximum number of invalid messages on a connection. With more, the connection is closed.
-const GARBAGE_MAX: u32 = 100;
+const MALFORMED_MAX: u32 = 100;
 
 /// A QUIC connection with its streams of messages.
 pub(crate) struct Connection {
@@ -33,7 +33,7 @@ pub(crate) struct Connection {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
     /// Dialled by this node. The connection policy sets the time limit.
-    Dialling(NodeId),
+    Dialing(NodeId),
     /// Accepted by this node. Has the time limit for the handshake.
     Accepting(Time),
     /// Established with this peer.
@@ -76,7 +76,7 @@ impl Connection {
         match self.stage {
             Stage::Accepting(deadline) => Some(deadline),
             Stage::Up(_) => self.confirm_by,
-            Stage::Dialling(_) | Stage::Closed => None,
+            Stage::Dialing(_) | Stage::Closed => None,
         }
     }
 
@@ -165,7 +165,7 @@ impl Connection {
             received.credit = self.read_stream(&mut deliver)?;
         }
         self.garbage += garbage;
-        if self.garbage > GARBAGE_MAX { Err(CloseReason::Violation) } else { Ok(received) }
+        if self.garbage > MALFORMED_MAX { Err(CloseReason::Violation) } else { Ok(received) }
     }
 
     /// Returns whether the peer must be told that it may send more.

@@ -51,7 +51,7 @@ pub struct NodeContent {
 /// share the hashes of a warm boot.
 #[derive(Debug, Default)]
 pub struct ContentReader {
-    nodes: Vec<Tally>,
+    nodes: Vec<ContentSums>,
     /// By writer number, the writes outside the warm boots.
     writes: Vec<HashedWrites>,
     boots: Vec<HashedBoot>,
@@ -59,7 +59,7 @@ pub struct ContentReader {
 
 /// Sums over writers. So the log of one writer can replace that of a warm boot.
 #[derive(Clone, Copy, Debug, Default)]
-struct Tally {
+struct ContentSums {
     values_hash: Wrapping<u64>,
     writes_hash: Wrapping<u64>,
     /// The number of writers whose last write is there.
@@ -77,8 +77,8 @@ struct HashedWrites {
 #[derive(Debug)]
 struct HashedBoot {
     boot: Arc<WarmBoot>,
-    total: Tally,
-    by_writer: Vec<Tally>,
+    total: ContentSums,
+    by_writer: Vec<ContentSums>,
     /// The number of nodes that began with this boot.
     nodes: usize,
     /// By writer number, how many of these nodes have another log.
@@ -93,14 +93,14 @@ impl ContentReader {
         }
         let Some(content) = view.content() else { return };
         self.writes.resize_with(query.roles.len(), HashedWrites::default);
-        let mut total = Tally::default();
+        let mut total = ContentSums::default();
         if let Some(boot) = content.boot {
             total = self.hashed_boot(query, boot).add_node(content.logs.iter().map(|(writer, _)| *writer));
         }
         for (writer, log) in &content.logs {
             let Some(&role) = query.roles.get(writer.index()) else { continue };
             let writes = &mut self.writes[writer.index()];
-            total.add(Tally::from_log(*writer, role, view.version(*writer), log, || {
+            total.add(ContentSums::from_log(*writer, role, view.version(*writer), log, || {
                 values_hash(log, |entry| writes.hash(entry))
             }));
         }
@@ -152,7 +152,7 @@ impl FromIterator<Self> for ContentReport {
     }
 }
 
-impl Tally {
+impl ContentSums {
     fn from_log(
         writer: NodeId,
         role: ContentRole,
@@ -219,10 +219,10 @@ impl HashedWrites {
 
 impl HashedBoot {
     fn new(query: &ContentQuery, boot: &Arc<WarmBoot>) -> Self {
-        let mut total = Tally::default();
+        let mut total = ContentSums::default();
         let mut by_writer = Vec::new();
         for (writer, &role) in (0..).map(NodeId).zip(&query.roles) {
-            let tally = Tally::from_log(writer, role, boot.version(writer), boot.log(writer), || {
+            let tally = ContentSums::from_log(writer, role, boot.version(writer), boot.log(writer), || {
                 boot.log_hash(writer, |log| values_hash(log, entry_hash))
             });
             total.add(tally);
@@ -232,7 +232,7 @@ impl HashedBoot {
     }
 
     /// Adds a node that has other logs of these writers. Returns the sums of the remaining writers.
-    fn add_node(&mut self, replaced: impl Iterator<Item = NodeId>) -> Tally {
+    fn add_node(&mut self, replaced: impl Iterator<Item = NodeId>) -> ContentSums {
         self.nodes += 1;
         let mut rest = self.total;
         for writer in replaced.filter(|writer| writer.index() < self.by_writer.len()) {

@@ -7,9 +7,10 @@
 //! loss and faults. [`Egress`] holds the packets in flight. [`TrafficCounters`] counts what a node sent, and
 //! [`tls`] authenticates the nodes.
 
-mod account;
+mod accounting;
 mod action;
 mod clock;
+mod clock_rate;
 mod connection;
 mod content;
 mod directory;
@@ -18,7 +19,6 @@ mod lifecycle;
 mod links;
 mod name;
 mod network;
-mod pace;
 mod quic_node;
 mod table;
 pub mod tls;
@@ -28,17 +28,17 @@ mod unsent;
 mod waiting;
 
 pub use action::Action;
+pub use clock_rate::{ClockRate, NodeClock};
 pub use content::{ContentQuery, ContentReader, ContentReport, ContentRole, NodeContent};
 pub use directory::{Directory, MAX_ADDRESSES};
 pub use frame::{FrameReader, Oversized, frame};
-pub use lifecycle::{Generation, Inspection, Lifecycle, NodeGeneration, NodeLook, NodeSnapshot, moved};
+pub use lifecycle::{Generation, Inspection, Lifecycle, NodeGeneration, NodeProgress, NodeSnapshot, moved};
 pub use links::{CloseReason, LinkAction, Links};
 pub use name::{node_named, server_name};
 pub use network::{
-    Access, Carrier, Downlink, Egress, Fate, Impairment, NetworkConfig, PACKETS_UNDER_WAY_MAX, Path, Uplink,
-    Zones,
+    Downlink, Egress, Impairment, LinkCapacity, NetworkConfig, PACKETS_IN_FLIGHT_MAX, PacketOutcome,
+    PacketProtocol, Path, Uplink, Zones,
 };
-pub use pace::{NodeClock, Pace};
 pub use quic_node::{Credentials, Identify, QuicNode, QuicTemplate, Transmit};
 pub use traffic_counters::TrafficCounters;
 pub use transport::{MAX_PACKET_BYTES, transport};

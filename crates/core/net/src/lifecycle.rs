@@ -3,7 +3,7 @@ use std::net::{SocketAddr, SocketAddrV4, SocketAddrV6};
 use rumormill_protocol::{Command, NodeId, Purpose, Queues, Start, Status, Time, View, mix, stream};
 use serde::{Deserialize, Serialize};
 
-use crate::{ContentQuery, ContentReader, NodeClock, Pace, TrafficCounters};
+use crate::{ClockRate, ContentQuery, ContentReader, NodeClock, TrafficCounters};
 
 /// One generation of a node: a protocol together with its transport. It does no I/O and reads no clock. Inputs
 /// are commands, timeouts and packets. Outputs are packets and events. Each backend adds how packets get in, and
@@ -69,11 +69,11 @@ impl Generation {
         (0..self.number).fold(stream(run_seed, purpose, Some(self.node)), |seed, _| mix(seed))
     }
 
-    /// The parameters of the protocol. `book` has the first address of each node, by node number.
-    pub fn start(self, run_seed: u64, book: &[SocketAddr]) -> Start {
+    /// The parameters of the protocol. `address_book` has the first address of each node, by node number.
+    pub fn start(self, run_seed: u64, address_book: &[SocketAddr]) -> Start {
         Start {
             me: self.node,
-            address: moved(book[self.node.index()], self.moves),
+            address: moved(address_book[self.node.index()], self.moves),
             generation: self.number,
             seed: self.seed(run_seed, Purpose::Protocol),
         }
@@ -98,12 +98,12 @@ pub struct Lifecycle<M> {
     /// of the run.
     clock: Option<Box<NodeClock>>,
     /// Counters of earlier generations. `None` before the first crash.
-    past_counters: Option<Box<Past>>,
+    past_counters: Option<Box<PastGenerations>>,
 }
 
 /// Traffic and dropped messages of earlier generations.
 #[derive(Default)]
-struct Past {
+struct PastGenerations {
     traffic_counters: TrafficCounters,
     messages_dropped: u64,
 }
@@ -175,8 +175,8 @@ impl<M: NodeGeneration> Lifecycle<M> {
     }
 
     /// Sets the speed of the node's clock.
-    pub fn set_pace(&mut self, now: Time, pace: Pace) {
-        self.clock.get_or_insert_default().run_at(now, pace);
+    pub fn set_clock_rate(&mut self, now: Time, clock_rate: ClockRate) {
+        self.clock.get_or_insert_default().run_at(now, clock_rate);
     }
 
     /// Ends the current generation. Its counters stay.
@@ -231,7 +231,7 @@ impl<M: NodeGeneration> Lifecycle<M> {
 
     /// The counters of the node. Those of its socket are missing.
     pub fn snapshot(&self, now: Time) -> NodeSnapshot {
-        let NodeLook { links_up, links_pending, alive, crashed, queues } = self.look();
+        let NodeProgress { links_up, links_pending, alive, crashed, queues } = self.sample_progress();
         let messages_dropped = self.current().map_or(0, M::messages_dropped)
             + self.past_counters.as_ref().map_or(0, |past| past.messages_dropped);
         let mut traffic_counters = TrafficCounters::default();
@@ -260,11 +260,11 @@ impl<M: NodeGeneration> Lifecycle<M> {
     }
 
     /// The state of the node.
-    pub fn look(&self) -> NodeLook {
+    pub fn sample_progress(&self) -> NodeProgress {
         let Some(current) = self.current() else {
-            return NodeLook { crashed: true, ..NodeLook::default() };
+            return NodeProgress { crashed: true, ..NodeProgress::default() };
         };
-        NodeLook {
+        NodeProgress {
             links_up: current.links_up(),
             links_pending: current.links_pending(),
             alive: current.view().alive(),
@@ -279,7 +279,7 @@ impl<M: NodeGeneration> Lifecycle<M> {
         Some(Inspection {
             node: self.node(),
             statuses: members.iter().map(|&member| view.status(member)).collect(),
-            lives: members.iter().map(|&member| view.life(member)).collect(),
+            generations: members.iter().map(|&member| view.generation_of(member)).collect(),
             versions: writers.iter().map(|&writer| view.version(writer)).collect(),
         })
     }
@@ -298,7 +298,7 @@ impl<M: NodeGeneration> Lifecycle<M> {
 
 /// The state of one node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NodeLook {
+pub struct NodeProgress {
     /// Established connections.
     pub links_up: usize,
     /// Connections that the node wants but does not have yet.
@@ -335,9 +335,9 @@ pub struct NodeSnapshot {
 
 impl NodeSnapshot {
     /// The part of the snapshot that progress reports need.
-    pub const fn look(&self) -> NodeLook {
+    pub const fn sample_progress(&self) -> NodeProgress {
         let Self { links_up, links_pending, alive, crashed, queues, .. } = *self;
-        NodeLook { links_up, links_pending, alive, crashed, queues }
+        NodeProgress { links_up, links_pending, alive, crashed, queues }
     }
 }
 
@@ -349,7 +349,7 @@ pub struct Inspection {
     /// The status of each member.
     pub statuses: Vec<Status>,
     /// How many restarts of each member the node knows of.
-    pub lives: Vec<u32>,
+    pub generations: Vec<u32>,
     /// The node's latest version of each writer's data.
     pub versions: Vec<u64>,
 }

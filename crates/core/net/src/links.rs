@@ -13,12 +13,12 @@ mod tests;
 /// A request from the connection policy to its owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkAction<K> {
-    /// Dial a peer, and then call [`Links::dialling`] or [`Links::dial_failed`].
+    /// Dial a peer, and then call [`Links::dialing`] or [`Links::dial_failed`].
     Dial(NodeId),
     /// Close a connection. The policy has already removed it.
     Close(K, CloseReason),
     /// Tell the protocol. On [`LinkEvent::Up`], first send the messages of [`Links::pop_waiting`].
-    Tell(NodeId, LinkEvent),
+    Notify(NodeId, LinkEvent),
 }
 
 /// The reason why this end closed a connection.
@@ -86,7 +86,7 @@ struct Peer<K, M> {
 #[derive(Clone, Copy, Debug)]
 struct Up<K> {
     key: K,
-    dialler: NodeId,
+    dialer: NodeId,
     since: Time,
     used_at: Time,
 }
@@ -120,7 +120,7 @@ impl<K: Copy + Eq, M> Links<K, M> {
     /// The protocol requests a permanent connection to a peer. If there is a connection, it becomes permanent.
     pub fn pin(&mut self, now: Time, id: NodeId) {
         let Some(peer) = self.get_or_insert_peer(id) else {
-            self.actions.push_back(LinkAction::Tell(id, LinkEvent::DialFailed));
+            self.actions.push_back(LinkAction::Notify(id, LinkEvent::DialFailed));
             return;
         };
         let newly = !std::mem::replace(&mut peer.is_pinned, true);
@@ -193,9 +193,9 @@ impl<K: Copy + Eq, M> Links<K, M> {
     }
 
     /// Reports the connection of a dial that [`LinkAction::Dial`] requested.
-    pub fn dialling(&mut self, id: NodeId, dialled: K) {
+    pub fn dialing(&mut self, id: NodeId, dialed: K) {
         if let Some(Peer { dial: Dial::Active { key, .. }, .. }) = self.peers.get_mut(&id) {
-            *key = Some(dialled);
+            *key = Some(dialed);
         }
     }
 
@@ -209,16 +209,16 @@ impl<K: Copy + Eq, M> Links<K, M> {
         self.active -= 1;
         if peer.up.is_none() {
             self.dropped += peer.waiting.clear();
-            self.actions.push_back(LinkAction::Tell(id, LinkEvent::DialFailed));
+            self.actions.push_back(LinkAction::Notify(id, LinkEvent::DialFailed));
             self.back_off(now, id);
         }
         self.forget_unused(now, id);
         self.dial_next(now);
     }
 
-    /// Reports an established connection. `dialler` is this node or the peer.
-    pub fn connected(&mut self, now: Time, id: NodeId, key: K, dialler: NodeId) {
-        let ours = dialler == self.me;
+    /// Reports an established connection. `dialer` is this node or the peer.
+    pub fn connected(&mut self, now: Time, id: NodeId, key: K, dialer: NodeId) {
+        let ours = dialer == self.me;
         let Some(peer) = self.get_or_insert_peer(id) else {
             self.actions.push_back(LinkAction::Close(key, CloseReason::Unwanted));
             return;
@@ -235,12 +235,12 @@ impl<K: Copy + Eq, M> Links<K, M> {
             }
         }
         match old {
-            Some(old) if self.outlasts(now, &old, dialler) => {
+            Some(old) if self.outlasts(now, &old, dialer) => {
                 self.actions.push_back(LinkAction::Close(key, CloseReason::Duplicate));
             }
             _ => {
                 let peer = self.peers.entry(id).or_default();
-                peer.up = Some(Up { key, dialler, since: now, used_at: now });
+                peer.up = Some(Up { key, dialer, since: now, used_at: now });
                 if peer.is_pinned && old.is_none() {
                     self.pending -= 1;
                 }
@@ -249,9 +249,9 @@ impl<K: Copy + Eq, M> Links<K, M> {
                 }
                 if let Some(old) = old {
                     self.actions.push_back(LinkAction::Close(old.key, CloseReason::Duplicate));
-                    self.actions.push_back(LinkAction::Tell(id, LinkEvent::Down));
+                    self.actions.push_back(LinkAction::Notify(id, LinkEvent::Down));
                 }
-                self.actions.push_back(LinkAction::Tell(id, LinkEvent::Up));
+                self.actions.push_back(LinkAction::Notify(id, LinkEvent::Up));
                 self.wake_by(now + self.config.linger);
                 self.close_surplus(now);
             }
@@ -270,7 +270,7 @@ impl<K: Copy + Eq, M> Links<K, M> {
         if peer.is_pinned {
             self.pending += 1;
         }
-        self.actions.push_back(LinkAction::Tell(id, LinkEvent::Down));
+        self.actions.push_back(LinkAction::Notify(id, LinkEvent::Down));
         if peer.dial == Dial::None {
             self.back_off(now, id);
         }
@@ -370,13 +370,13 @@ impl<K: Copy + Eq, M> Links<K, M> {
         self.wake_by(until);
     }
 
-    /// Whether the existing connection is kept instead of a new one from `dialler`. Both ends know who
+    /// Whether the existing connection is kept instead of a new one from `dialer`. Both ends know who
     /// dialled, so both come to the same decision.
-    fn outlasts(&self, now: Time, existing: &Up<K>, dialler: NodeId) -> bool {
+    fn outlasts(&self, now: Time, existing: &Up<K>, dialer: NodeId) -> bool {
         // No dial takes this long. So the dialler had lost the existing connection before it started the new
         // one.
         let stale = now - existing.since > 2 * self.config.dial_timeout;
-        !stale && existing.dialler < dialler
+        !stale && existing.dialer < dialer
     }
 
     /// Closes the least recently used connections if there are too many. Connections that the protocol
@@ -406,7 +406,7 @@ impl<K: Copy + Eq, M> Links<K, M> {
         let Some(up) = self.peers.get_mut(&id).and_then(|peer| peer.up.take()) else { return };
         self.up -= 1;
         self.actions.push_back(LinkAction::Close(up.key, CloseReason::Unwanted));
-        self.actions.push_back(LinkAction::Tell(id, LinkEvent::Down));
+        self.actions.push_back(LinkAction::Notify(id, LinkEvent::Down));
         if self.peers.get(&id).is_some_and(Peer::is_unused) {
             self.peers.remove(&id);
         }

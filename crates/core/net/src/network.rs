@@ -6,24 +6,24 @@ use rumormill_protocol::{IpVersion, NodeId, NodeSet};
 
 use crate::TrafficCounters;
 
-mod access;
+mod arrival_order;
 mod egress;
-mod floors;
-mod line;
+mod link_capacity;
 mod loss;
+mod rate_limit;
 #[cfg(test)]
 mod tests;
 mod uplink;
 mod zones;
 
-pub use access::{Access, Downlink};
-pub use egress::{Egress, PACKETS_UNDER_WAY_MAX};
-pub use uplink::{Carrier, Fate, Impairment, Uplink};
+pub use egress::{Egress, PACKETS_IN_FLIGHT_MAX};
+pub use link_capacity::{Downlink, LinkCapacity};
+pub use uplink::{Impairment, PacketOutcome, PacketProtocol, Uplink};
 pub use zones::{Path, Zones};
 
 /// The network conditions of all packets. The default is a perfect network without delay and loss.
 ///
-/// A packet first passes the sender's rate limit (`rate`). Then it may be lost (`loss`, `burst`). Otherwise
+/// A packet first passes the sender's rate limit (`rate`). Then it may be lost (`loss`, `loss_burst`). Otherwise
 /// it arrives after `latency` and a random part of `jitter`. Packets from the same sender to the same
 /// destination stay in order, except those that `reorder` delays. In the end it passes the receiver's rate limit.
 #[derive(Clone, Debug, PartialEq)]
@@ -48,7 +48,7 @@ pub struct NetworkConfig {
     /// The CPU time that a node needs to send a packet, or to receive one. Only a simulation has it.
     pub cpu_per_packet: Duration,
     /// Nodes with other rates.
-    pub groups: Vec<(NodeSet, Access)>,
+    pub groups: Vec<(NodeSet, LinkCapacity)>,
     /// Probability that a packet is held back, so that later packets can overtake it. Its additional delay is
     /// `latency` and a part of `jitter`, and at least 1 ms.
     pub reorder: f64,
@@ -81,15 +81,15 @@ impl Default for NetworkConfig {
 impl NetworkConfig {
     /// Whether every packet arrives immediately and exactly once.
     pub fn is_perfect(&self) -> bool {
-        // `burst` has no effect without loss, and `ip` has no effect without a rate limit. The CPU belongs to the nodes.
+        // `loss_burst` has no effect without loss, and `ip` has no effect without a rate limit. The CPU belongs to the nodes.
         *self
             == Self { burst: self.burst, ip: self.ip, cpu_per_packet: self.cpu_per_packet, ..Self::default() }
     }
 
     /// The rates of a node.
-    pub fn access(&self, node: NodeId) -> Access {
+    pub fn access(&self, node: NodeId) -> LinkCapacity {
         let group = self.groups.iter().find(|(nodes, _)| nodes.contains(node));
-        let default_access = Access { up: self.rate_bits_per_second, down: self.down_bits_per_second };
+        let default_access = LinkCapacity { up: self.rate_bits_per_second, down: self.down_bits_per_second };
         group.map_or(default_access, |(_, access)| *access)
     }
 

@@ -16,7 +16,7 @@ use rumormill_protocol::{
 
 use crate::{
     Generation, NodeGeneration, TrafficCounters,
-    account::{Class, ConnectionPhase, has_messages},
+    accounting::{ConnectionPhase, PacketClass, has_messages},
     clock::Epoch,
     connection::{Connection, Stage},
     directory::Directory,
@@ -25,8 +25,8 @@ use crate::{
     transport,
 };
 
+mod events;
 mod outgoing;
-mod settle;
 
 use outgoing::QueuedMessage;
 
@@ -55,7 +55,7 @@ pub struct QuicTemplate {
     /// Identifies the peer of a connection.
     pub identify: Identify,
     /// The first address of each node, by node number.
-    pub book: Arc<[SocketAddr]>,
+    pub address_book: Arc<[SocketAddr]>,
 }
 
 /// The credentials of a node for its endpoint.
@@ -115,7 +115,7 @@ pub struct QuicNode {
 /// A response of the endpoint that belongs to no connection.
 struct Response {
     transmit: Transmit,
-    class: Class,
+    class: PacketClass,
     bytes: Vec<u8>,
 }
 
@@ -143,11 +143,13 @@ impl QuicNode {
             }
             Some(DatagramEvent::NewConnection(incoming)) => self.accept(now, incoming),
             Some(DatagramEvent::Response(transmit)) if short_header => {
-                self.traffic_counters.garbage_packets += 1;
-                self.respond(&transmit, Class::Close, answer);
+                self.traffic_counters.stray_packets += 1;
+                self.respond(&transmit, PacketClass::Close, answer);
             }
-            Some(DatagramEvent::Response(transmit)) => self.respond(&transmit, Class::Handshake, answer),
-            None => self.traffic_counters.garbage_packets += 1,
+            Some(DatagramEvent::Response(transmit)) => {
+                self.respond(&transmit, PacketClass::Handshake, answer)
+            }
+            None => self.traffic_counters.stray_packets += 1,
         }
     }
 
@@ -221,7 +223,7 @@ impl QuicNode {
                         true => unsent.count_packet(transmit.size, &mut self.traffic_counters),
                         false => 0,
                     };
-                    let class = Class::from_frames(state, &before, &after);
+                    let class = PacketClass::from_frames(state, &before, &after);
                     class.count(transmit.size, message_bytes, &mut self.traffic_counters);
                     return Some(Transmit::new(&transmit));
                 }
@@ -235,7 +237,7 @@ impl QuicNode {
         let mut answer = Vec::new();
         if !self.is_started || self.connections.len() >= self.connections_max {
             let transmit = self.endpoint.refuse(incoming, &mut answer);
-            self.respond(&transmit, Class::Handshake, answer);
+            self.respond(&transmit, PacketClass::Handshake, answer);
             return;
         }
         match self.endpoint.accept(incoming, self.clock.instant(now), &mut answer, None) {
@@ -246,13 +248,13 @@ impl QuicNode {
             Err(error) => {
                 self.traffic_counters.handshakes_failed += 1;
                 if let Some(transmit) = error.response {
-                    self.respond(&transmit, Class::Handshake, answer);
+                    self.respond(&transmit, PacketClass::Handshake, answer);
                 }
             }
         }
     }
 
-    fn respond(&mut self, transmit: &quinn_proto::Transmit, class: Class, bytes: Vec<u8>) {
+    fn respond(&mut self, transmit: &quinn_proto::Transmit, class: PacketClass, bytes: Vec<u8>) {
         if self.responses.len() < RESPONSES_MAX {
             self.responses.push_back(Response { transmit: Transmit::new(transmit), class, bytes });
         }
@@ -263,7 +265,7 @@ impl NodeGeneration for QuicNode {
     type Template = QuicTemplate;
 
     fn new(template: &QuicTemplate, generation: Generation, now: Time) -> Self {
-        let start = generation.start(template.seed, &template.book);
+        let start = generation.start(template.seed, &template.address_book);
         let seed = generation.seed(template.seed, Purpose::Network);
         let Credentials { server, client } = (template.credentials)(start.me);
         let transport = template.transport.clone();
@@ -286,7 +288,7 @@ impl NodeGeneration for QuicNode {
             connections_max: links.connections,
             is_started: false,
             links: Links::new(start.me, links),
-            directory: Directory::new(template.book.clone()),
+            directory: Directory::new(template.address_book.clone()),
             connections: ConnectionTable::default(),
             responses: VecDeque::new(),
             events: VecDeque::new(),

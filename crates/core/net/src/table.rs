@@ -22,11 +22,11 @@ pub(crate) struct ConnectionTable {
 struct Slot {
     /// Boxed, because a connection takes some kilobytes and slots are moved when the table grows.
     connection: Box<Connection>,
-    attention: Attention,
+    attention: PendingWork,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Attention {
+enum PendingWork {
     None,
     Sending,
     Settling,
@@ -50,7 +50,7 @@ impl ConnectionTable {
             self.slots.resize_with(handle.0 + 1, || None);
             self.deadlines.resize(handle.0 + 1, NEVER);
         }
-        let slot = Slot { connection: Box::new(connection), attention: Attention::None };
+        let slot = Slot { connection: Box::new(connection), attention: PendingWork::None };
         let before = self.slots[handle.0].replace(slot);
         assert!(before.is_none(), "a handle is reused only after its connection has ended");
         self.len += 1;
@@ -75,11 +75,11 @@ impl ConnectionTable {
     pub(crate) fn mark_needs_transmit(&mut self, handle: ConnectionHandle) {
         let Some(slot) = self.slots.get_mut(handle.0).and_then(Option::as_mut) else { return };
         match slot.attention {
-            Attention::Sending => return,
-            Attention::Settling => self.settling.retain(|&other| other != handle),
-            Attention::None => {}
+            PendingWork::Sending => return,
+            PendingWork::Settling => self.settling.retain(|&other| other != handle),
+            PendingWork::None => {}
         }
-        slot.attention = Attention::Sending;
+        slot.attention = PendingWork::Sending;
         self.sending.push_back(handle);
     }
 
@@ -101,7 +101,7 @@ impl ConnectionTable {
     pub(crate) fn finish_transmit(&mut self) {
         let Some(handle) = self.sending.pop_front() else { return };
         if let Some(slot) = &mut self.slots[handle.0] {
-            slot.attention = Attention::Settling;
+            slot.attention = PendingWork::Settling;
             self.settling.push_back(handle);
         }
     }
@@ -110,7 +110,7 @@ impl ConnectionTable {
     pub(crate) fn pop_to_settle(&mut self) -> Option<ConnectionHandle> {
         let handle = self.settling.pop_front()?;
         if let Some(slot) = &mut self.slots[handle.0] {
-            slot.attention = Attention::None;
+            slot.attention = PendingWork::None;
         }
         Some(handle)
     }

@@ -62,7 +62,7 @@ pub struct TrafficCounters {
     pub lost_quic_bytes: u64,
     /// Packets dropped because the sender's queue for `network.rate` was full. They do not count in
     /// `packets`.
-    pub crowded_out: u64,
+    pub uplink_drops: u64,
     /// Packets to this node that were dropped because the queue of its downlink was full.
     pub downlink_drops: u64,
     /// Packets from and to this node that were dropped because too much work waited for its simulated CPU.
@@ -74,16 +74,16 @@ pub struct TrafficCounters {
     /// UDP payload bytes of the duplicates.
     pub copied_quic_bytes: u64,
     /// Packets that the operating system refused to send. They are lost, and do not count in `packets`.
-    pub send_refused: u64,
+    pub send_errors: u64,
     /// Packets that crossed the kernel together with an earlier one (segmentation offload). They count in `packets`,
     /// but the kernel counts neither them nor their headers.
     pub offloaded_packets: u64,
     /// Packets from addresses outside the cluster. They count nowhere else.
     pub foreign_packets: u64,
     /// Packets received that belong to no connection and open none.
-    pub garbage_packets: u64,
+    pub stray_packets: u64,
     /// Messages received that could not be decoded.
-    pub garbage_messages: u64,
+    pub malformed_messages: u64,
     /// The counters of the protocol, in the order of [`Counter::ALL`].
     pub counters: [u64; Counter::ALL.len()],
     /// Connections closed because the peer did not keep up with its stream.
@@ -117,15 +117,15 @@ macro_rules! parts {
             wire_bytes_received,
             lost_packets,
             lost_quic_bytes,
-            crowded_out,
+            uplink_drops,
             downlink_drops,
             cpu_drops,
             cpu_busy_ns,
             copied_packets,
             copied_quic_bytes,
-            send_refused,
-            garbage_packets,
-            garbage_messages,
+            send_errors,
+            stray_packets,
+            malformed_messages,
             overflows,
             handshakes_failed,
             udp_wire_bytes,
@@ -180,7 +180,7 @@ impl TrafficCounters {
         if offered == (self.packets, self.quic_bytes) || offered.0 == 0 || offered.1 == 0 {
             return departed;
         }
-        let share = |count: u64, (left, offered): (u64, u64)| {
+        let fraction = |count: u64, (left, offered): (u64, u64)| {
             u128::from(count) * u128::from(left) / u128::from(offered)
         };
         let bytes = (self.quic_bytes, self.offered_quic_bytes);
@@ -193,12 +193,12 @@ impl TrafficCounters {
             &mut departed.tcp_overhead_bytes,
             &mut departed.udp_wire_bytes,
         ]) {
-            *part = share(*part, bytes) as u64;
+            *part = fraction(*part, bytes) as u64;
         }
         // Rounds up, because the remainder of all parts must not be negative.
         let missing = u128::from(self.missing_header_bytes) * u128::from(bytes.0);
         departed.missing_header_bytes = missing.div_ceil(bytes.1.into()) as u64;
-        departed.tcp_packets = share(self.tcp_packets, (self.packets, self.offered_packets)) as u64;
+        departed.tcp_packets = fraction(self.tcp_packets, (self.packets, self.offered_packets)) as u64;
         departed.offered_packets = self.packets;
         departed.offered_quic_bytes = self.quic_bytes;
         departed
@@ -318,13 +318,13 @@ mod tests {
             wire_bytes_received: 16 * scale,
             lost_packets: 22 * scale,
             lost_quic_bytes: 23 * scale,
-            crowded_out: 26 * scale,
+            uplink_drops: 26 * scale,
             downlink_drops: 32 * scale,
             copied_packets: 24 * scale,
             copied_quic_bytes: 25 * scale,
-            send_refused: 17 * scale,
-            garbage_packets: 18 * scale,
-            garbage_messages: 19 * scale,
+            send_errors: 17 * scale,
+            stray_packets: 18 * scale,
+            malformed_messages: 19 * scale,
             counters: Counter::ALL.map(|_| 33 * scale),
             overflows: 20 * scale,
             handshakes_failed: 21 * scale,

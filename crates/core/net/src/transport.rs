@@ -63,7 +63,7 @@ pub(crate) fn endpoint(base: &EndpointConfig, seed: u64) -> Arc<EndpointConfig> 
     config
         .max_udp_payload_size(MAX_PACKET_BYTES)
         .expect("QUIC allows a payload size of 1200")
-        .cid_generator(move || Box::new(Ids::new(seed)))
+        .cid_generator(move || Box::new(SeededCidGenerator::new(seed)))
         .rng_seed(Some(endpoint_seed(seed)));
     Arc::new(config)
 }
@@ -82,7 +82,7 @@ pub(crate) fn client(
     seed: u64,
 ) -> ClientConfig {
     let mut config = ClientConfig::new(crypto);
-    let ids = Ids::new(stream(seed, Purpose::Network, None));
+    let ids = SeededCidGenerator::new(stream(seed, Purpose::Network, None));
     config
         .transport_config(transport)
         .token_store(Arc::new(NoneTokenStore))
@@ -99,12 +99,12 @@ fn endpoint_seed(seed: u64) -> [u8; 32] {
 }
 
 /// Creates connection IDs of 8 bytes from a seed, so that runs are repeatable.
-struct Ids {
+struct SeededCidGenerator {
     seed: u64,
     generated_count: AtomicU64,
 }
 
-impl Ids {
+impl SeededCidGenerator {
     const BYTES: usize = 8;
 
     const fn new(seed: u64) -> Self {
@@ -117,7 +117,7 @@ impl Ids {
     }
 }
 
-impl ConnectionIdGenerator for Ids {
+impl ConnectionIdGenerator for SeededCidGenerator {
     fn generate_cid(&mut self) -> ConnectionId {
         self.next()
     }

@@ -30,8 +30,8 @@ pub trait AnySpec: Send + Sync {
     /// See [`Protocol::TRANSPORT`](crate::Protocol::TRANSPORT).
     fn transport(&self) -> Transport;
 
-    /// See [`Protocol::TASK_OF_FIRST`](crate::Protocol::TASK_OF_FIRST).
-    fn task_of_first(&self) -> Option<&'static str> {
+    /// See [`Protocol::FIRST_NODE_ROLE`](crate::Protocol::FIRST_NODE_ROLE).
+    fn first_node_role(&self) -> Option<&'static str> {
         None
     }
 
@@ -80,8 +80,8 @@ impl<P: ProtocolSpec> AnySpec for Typed<P> {
         P::TRANSPORT
     }
 
-    fn task_of_first(&self) -> Option<&'static str> {
-        P::TASK_OF_FIRST
+    fn first_node_role(&self) -> Option<&'static str> {
+        P::FIRST_NODE_ROLE
     }
 
     fn limits(&self, setup: &NodeSetup) -> Result<LinkConfig, Unsupported> {

@@ -9,9 +9,9 @@ pub enum Cause {
     /// A request to probe another node, and the resulting probe and answer (indirect probe).
     Indirect,
     /// Membership updates that did not fit into a probe or an answer.
-    News,
+    Updates,
     /// The first exchange on a new connection.
-    Meet,
+    Hello,
     /// The membership table, sent if two nodes find a difference on a new connection.
     Members,
     /// State versions, sent if two nodes find a difference on a new connection.
@@ -44,8 +44,8 @@ impl Cause {
         Self::Probe,
         Self::Ack,
         Self::Indirect,
-        Self::News,
-        Self::Meet,
+        Self::Updates,
+        Self::Hello,
         Self::Members,
         Self::Digest,
         Self::Delta,
@@ -71,8 +71,8 @@ impl Cause {
             Self::Probe => "probe",
             Self::Ack => "ack",
             Self::Indirect => "indirect",
-            Self::News => "news",
-            Self::Meet => "meet",
+            Self::Updates => "updates",
+            Self::Hello => "hello",
             Self::Members => "members",
             Self::Digest => "digest",
             Self::Delta => "delta",

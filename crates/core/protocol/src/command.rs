@@ -41,7 +41,7 @@ pub enum Command {
     /// Send a leave message and stop.
     Leave,
     /// Write a value to an own key or to a shared key (see [`is_shared`]). The node reports
-    /// [`Event::Wrote`](crate::Event::Wrote) or [`Event::Refused`](crate::Event::Refused) with the same
+    /// [`Event::Wrote`](crate::Event::Wrote) or [`Event::Rejected`](crate::Event::Rejected) with the same
     /// number.
     Put {
         /// The number of the write in the run.
@@ -59,7 +59,7 @@ pub enum Command {
         value: Value,
     },
     /// Delete an existing key. The node reports the same events as for a write. A protocol without deletes
-    /// refuses this ([`Refusal::Unsupported`](crate::Refusal::Unsupported)).
+    /// refuses this ([`RejectReason::Unsupported`](crate::RejectReason::Unsupported)).
     Delete {
         /// The number of the write in the run.
         number: u64,
@@ -156,10 +156,10 @@ pub struct Entry {
 
 /// Additional properties of a write. A plain write has none, and uses no memory for them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Tag(Option<Arc<Marks>>);
+pub struct Tag(Option<Arc<TagData>>);
 
 #[derive(Debug, PartialEq, Eq)]
-struct Marks {
+struct TagData {
     deletes: bool,
     context: Box<[Dot]>,
 }
@@ -169,7 +169,7 @@ impl Tag {
     /// other nodes in `context`.
     pub fn new(deletes: bool, context: Vec<Dot>) -> Self {
         let is_plain = !deletes && context.is_empty();
-        Self((!is_plain).then(|| Arc::new(Marks { deletes, context: context.into() })))
+        Self((!is_plain).then(|| Arc::new(TagData { deletes, context: context.into() })))
     }
 
     /// Whether the write deletes the key.

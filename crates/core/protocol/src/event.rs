@@ -46,7 +46,7 @@ pub enum Event {
     /// This node has no leader any more. If it was the leader itself, it has stepped down.
     LeaderLost,
     /// This node accepted the agreed value of a slot, and acts on it.
-    Settled {
+    Decided {
         /// The number of the decision.
         slot: u64,
         /// Hash of the value.
@@ -56,11 +56,11 @@ pub enum Event {
     /// of them replaced is also in conflict with the other.
     Conflict(Dot, Dot),
     /// This node refused a write.
-    Refused {
+    Rejected {
         /// The number of the [`Command`](crate::Command).
         number: u64,
         /// The reason.
-        refusal: Refusal,
+        rejection: RejectReason,
     },
     /// This node received a write of another node, and does not use it.
     Ignored(Dot),
@@ -70,7 +70,7 @@ pub enum Event {
     Dropped(Dot),
 }
 
-impl Refusal {
+impl RejectReason {
     /// The reason why every node refuses this key or value. `None` if their lengths are allowed.
     pub fn check(key: &str, value: &[u8]) -> Option<Self> {
         match (key.len(), value.len()) {
@@ -84,7 +84,7 @@ impl Refusal {
 
 /// The reason why a node refused a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Refusal {
+pub enum RejectReason {
     /// The key is empty or longer than [`MAX_KEY_BYTES`](crate::MAX_KEY_BYTES).
     KeyLength,
     /// The value is longer than [`MAX_VALUE_BYTES`](crate::MAX_VALUE_BYTES).

@@ -81,11 +81,11 @@ impl From<IpVersion> for u8 {
 
 impl SettingType for IpVersion {
     fn to_value(self) -> SettingValue {
-        SettingValue::Whole(u8::from(self).into())
+        SettingValue::Integer(u8::from(self).into())
     }
 
     fn from_value(value: SettingValue) -> Option<Self> {
-        let SettingValue::Whole(number) = value else { return None };
+        let SettingValue::Integer(number) = value else { return None };
         u8::try_from(number).ok()?.try_into().ok()
     }
 }

@@ -44,16 +44,16 @@ pub use command::{
 };
 pub use configs::Configs;
 pub use delay_queue::DelayQueue;
-pub use event::{Dot, Event, Refusal};
+pub use event::{Dot, Event, RejectReason};
 pub use footprint::{Footprint, PacketRates, StateExchange};
 pub use id::{NodeId, WIRE_ID_BYTES, ZONES_MAX, mix, rank};
 pub use ip::{IpVersion, UnknownIpVersion};
-pub use link_config::{BACKLOG_BYTES, LinkConfig, connections_kept};
+pub use link_config::{BACKLOG_BYTES, LinkConfig, idle_connections};
 pub use node_kind::{NodeKind, RECIPE_SUFFIX};
 pub use node_set::NodeSet;
 pub use output::{Channel, LinkEvent, Output, Transport};
 pub use parse::{
-    ParseNumberError, parse_bytes, parse_bytes_per_second, parse_count, parse_number, parse_share, whole,
+    ParseNumberError, parse_bytes, parse_bytes_per_second, parse_count, parse_fraction, parse_number, whole,
 };
 pub use printable::{is_hidden, printable, printable_lines};
 pub use protocol::{DriverFailure, DriverFailureKind, ExternalDriver, Protocol, Start};
@@ -62,7 +62,7 @@ pub use rand::RngExt;
 pub use random::{Purpose, Random, generator, stream};
 pub use serde_message::{Identity, SerdeMessage};
 pub use settings::{
-    Contradiction, Declaration, Declared, Preset, ProtocolTraits, Range, Resolved, Scope, Setting,
+    Declaration, Declared, Preset, ProtocolTraits, Range, Resolved, Scope, Setting, SettingConflict,
     SettingType, SettingValue, Settings,
 };
 pub use spec::{ClusterShape, LIBRARY, ProtocolSpec, Unsupported};

@@ -12,7 +12,7 @@ const CACHED_FOR: Duration = Duration::from_secs(600);
 
 /// Number of connections that a node dials at the same time if it contacts random members.
 /// With packet loss, each can take seconds.
-const DIALS_TO_ANYBODY: usize = 32;
+const RANDOM_PEER_DIALS: usize = 32;
 
 /// Limits and times of the connection policy.
 #[derive(Clone, Debug)]
@@ -77,19 +77,19 @@ impl LinkConfig {
     pub const SPARE_CONNECTIONS: usize = 64;
 
     /// Limits for connections that are idle for up to `pause` between two messages. They stay open.
-    pub fn with_pauses(pause: Duration) -> Self {
+    pub fn with_idle_gap(pause: Duration) -> Self {
         let defaults = Self::default();
         Self { linger: defaults.linger.max(2 * pause), ..defaults }
     }
 
     /// Limits for a node that contacts random members of a cluster of `nodes` nodes. Nearly every message goes
     /// to a different peer. So the node keeps as many idle connections as memory allows, and dials more at the same time.
-    pub fn to_anybody(nodes: usize) -> Self {
+    pub fn for_random_peers(nodes: usize) -> Self {
         let defaults = Self::default();
-        let unpinned = connections_kept(nodes);
+        let unpinned = idle_connections(nodes);
         Self {
             connections: 2 * unpinned + defaults.connections,
-            dials_at_once: DIALS_TO_ANYBODY,
+            dials_at_once: RANDOM_PEER_DIALS,
             unpinned,
             linger: CACHED_FOR,
             ..defaults
@@ -99,7 +99,7 @@ impl LinkConfig {
     /// Limits for a node that can be connected to all `nodes` nodes. Its connections are idle for up to `pause`.
     pub fn to_all(nodes: usize, pause: Duration) -> Self {
         let connections = 2 * nodes + Self::SPARE_CONNECTIONS;
-        Self { connections, peers: connections, unpinned: connections, ..Self::with_pauses(pause) }
+        Self { connections, peers: connections, unpinned: connections, ..Self::with_idle_gap(pause) }
     }
 
     /// The time before the next retry for a pair of nodes. It varies between 50 % and 150 % of the mean. So
@@ -120,6 +120,6 @@ const CACHED_ENDS: usize = 1 << 18;
 const CACHED_MAX: usize = 256;
 
 /// The number of idle connections that a node keeps if it contacts random members, by cluster size.
-pub fn connections_kept(nodes: usize) -> usize {
+pub fn idle_connections(nodes: usize) -> usize {
     (CACHED_ENDS / nodes).clamp(LinkConfig::default().unpinned, CACHED_MAX)
 }

@@ -39,7 +39,7 @@ impl Suffix {
 const NUMBER: &[Suffix] =
     &[Suffix::decimal("", 0), Suffix::decimal("k", 3), Suffix::decimal("M", 6), Suffix::decimal("G", 9)];
 
-const SHARE: &[Suffix] = &[Suffix::decimal("", 0), Suffix::decimal("%", -2)];
+const FRACTION: &[Suffix] = &[Suffix::decimal("", 0), Suffix::decimal("%", -2)];
 
 const BYTES: &[Suffix] = &[
     Suffix::decimal("B", 0),
@@ -67,7 +67,7 @@ pub(crate) const MICROS: &[Suffix] =
     &[Suffix::decimal("us", 0), Suffix::decimal("µs", 0), Suffix::decimal("ms", 3), Suffix::decimal("s", 6)];
 
 /// A float represents each whole number up to 2^53 exactly.
-const WHOLE_MAX: f64 = 9_007_199_254_740_992.0;
+const INTEGER_MAX: f64 = 9_007_199_254_740_992.0;
 
 /// Parses a whole number such as `10000`, `10,000`, `10k` or `1.5M`.
 ///
@@ -92,8 +92,8 @@ pub fn parse_number(text: &str) -> Result<f64, ParseNumberError> {
 ///
 /// # Errors
 /// If the text is no finite number.
-pub fn parse_share(text: &str) -> Result<f64, ParseNumberError> {
-    with_suffix(text, SHARE).ok_or_else(|| ParseNumberError::new(text, "a value such as 3% or 0.03"))
+pub fn parse_fraction(text: &str) -> Result<f64, ParseNumberError> {
+    with_suffix(text, FRACTION).ok_or_else(|| ParseNumberError::new(text, "a value such as 3% or 0.03"))
 }
 
 /// Parses a size such as `1kB`, `1.5 MB` or `64 KiB`, in small or capital letters. Returns bytes.
@@ -119,7 +119,7 @@ pub fn parse_bytes_per_second(text: &str) -> Result<f64, ParseNumberError> {
 
 /// Converts a number without a fraction. `None` for other numbers, and for negative or very large ones.
 pub fn whole(number: f64) -> Option<u64> {
-    (number.fract() == 0.0 && (0.0..=WHOLE_MAX).contains(&number)).then_some(number as u64)
+    (number.fract() == 0.0 && (0.0..=INTEGER_MAX).contains(&number)).then_some(number as u64)
 }
 
 /// Parses a finite number with one of these units, and returns it in the base unit.
@@ -184,7 +184,7 @@ mod tests {
 
     #[test]
     fn a_unit_adds_no_rounding_error() {
-        assert_eq!(parse_share("0.7%"), Ok(0.007));
+        assert_eq!(parse_fraction("0.7%"), Ok(0.007));
         assert_eq!(parse_bytes("1.1 kB"), Ok(1_100.0));
         assert_eq!(parse_bytes("64KiB"), Ok(65_536.0));
         assert_eq!(parse_bytes_per_second("10mbit"), Ok(1_250_000.0));
@@ -202,8 +202,8 @@ mod tests {
             assert_eq!(parse_number(&units::significant(value)), Ok(value));
         }
         for value in [-0.5, 0.0, 0.000_4, 0.123, 1.0] {
-            assert_eq!(parse_share(&units::percent(value)), Ok(value));
-            assert_eq!(parse_share(&units::change(value)), Ok(value));
+            assert_eq!(parse_fraction(&units::percent(value)), Ok(value));
+            assert_eq!(parse_fraction(&units::change(value)), Ok(value));
             assert_eq!(parse_number(&units::precise(value)), Ok(value));
         }
     }

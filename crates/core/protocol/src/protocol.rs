@@ -30,7 +30,7 @@ pub trait Protocol: Sized {
     const TRANSPORT: Transport = Transport::Quic;
 
     /// The task of node 0 that most other nodes do not have, such as `the server`. `hunt` tries faults of this node first.
-    const TASK_OF_FIRST: Option<&'static str> = None;
+    const FIRST_NODE_ROLE: Option<&'static str> = None;
 
     /// The driver of nodes that keep their own time, such as those in another process. Other nodes only act in `handle_*` calls.
     /// Only the simulator with [`Transport::Sockets`] asks for it.
@@ -95,7 +95,7 @@ pub struct DriverFailure {
     /// The last virtual time that the nodes have reached.
     pub at: Time,
     /// A sentence for the user, without a full stop.
-    pub sentence: String,
+    pub message: String,
 }
 
 /// The kinds of [`DriverFailure`].

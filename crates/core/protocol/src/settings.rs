@@ -13,7 +13,7 @@ pub struct Setting {
     /// The name in `[node]`. It is the usual term of the protocol.
     pub name: &'static str,
     /// The meaning in one or two sentences.
-    pub meaning: &'static str,
+    pub description: &'static str,
     /// The allowed values.
     pub range: Range,
     /// The default.
@@ -42,7 +42,7 @@ pub enum Range {
         most: Duration,
     },
     /// A whole number.
-    Whole {
+    Integer {
         /// Minimum.
         least: u64,
         /// Maximum.
@@ -76,7 +76,7 @@ pub enum SettingValue {
     /// A duration.
     Duration(Duration),
     /// A whole number.
-    Whole(u64),
+    Integer(u64),
     /// A real number.
     Number(f64),
     /// Yes or no.
@@ -93,8 +93,8 @@ impl Range {
         Self::Duration { least: Duration::from_millis(1), most: Duration::from_secs(24 * 60 * 60) };
 
     /// Whole numbers from `least` to `most`.
-    pub const fn whole(least: u64, most: u64) -> Self {
-        Self::Whole { least, most }
+    pub const fn integer(least: u64, most: u64) -> Self {
+        Self::Integer { least, most }
     }
 
     /// Numbers from `least` to `most`.
@@ -127,7 +127,7 @@ macro_rules! setting_type {
     )+};
 }
 
-setting_type!(usize: Whole as u64, u32: Whole as u64, u64: Whole as u64, f64: Number as f64, bool: Flag as bool);
+setting_type!(usize: Integer as u64, u32: Integer as u64, u64: Integer as u64, f64: Number as f64, bool: Flag as bool);
 
 impl SettingType for Duration {
     fn to_value(self) -> SettingValue {
@@ -184,7 +184,7 @@ pub trait Settings: Declared {
     ///
     /// # Errors
     /// The contradiction, with the setting that the user should correct first.
-    fn check(&self) -> Result<(), Contradiction> {
+    fn check(&self) -> Result<(), SettingConflict> {
         Ok(())
     }
 
@@ -203,7 +203,7 @@ pub struct Declaration {
 }
 
 /// [`Declaration::resolve`] for one type of settings.
-type Resolve = fn(&SetValue<'_>, &[(&str, SettingValue)]) -> Result<Resolved, Contradiction>;
+type Resolve = fn(&SetValue<'_>, &[(&str, SettingValue)]) -> Result<Resolved, SettingConflict>;
 
 /// Returns the value that the user has set for a setting, if any.
 type SetValue<'a> = dyn Fn(&Setting) -> Option<SettingValue> + 'a;
@@ -231,7 +231,7 @@ impl Declaration {
         &self,
         set: &SetValue<'_>,
         preset: &[(&str, SettingValue)],
-    ) -> Result<Resolved, Contradiction> {
+    ) -> Result<Resolved, SettingConflict> {
         (self.resolve)(set, preset)
     }
 }
@@ -239,7 +239,7 @@ impl Declaration {
 fn resolve<S: Settings>(
     set: &SetValue<'_>,
     preset: &[(&str, SettingValue)],
-) -> Result<Resolved, Contradiction> {
+) -> Result<Resolved, SettingConflict> {
     let mut settings = S::read(|setting| {
         let from_preset = preset.iter().find(|(name, _)| *name == setting.name).map(|(_, value)| *value);
         set(setting).or(from_preset).unwrap_or_else(setting.default)
@@ -255,14 +255,14 @@ pub struct Preset {
     /// Name of the preset.
     pub name: &'static str,
     /// Source of the values.
-    pub meaning: &'static str,
+    pub description: &'static str,
     /// The settings that differ from the defaults.
     pub values: &'static [(&'static str, SettingValue)],
 }
 
 /// Two valid settings that contradict each other.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Contradiction {
+pub struct SettingConflict {
     /// The setting that the user should correct first.
     pub setting: &'static str,
     /// The problem, as text after the name of the setting, such as `is 2s, not below probe_interval of 1s`.
@@ -288,9 +288,9 @@ pub struct ProtocolTraits {
     /// How long a new cluster has to run until its failure detector has learned the usual intervals.
     /// Zero for a detector with fixed timeouts. After a warm boot, the detector must know them
     /// from the start ([`WarmBoot::is_long_running`](crate::WarmBoot::is_long_running)).
-    pub learning: Duration,
-    /// Whether `learning` is only assumed, because the recipe of a program does not state `fixed_detector`.
-    pub learning_is_assumed: bool,
+    pub detector_warm_up: Duration,
+    /// Whether `detector_warm_up` is only assumed, because the recipe of a program does not state `fixed_detector`.
+    pub detector_warm_up_is_assumed: bool,
     /// Whether a node knows only some members, as in HyParView. Such a protocol does not detect failures.
     pub has_partial_view: bool,
     /// Whether a node dials random members that the scenario gives it (`cluster.connections`), instead of finding members itself.
@@ -324,11 +324,11 @@ pub struct ProtocolTraits {
     /// The node ends 5 s later.
     pub leave_time: Duration,
     /// Whether nodes that use [`Transport::Sockets`](crate::Transport::Sockets) find a restarted node at its new address.
-    pub follows_moves: bool,
+    pub handles_address_changes: bool,
     /// Name and version of the implementation that the protocol follows, if it simulates one.
-    pub follows: Option<&'static str>,
+    pub model_of: Option<&'static str>,
     /// A notice, printed with every result, about what the model omits from that implementation.
-    pub leaves_out: Option<&'static str>,
+    pub limitations: Option<&'static str>,
 }
 
 impl ProtocolTraits {
@@ -364,13 +364,13 @@ macro_rules! settings {
     (
         $(#[doc = $about:literal])+
         pub struct $Name:ident {
-            $($(#[doc = $meaning:literal])+ $field:ident: $Type:ty = $default:expr, $range:expr $(, $scope:ident)?;)+
+            $($(#[doc = $description:literal])+ $field:ident: $Type:ty = $default:expr, $range:expr $(, $scope:ident)?;)+
         }
     ) => {
         $(#[doc = $about])+
         #[derive(Clone, Debug, PartialEq)]
         pub struct $Name {
-            $($(#[doc = $meaning])+ pub $field: $Type,)+
+            $($(#[doc = $description])+ pub $field: $Type,)+
         }
 
         impl Default for $Name {
@@ -382,7 +382,7 @@ macro_rules! settings {
         impl $crate::Declared for $Name {
             const SETTINGS: &'static [$crate::Setting] = &[$($crate::Setting {
                 name: stringify!($field),
-                meaning: concat!($($meaning),+),
+                description: concat!($($description),+),
                 range: $range,
                 default: || <$Type as $crate::SettingType>::to_value($default),
                 // Takes the given scope, or `Scope::Node` if the setting declares none.
@@ -414,13 +414,13 @@ macro_rules! choices {
     (
         $(#[$attribute:meta])+
         pub enum $Name:ident {
-            $($(#[doc = $meaning:literal])+ $Variant:ident = $name:literal,)+
+            $($(#[doc = $description:literal])+ $Variant:ident = $name:literal,)+
         }
     ) => {
         $(#[$attribute])+
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum $Name {
-            $($(#[doc = $meaning])+ $Variant,)+
+            $($(#[doc = $description])+ $Variant,)+
         }
 
         impl $Name {
@@ -435,7 +435,7 @@ macro_rules! choices {
             }
 
             /// The allowed names of the setting.
-            pub const RANGE: $crate::Range = $crate::Range::OneOf(&[$(($name, concat!($($meaning),+)),)+]);
+            pub const RANGE: $crate::Range = $crate::Range::OneOf(&[$(($name, concat!($($description),+)),)+]);
         }
 
         impl std::fmt::Display for $Name {

@@ -44,7 +44,7 @@ pub struct ClusterShape {
     /// Number of nodes at the start.
     pub nodes: usize,
     /// Number of nodes, including those that join later.
-    pub nodes_ever: usize,
+    pub total_nodes: usize,
     /// The zone of each node. Empty if the scenario has no zones.
     pub zones: Vec<u8>,
     /// The seed nodes, in ascending order.
@@ -70,9 +70,9 @@ pub struct ClusterShape {
 
 impl ClusterShape {
     /// The requested number of nodes, as the start of an error message.
-    pub fn how_many(&self) -> String {
+    pub fn describe_size(&self) -> String {
         let nodes = self.nodes;
-        match self.nodes_ever - nodes {
+        match self.total_nodes - nodes {
             0 => format!("cluster.nodes is {nodes}"),
             more => format!("cluster.nodes is {nodes} and {more} more join later"),
         }

@@ -18,7 +18,7 @@ pub struct StoredContent<'a> {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct KeyExpiry {
     /// The time after a writer's goodbye from which nodes may drop its keys.
-    pub after_goodbye: Option<Duration>,
+    pub after_leave: Option<Duration>,
     /// Whether a restarted writer begins without keys.
     pub after_restart: bool,
 }

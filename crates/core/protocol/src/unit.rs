@@ -17,7 +17,7 @@ pub enum Unit {
     /// A whole number, or a mean of whole numbers.
     Count,
     /// A share from 0 to 1.
-    Share,
+    Fraction,
     /// A number with 3 significant digits.
     Plain,
     /// A number with 4 significant digits.
@@ -33,7 +33,7 @@ impl Unit {
             Self::Micros => units::duration_us(value.round() as u64),
             Self::Seconds => units::seconds(value),
             Self::Count if value.fract() == 0.0 => units::count(value as u64),
-            Self::Share => units::percent(value),
+            Self::Fraction => units::percent(value),
             Self::Count | Self::Plain => units::significant(value),
             Self::Precise => units::precise(value),
         }
@@ -49,7 +49,7 @@ impl Unit {
             Self::Rate => parse::parse_bytes_per_second(text),
             Self::Micros => parse_micros(text),
             Self::Seconds => parse_micros(text).map(|micros| micros / 1e6),
-            Self::Share => parse::parse_share(text),
+            Self::Fraction => parse::parse_fraction(text),
             Self::Count | Self::Plain | Self::Precise => parse::parse_number(text),
         }
     }
@@ -78,13 +78,13 @@ mod tests {
             (Unit::Rate, "1.5 kB/s", 1_500.0),
             (Unit::Seconds, "2 min 5 s", 125.0),
             (Unit::Rate, "10 Mbit/s", 1_250_000.0),
-            (Unit::Share, "10%", 0.1),
+            (Unit::Fraction, "10%", 0.1),
             (Unit::Count, "0", 0.0),
         ] {
             assert!(unit.parse(text).is_ok_and(|value| (value - expected).abs() < 1e-9), "{text}");
         }
         for (unit, text) in
-            [(Unit::Micros, "15"), (Unit::Rate, "3 kB"), (Unit::Count, "many"), (Unit::Share, "")]
+            [(Unit::Micros, "15"), (Unit::Rate, "3 kB"), (Unit::Count, "many"), (Unit::Fraction, "")]
         {
             assert!(unit.parse(text).is_err(), "{text}");
         }
@@ -101,7 +101,7 @@ mod tests {
             (Unit::Rate, 45.6e6),
             (Unit::Micros, 12_300.0),
             (Unit::Seconds, 30.0),
-            (Unit::Share, 0.0123),
+            (Unit::Fraction, 0.0123),
             (Unit::Micros, 85.0),
             (Unit::Count, 12.0),
             (Unit::Count, 12_345.0),

@@ -40,13 +40,13 @@ pub fn count(count: u64) -> String {
 }
 
 /// A share from 0 to 1 in percent: `12.3%`.
-pub fn percent(share: f64) -> String {
-    format!("{}%", significant(share * 100.0))
+pub fn percent(fraction: f64) -> String {
+    format!("{}%", significant(fraction * 100.0))
 }
 
 /// A relative change in percent: `+12.3%`.
-pub fn change(share: f64) -> String {
-    format!("{}{}", if share > 0.0 { "+" } else { "" }, percent(share))
+pub fn change(fraction: f64) -> String {
+    format!("{}{}", if fraction > 0.0 { "+" } else { "" }, percent(fraction))
 }
 
 /// A number without unit, with 3 significant digits and at most 3 decimals. From 1,000 on, it shows all

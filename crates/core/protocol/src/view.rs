@@ -23,7 +23,7 @@ pub trait View {
     fn status(&self, member: NodeId) -> Status;
 
     /// The known generation of a member, which is the number of its earlier starts. 0 for an unknown member.
-    fn life(&self, member: NodeId) -> u32;
+    fn generation_of(&self, member: NodeId) -> u32;
 
     /// Number of members that the node considers alive, including itself.
     /// With a partial view, only this node and its neighbours count.

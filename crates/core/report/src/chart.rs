@@ -3,7 +3,7 @@
 //! `sweep` chooses the charts of a summary. Each is a [`Drawing`], so that a page, a phone and a [`slide`] get their own size.
 
 mod bytes;
-mod colours;
+mod colors;
 mod convergence;
 mod distribution;
 mod frame;
@@ -23,7 +23,7 @@ mod trade_off;
 use rumormill_metrics::{Record, VariantResult};
 
 pub(crate) use bytes::{by_cause, by_layer};
-pub(crate) use colours::{colour, colours, variant_colours};
+pub(crate) use colors::{color, colors, variant_colors};
 pub(crate) use convergence::convergence;
 pub use lines::{Line, LineChart, Mark};
 pub(crate) use percentiles::percentiles;
@@ -39,7 +39,7 @@ pub(crate) use svg::escape;
 pub(crate) use timeline::{causes_over_time, timelines};
 
 /// The colors for light mode, dark mode and paper.
-pub(crate) const COLOURS: &str = include_str!("chart/colours.css");
+pub(crate) const COLORS: &str = include_str!("chart/colors.css");
 /// The style sheet of charts.
 pub(crate) const CHARTS: &str = include_str!("chart/charts.css");
 
@@ -100,8 +100,8 @@ fn drawn_variants<'a, T>(
 
 /// The colours of the variants.
 fn legend<T>(variants: &[VariantResult], drawn: &[Drawn<'_, T>]) -> Vec<(String, String)> {
-    let colours = variant_colours(variants);
-    drawn.iter().map(|(index, variant, _)| (colour(colours[*index]), variant.name.clone())).collect()
+    let colors = variant_colors(variants);
+    drawn.iter().map(|(index, variant, _)| (color(colors[*index]), variant.name.clone())).collect()
 }
 
 fn is_flat(values: impl Iterator<Item = f64> + Clone) -> bool {

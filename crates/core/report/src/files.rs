@@ -166,9 +166,9 @@ fn log_name(stem: &str) -> String {
 
 /// `rounds.csv`: the mean fraction of nodes that knew the rumor after each round.
 fn rounds(run: &EpidemicRun) -> String {
-    let mut table = "variant,round,share\n".to_owned();
-    for (round, share) in run.epidemic.known_by_round.iter().enumerate() {
-        table += &format!("{},{round},{share:.6}\n", EpidemicRun::VARIANT);
+    let mut table = "variant,round,fraction\n".to_owned();
+    for (round, fraction) in run.epidemic.known_by_round.iter().enumerate() {
+        table += &format!("{},{round},{fraction:.6}\n", EpidemicRun::VARIANT);
     }
     table
 }

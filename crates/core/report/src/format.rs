@@ -56,8 +56,8 @@ pub(crate) fn time(seconds: f64) -> String {
 }
 
 /// A share in percent.
-pub(crate) fn percent(share: f64) -> String {
+pub(crate) fn percent(fraction: f64) -> String {
     // The longest percentile axis ends at 99.9999 %, which needs at least four decimals.
-    let text = format!("{:.5}", share * 100.0);
+    let text = format!("{:.5}", fraction * 100.0);
     format!("{}%", text.trim_end_matches('0').trim_end_matches('.'))
 }

@@ -9,7 +9,7 @@ use rumormill_protocol::is_hidden;
 pub use self::charts::large_charts;
 pub use self::report::report;
 use crate::{
-    chart::{CHARTS, COLOURS},
+    chart::{CHARTS, COLORS},
     layout::{Block, Fact, Layout, Table, threshold_line},
     summary::Status,
 };
@@ -36,7 +36,7 @@ pub fn page(layout: &Layout, details: Markup) -> String {
                 meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'; img-src data:";
                 link rel="icon" href="data:,";
                 title { (layout.status) " " (without_hidden(&layout.title)) }
-                style { (PreEscaped(COLOURS)) (PreEscaped(CHARTS)) (PreEscaped(STYLE)) }
+                style { (PreEscaped(COLORS)) (PreEscaped(CHARTS)) (PreEscaped(STYLE)) }
             }
             body { main { (PreEscaped(without_hidden(&body.into_string()))) } }
         }

@@ -15,7 +15,7 @@ const SIZE_LOG_SCALE_RATIO: f64 = 4.0;
 /// An axis of other values can be logarithmic from this ratio on.
 const LOG_SCALE_RATIO: f64 = 8.0;
 /// The room at each end of a linear axis through given values, as a share of their range.
-const MARGIN_SHARE: f64 = 0.04;
+const MARGIN_FRACTION: f64 = 0.04;
 
 impl Scale {
     /// A linear scale from 0 to the largest value.
@@ -38,7 +38,7 @@ impl Scale {
         {
             return logarithmic;
         }
-        let margin = (value_max - value_min) * MARGIN_SHARE;
+        let margin = (value_max - value_min) * MARGIN_FRACTION;
         Self::Linear(value_min - margin, value_max + margin)
     }
 

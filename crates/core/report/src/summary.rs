@@ -15,7 +15,7 @@ mod warnings;
 use std::collections::BTreeMap;
 
 use rumormill_metrics::{
-    Difference, Family, Histograms, Level, Measurement, Metric, NotChecked, Record, Remark, StageResult,
+    Diagnostic, Difference, Family, Histograms, Level, Measurement, Metric, NotChecked, Record, StageResult,
     Threshold, VariantResult, VerdictStatus, metrics,
 };
 use serde::{Deserialize, Serialize};
@@ -131,7 +131,7 @@ pub struct Run {
     /// Whether the metrics can be trusted, or `None` if the run has no result.
     pub verdict: Option<VerdictStatus>,
     /// Its warnings, starting with those that make it invalid.
-    pub warnings: Vec<Remark>,
+    pub warnings: Vec<Diagnostic>,
     /// The metrics that are columns of `runs.csv`.
     #[serde(flatten)]
     pub values: Values,

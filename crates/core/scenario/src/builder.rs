@@ -36,7 +36,7 @@ pub struct ScenarioBuilder {
     /// The keys of the matrix.
     pub(crate) axes: Vec<Axis>,
     /// Whether `workload.write_bytes` comes from a preset or a named workload, and not from the user.
-    pub(crate) has_usual_size: bool,
+    pub(crate) has_default_size: bool,
     /// The file of values that the user has given.
     pub(crate) value_file: Option<ValueFile>,
     /// The directory of files that keys name, and the function that reads them.
@@ -65,7 +65,7 @@ impl ScenarioBuilder {
             compared_protocols: Vec::new(),
             explicit: Table::new(),
             axes: Vec::new(),
-            has_usual_size: false,
+            has_default_size: false,
             value_file: None,
             files: None,
         }
@@ -103,7 +103,7 @@ impl ScenarioBuilder {
     /// If the preset does not exist.
     pub fn apply_preset(&mut self, name: &str) -> Result<(), ScenarioError> {
         self.overlay(preset::text(name)?)?;
-        self.has_usual_size = self.get(sizes::WRITE_BYTES).is_some();
+        self.has_default_size = self.get(sizes::WRITE_BYTES).is_some();
         Ok(())
     }
 
@@ -121,11 +121,11 @@ impl ScenarioBuilder {
     }
 
     /// Refuses limited downlinks of real nodes. A receiver cannot slow down packets that have arrived.
-    fn refuse_real_downlinks(scenario: &Scenario) -> Result<(), ScenarioError> {
-        let key = if scenario.network.down.bits_per_second.is_some() {
-            "network.down"
+    fn reject_real_downlinks(scenario: &Scenario) -> Result<(), ScenarioError> {
+        let key = if scenario.network.downlink_rate.bits_per_second.is_some() {
+            "network.downlink_rate"
         } else if scenario.rates().any(|(_, [_, down])| down.bits_per_second.is_some()) {
-            "group.down"
+            "group.downlink_rate"
         } else {
             return Ok(());
         };
@@ -156,7 +156,7 @@ impl ScenarioBuilder {
             return Err(ScenarioError::conflict("library.command", problem, fix));
         }
         layer.remove(REMOVED_KEY);
-        clock::refuse_calls(&layer)?;
+        clock::reject_calls(&layer)?;
         let matrix = layer.remove("matrix");
         let mut topology = layer.get("topology").map(topology::keys).transpose()?;
         if let Some(matrix) = take_value(&mut layer, regions::KEY) {
@@ -345,7 +345,7 @@ impl ScenarioBuilder {
     }
 
     /// Rejects settings and presets that none of the scenario's protocols has.
-    fn refuse_foreign(&self, scenario: &Scenario) -> Result<(), ScenarioError> {
+    fn reject_foreign(&self, scenario: &Scenario) -> Result<(), ScenarioError> {
         let single_protocol = std::slice::from_ref(&scenario.protocol);
         let names =
             if self.compared_protocols.is_empty() { single_protocol } else { &self.compared_protocols };
@@ -355,7 +355,7 @@ impl ScenarioBuilder {
         for value in tables.filter_map(|table| table.get(PRESET)) {
             if !presets.is_empty() && presets.iter().all(|presets| presets.accept(value).is_none()) {
                 let wanted = presets[0].expected_text();
-                return Err(ScenarioError::Unfit {
+                return Err(ScenarioError::InvalidValue {
                     key: format!("node.{PRESET}"),
                     found: value.to_string(),
                     wanted,
@@ -392,13 +392,13 @@ impl ScenarioBuilder {
     /// If two settings contradict each other.
     pub fn finish(mut self) -> Result<Scenario, ScenarioError> {
         self.take_repetitions();
-        epidemic::refuse_foreign(&self.explicit)?;
-        self.shorten_usual_size()?;
+        epidemic::reject_foreign(&self.explicit)?;
+        self.clamp_default_size()?;
         let mut scenario = Scenario::read(&self.explicit, self.values(), &self.protocols)?;
         if scenario.epidemic.is_none() {
-            self.refuse_foreign(&scenario)?;
+            self.reject_foreign(&scenario)?;
             self.complete_sizes(&mut scenario)?;
-            Self::refuse_real_downlinks(&scenario)?;
+            Self::reject_real_downlinks(&scenario)?;
         }
         rules::check(&mut scenario)?;
         Ok(scenario)

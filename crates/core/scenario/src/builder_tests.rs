@@ -4,13 +4,13 @@ use rumormill_node::NodeSettings;
 use rumormill_protocol::Settings;
 
 use super::*;
-use crate::{Direction, FaultKind, RestartAddress, Victims, presets, testing};
+use crate::{Direction, FaultKind, NodeSelector, RestartAddress, presets, testing};
 
 fn node(scenario: &Scenario) -> NodeSettings {
     scenario.node.read()
 }
 
-fn refusal(layers: impl IntoIterator<Item = &'static str>) -> String {
+fn rejection(layers: impl IntoIterator<Item = &'static str>) -> String {
     let mut builder = testing::builder();
     for setting in layers {
         if let Err(error) = builder.set(setting) {
@@ -37,11 +37,11 @@ const ALL_FAULTS: &str = r#"fault = [
     {at = "2s", kind = "leave", nodes = "1%", over = "5s"},
     {at = "3s", kind = "restart", nodes = [7]},
     {at = "4s", kind = "pause", for = "500ms", nodes = 1},
-    {at = "4s", kind = "block", for = "5s", every = "9s", during = "20s", timing = "together", nodes = 4},
+    {at = "4s", kind = "block", for = "5s", every = "9s", repeat_for = "20s", timing = "synchronized", nodes = 4},
     {at = "5s", kind = "partition", for = "20s", nodes = 10},
     {at = "6s", kind = "loss", for = "1m", loss = 1, direction = "in", nodes = 1},
     {at = "7s", kind = "slow", for = "1h", delay = "30ms", direction = "out", nodes = 1},
-    {at = "7s", kind = "filter", for = "1h", longest = 1200, nodes = 1},
+    {at = "7s", kind = "filter", for = "1h", max_udp_bytes = 1200, nodes = 1},
     {at = "7s", kind = "rekey", nodes = 3, over = "2s"},
     {at = "8s", kind = "skew", for = "10s", drift = -0.25, nodes = 3},
     {at = "9s", kind = "join_storm", nodes = "20%"},
@@ -114,9 +114,9 @@ fn every_kind_of_fault_reads_back_and_gets_its_defaults() {
     let kinds: Vec<_> = scenario.faults.iter().map(|fault| fault.kind.name()).collect();
     assert!(kinds.into_iter().eq(FaultKind::ALL.iter().map(|kind| kind.name())));
     let [restart, partition, loss] = [2, 5, 6].map(|at: usize| &scenario.faults[at]);
-    assert_eq!(restart.lasts, Some(Duration::from_secs(1)));
+    assert_eq!(restart.duration, Some(Duration::from_secs(1)));
     assert_eq!(restart.settings.address, RestartAddress::Same);
-    assert_eq!(partition.lasts, Some(Duration::from_secs(20)));
+    assert_eq!(partition.duration, Some(Duration::from_secs(20)));
     assert_eq!(partition.settings.direction, Direction::Both);
     assert_eq!((loss.settings.loss, loss.settings.direction), (1.0, Direction::In));
     let mut again = testing::builder();
@@ -156,8 +156,8 @@ fn a_fault_accepts_only_the_keys_of_its_kind() {
         ),
     ] {
         let setting = format!("fault=[{{at=\"1s\",nodes=1,{fault}}}]");
-        let refused = testing::builder().set(&setting).expect_err("a refusal");
-        assert_eq!(refused.to_string(), sentence);
+        let rejected = testing::builder().set(&setting).expect_err("a refusal");
+        assert_eq!(rejected.to_string(), sentence);
     }
 }
 
@@ -168,15 +168,15 @@ fn later_layers_replace_only_their_own_keys() {
         .overlay("[node]\nfanout = 5\nprotocol_period = \"2s\"\n[workload]\nwrites_per_second = 3")
         .expect("valid");
     builder.set("node.protocol_period = 1500ms").expect("valid");
-    builder.set("node={partners=4}").expect("valid");
+    builder.set("node={neighbors=4}").expect("valid");
     builder.set("fault=[{at=\"1s\",kind=\"crash\",nodes=\"2.5%\"}]").expect("valid");
     let scenario = builder.finish().expect("valid");
     assert_eq!(node(&scenario).fanout, 5);
-    assert_eq!(node(&scenario).partners, 4);
+    assert_eq!(node(&scenario).neighbors, 4);
     assert_eq!(node(&scenario).protocol_period, Duration::from_millis(1500));
     assert_eq!(scenario.workload.writes_per_second, 3.0);
     assert_eq!(scenario.workload.write_bytes, 1024);
-    assert_eq!(scenario.faults[0].nodes, Victims::Percent(2.5));
+    assert_eq!(scenario.faults[0].nodes, NodeSelector::Percent(2.5));
 }
 
 #[test]
@@ -209,7 +209,7 @@ fn writes_of_a_preset_fit_the_protocol_and_long_writes_are_refused() {
             .compare(&protocols.iter().map(|&name| name.to_owned()).collect::<Vec<_>>())
             .expect("protocols");
         settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
-        let first = builder.into_matrix().map(|series| series.cells[0].scenario.workload.write_bytes);
+        let first = builder.into_matrix().map(|series| series.points[0].scenario.workload.write_bytes);
         first.map_err(|error| error.to_string())
     };
     assert_eq!(bytes(&["rumormill"], &[]), Ok(1_024));
@@ -238,24 +238,24 @@ fn an_unknown_key_is_reported_with_the_most_similar_one() {
     }
     for (setting, key, nearest) in [
         ("node.fanuot=4", "node.fanuot", "node.fanout"),
-        ("partners=4", "partners", "node.partners"),
+        ("neighbors=4", "neighbors", "node.neighbors"),
         ("cluster.protocol_period=1s", "cluster.protocol_period", "node.protocol_period"),
         ("workload.write_per_second=1", "workload.write_per_second", "workload.writes_per_second"),
         ("nodes=4", "nodes", "cluster.nodes"),
     ] {
-        assert_eq!(refusal([setting]), format!("unknown key `{key}`, the nearest is `{nearest}`"));
+        assert_eq!(rejection([setting]), format!("unknown key `{key}`, the nearest is `{nearest}`"));
     }
     for (setting, nearest) in [
         ("fault=[{at=\"1s\",kynd=\"crash\",nodes=1}]", "`fault.kynd`, the nearest is `fault.kind`"),
         ("fault=[{at=\"1s\",kind=\"crash\",count=3}]", "`fault.count`, the nearest is `fault.host`"),
     ] {
-        let keys = "at, kind, nodes, between, over, for, host, address, reading, every, \
-            during, timing, direction, loss, delay, longest, drift";
-        assert_eq!(refusal([setting]), format!("unknown key {nearest}; a fault has {keys}"));
+        let keys = "at, kind, nodes, between, over, for, host, address, drain_per_packet, every, \
+            repeat_for, timing, direction, loss, delay, max_udp_bytes, drift";
+        assert_eq!(rejection([setting]), format!("unknown key {nearest}; a fault has {keys}"));
     }
-    let all = "; [network] has ip, latency, jitter, loss, burst, rate, down, reorder, duplicate, \
+    let all = "; [network] has ip, latency, jitter, loss, loss_burst, rate, downlink_rate, reorder, duplicate, \
         real_loss_max, congestion_control";
-    assert!(refusal(["network.delay=1s"]).ends_with(all), "latency is not similar to delay");
+    assert!(rejection(["network.delay=1s"]).ends_with(all), "latency is not similar to delay");
     let mut builder = testing::builder();
     let error = builder.overlay("[net]\nloss = 0.1\nlatency = \"1ms\"").expect_err("no such table");
     assert!(error.to_string().starts_with("line 1: unknown key `net`,"), "{error}");
@@ -317,7 +317,7 @@ fn a_wrong_value_is_reported_with_the_allowed_values() {
         ("node=7", "node is 7, but must be a table"),
         ("seed=-1", "seed is -1, but must be a whole number from 0 to 9,223,372,036,854,775,807"),
     ] {
-        assert_eq!(refusal([setting]), sentence);
+        assert_eq!(rejection([setting]), sentence);
     }
     for (setting, key, wanted) in [
         ("name=a/b", "name", "letters, digits"),
@@ -326,17 +326,17 @@ fn a_wrong_value_is_reported_with_the_allowed_values() {
         ("fault=[{at=\"1s\",kind=\"flood\",nodes=1}]", "fault.kind", "\"crash\" or \"leave\" or \"restart\""),
         ("network.rate=10", "network.rate", "such as \"10mbit\""),
         ("network.loss=1.1", "network.loss", "a number from 0 to 1"),
-        ("network.burst=0.5", "network.burst", "a number from 1 to 1000"),
+        ("network.loss_burst=0.5", "network.loss_burst", "a number from 1 to 1000"),
         ("network.latency=2m", "network.latency", "a duration from \"0s\" to \"1m\""),
         ("node.peers=all", "node.peers", "\"auto\" or \"sticky\" or \"uniform\""),
         ("node.sync=flood", "node.sync", "\"full\" or \"digest\" or \"delta\""),
         ("fault=[{at=\"1s\",kind=\"crash\",nodes=\"101%\"}]", "fault.nodes", "a percentage"),
     ] {
-        let sentence = refusal([setting]);
+        let sentence = rejection([setting]);
         assert!(sentence.starts_with(&format!("{key} is ")) && sentence.contains(wanted), "{sentence}");
     }
     assert_eq!(
-        refusal(["fault=[{kind=\"crash\",nodes=1}]"]),
+        rejection(["fault=[{kind=\"crash\",nodes=1}]"]),
         "fault.at is missing, it must be a duration from \"0s\" to \"1day\""
     );
 }
@@ -368,7 +368,7 @@ fn a_number_can_have_the_form_in_which_it_is_printed() {
         assert_eq!(scenario(&format!("{key}={printed}")), scenario(&format!("{key}={plain}")), "{printed}");
     }
     for setting in
-        ["cluster.nodes=100,1000", "cluster.nodes=5%", "cluster.value_bytes=1.5B", "network.burst=200%"]
+        ["cluster.nodes=100,1000", "cluster.nodes=5%", "cluster.value_bytes=1.5B", "network.loss_burst=200%"]
     {
         assert!(testing::builder().set(setting).is_err(), "{setting}");
     }
@@ -392,7 +392,7 @@ fn contradicting_settings_are_rejected() {
     for (settings, start) in [
         (&["node.probe_timeout=1s"][..], "node.probe_timeout is 1s, not below node.protocol_period of 1s: "),
         (&["node.rotate_every=999ms"], "node.rotate_every is 999ms, below node.protocol_period of 1s: "),
-        (&["node.partners=7"], "node.partners is 7, an odd number: "),
+        (&["node.neighbors=7"], "node.neighbors is 7, an odd number: "),
         (&["cluster.boot=join", "cluster.nodes=2"], "cluster.seeds is 3, but there are only 2 nodes: "),
         (
             &["cluster.keys_per_node=0", "workload.writes_per_second=1"],
@@ -430,20 +430,20 @@ fn contradicting_settings_are_rejected() {
             "fault.nodes separates all 100 nodes with a partition, so there are no others: ",
         ),
         (
-            &[r#"fault=[{at="1s",kind="pause",for="2s",every="2s",during="9s",nodes=1}]"#],
+            &[r#"fault=[{at="1s",kind="pause",for="2s",every="2s",repeat_for="9s",nodes=1}]"#],
             "fault.every is 2s, but the fault lasts 2s each time: ",
         ),
         (
-            &[r#"fault=[{at="1s",kind="pause",for="2s",every="30s",during="9s",nodes=1}]"#],
-            "fault.during is 9s, shorter than fault.every of 30s, so some nodes would never be hit: ",
+            &[r#"fault=[{at="1s",kind="pause",for="2s",every="30s",repeat_for="9s",nodes=1}]"#],
+            "fault.repeat_for is 9s, shorter than fault.every of 30s, so some nodes would never be hit: ",
         ),
         (
             &[r#"fault=[{at="1s",kind="crash",nodes=[3]},{at="2s",kind="pause",for="2s",nodes=[1,3]}]"#],
             "fault.nodes contains node 3 for a pause at 2s, but the node is down then: ",
         ),
         (
-            &[r#"fault=[{at="1s",kind="block",for="1ms",every="2ms",during="1h",nodes=1}]"#],
-            "fault.during is 1h, which gives 1800000 periods, over the limit of 1000000: ",
+            &[r#"fault=[{at="1s",kind="block",for="1ms",every="2ms",repeat_for="1h",nodes=1}]"#],
+            "fault.repeat_for is 1h, which gives 1800000 periods, over the limit of 1000000: ",
         ),
         (
             &[r#"fault=[{at="1s",kind="crash",nodes=9,over="30s"}]"#],
@@ -470,11 +470,11 @@ fn contradicting_settings_are_rejected() {
             "workload.leaves_per_second is 10, but after 0s of the measured phase there is no node left",
         ),
         (
-            &["network.loss=0.9", "network.burst=5"],
-            "network.burst is 5, but at a network.loss of 0.9 independent losses already come 10.0 in a row",
+            &["network.loss=0.9", "network.loss_burst=5"],
+            "network.loss_burst is 5, but at a network.loss of 0.9 independent losses already come 10.0 in a row",
         ),
     ] {
-        let sentence = refusal(settings.iter().copied());
+        let sentence = rejection(settings.iter().copied());
         assert!(sentence.starts_with(start), "{sentence}");
     }
 }
@@ -564,7 +564,7 @@ fn a_single_fault_can_be_changed_by_its_keys() {
     builder.set("fault.nodes=20").expect("there is one fault");
     builder.set("fault.at=7s").expect("there is one fault");
     let scenario = builder.finish().expect("a valid scenario");
-    assert_eq!((scenario.faults.len(), &scenario.faults[0].nodes), (1, &Victims::Count(20)));
+    assert_eq!((scenario.faults.len(), &scenario.faults[0].nodes), (1, &NodeSelector::Count(20)));
     let sentence = testing::builder().set("fault.nodes=20").expect_err("there is none").to_string();
     assert!(sentence.starts_with("fault.nodes changes the only fault, but there are 0: "), "{sentence}");
 }
@@ -575,19 +575,20 @@ fn a_recurring_fault_needs_an_interval_and_a_duration() {
         testing::builder().set(&format!(r#"fault=[{{at="1s",kind="{kind}",for="1s",nodes=2{keys}}}]"#))
     };
     let sentence = |keys, kind| fault(keys, kind).expect_err("an incomplete fault").to_string();
-    assert!(sentence(r#",every="5s""#, "pause").starts_with("fault.during is missing"));
-    assert!(sentence(r#",during="5s""#, "block").starts_with("fault.every is missing"));
-    assert!(sentence(r#",timing="together""#, "block").starts_with("fault.every is missing"));
+    assert!(sentence(r#",every="5s""#, "pause").starts_with("fault.repeat_for is missing"));
+    assert!(sentence(r#",repeat_for="5s""#, "block").starts_with("fault.every is missing"));
+    assert!(sentence(r#",timing="synchronized""#, "block").starts_with("fault.every is missing"));
     assert!(
-        sentence(r#",every="5s",during="9s""#, "partition").contains("does not apply to a fault of kind")
+        sentence(r#",every="5s",repeat_for="9s""#, "partition").contains("does not apply to a fault of kind")
     );
     assert!(
-        sentence(r#",every="5s",during="9s",over="3s""#, "restart").starts_with("fault.over has no effect")
+        sentence(r#",every="5s",repeat_for="9s",over="3s""#, "restart")
+            .starts_with("fault.over has no effect")
     );
     let mut builder = testing::builder();
     builder
-        .set(r#"fault=[{at="1s",kind="block",for="1s",nodes=2,every="5s",during="9s"}]"#)
+        .set(r#"fault=[{at="1s",kind="block",for="1s",nodes=2,every="5s",repeat_for="9s"}]"#)
         .expect("a valid fault");
     let scenario = builder.finish().expect("a valid scenario");
-    assert!(scenario.to_toml().contains("timing = \"apart\""));
+    assert!(scenario.to_toml().contains("timing = \"staggered\""));
 }

@@ -51,7 +51,7 @@ impl Scenario {
 }
 
 /// Returns an error if `clock` has a value of the key `calls` of epidemics.
-pub(crate) fn refuse_calls(layer: &Table) -> Result<(), ScenarioError> {
+pub(crate) fn reject_calls(layer: &Table) -> Result<(), ScenarioError> {
     match layer.get("clock").and_then(Value::as_str) {
         Some(calls @ ("rounds" | "poisson" | "periodic")) => {
             let problem = format!("is \"{calls}\", which tells when the nodes of an epidemic call");

@@ -15,11 +15,11 @@ const NODES_PER_CRASH: usize = 10;
 
 impl Scenario {
     /// Whether the scenario has no faults, joins and leaves.
-    pub const fn is_calm(&self) -> bool {
+    pub const fn is_stable(&self) -> bool {
         self.plan.faults.is_empty() && self.plan.joins.is_empty() && self.plan.leaves.is_empty()
     }
 
-    /// The nodes that crash in the crash round. Only a [calm](Self::is_calm) scenario has one.
+    /// The nodes that crash in the crash round. Only a [calm](Self::is_stable) scenario has one.
     pub fn crash_round_victims(&self) -> Vec<NodeId> {
         if !self.has_crash_round() {
             return Vec::new();
@@ -47,7 +47,7 @@ impl Scenario {
     }
 
     const fn has_crash_round(&self) -> bool {
-        self.phases.crash_rounds > 0 && self.is_calm()
+        self.phases.crash_rounds > 0 && self.is_stable()
     }
 }
 

@@ -29,7 +29,7 @@ pub struct KeyDifference {
 
 impl KeyDifference {
     /// Whether the key is the protocol or one of its settings.
-    pub fn is_of_nodes(&self) -> bool {
+    pub fn is_node_setting(&self) -> bool {
         self.path == "protocol" || self.path.starts_with("node.") || self.path.contains(".node.")
     }
 
@@ -242,24 +242,24 @@ mod tests {
     /// The two scenarios have the same [`changed`] settings, because these name the zones without their sizes.
     #[test]
     fn only_keys_that_no_scenario_sets_can_differ_by_their_defaults() {
-        let file = |nodes: &str, partners| {
+        let file = |nodes: &str, neighbors| {
             let zones = format!("zones=[{{name=\"a\",nodes={nodes}}},{{name=\"b\",nodes=\"50%\"}}]");
             let mut builder = testing::preset("idle");
             for setting in [zones.as_str(), "cluster.nodes=12", "node.fanout=5"] {
                 builder.set(setting).expect("a valid setting");
             }
-            builder.finish().expect("a valid scenario").to_toml().replace("partners = 8", partners)
+            builder.finish().expect("a valid scenario").to_toml().replace("neighbors = 8", neighbors)
         };
-        let old = file("6", "partners = 8");
-        let new = file("\"50%\"", "partners = 9").replace("fanout = 5", "fanout = 6");
-        let set = changed(&file("6", "partners = 8"), &testing::protocols());
+        let old = file("6", "neighbors = 8");
+        let new = file("\"50%\"", "neighbors = 9").replace("fanout = 5", "fanout = 6");
+        let set = changed(&file("6", "neighbors = 8"), &testing::protocols());
         let found: Vec<_> = differences(&old, &new, false, ["there", "here"], &testing::protocols())
             .into_iter()
             .map(|difference| (difference.is_changed_default([&set, &set]), difference.path))
             .collect();
         assert_eq!(
             found,
-            [(false, "node.fanout".into()), (true, "node.partners".into()), (false, "zones 1.nodes".into())]
+            [(false, "node.fanout".into()), (true, "node.neighbors".into()), (false, "zones 1.nodes".into())]
         );
     }
 

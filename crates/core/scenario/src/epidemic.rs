@@ -14,7 +14,7 @@ pub const NODES_MAX: u32 = 10_000_000;
 /// The maximum number of calls per round. More calls would take minutes.
 const CALLS_MAX: u64 = 1_000_000_000;
 
-const MILLION: Range = Range::whole(1, 1_000_000);
+const MILLION: Range = Range::integer(1, 1_000_000);
 
 settings! {
     /// The keys of an epidemic.
@@ -22,7 +22,7 @@ settings! {
         /// Direction in which the rumor spreads.
         spread: Spread = Spread::Push, Spread::RANGE;
         /// Number of other nodes that a node calls at each tick of its clock.
-        fanout: u32 = 1, Range::whole(1, NODES_MAX as u64 - 1);
+        fanout: u32 = 1, Range::integer(1, NODES_MAX as u64 - 1);
         /// When nodes call others.
         calls: Calls = Calls::Rounds, Calls::RANGE;
         /// When a node stops spreading the rumor.
@@ -96,7 +96,7 @@ impl Stop {
 }
 
 /// Rejects keys that belong to the other kind of scenario.
-pub(crate) fn refuse_foreign(explicit: &Table) -> Result<(), ScenarioError> {
+pub(crate) fn reject_foreign(explicit: &Table) -> Result<(), ScenarioError> {
     let mut epidemic_keys = EpidemicSettings::SETTINGS.iter().map(|setting| setting.name);
     if !explicit.contains_key(SPREAD_KEY) {
         return match epidemic_keys.find(|key| explicit.contains_key(*key)) {

@@ -26,18 +26,18 @@ pub enum ScenarioError {
         presets: String,
     },
     /// A key that does not exist.
-    #[error("unknown key `{key}`, the nearest is `{nearest}`{neighbours}")]
+    #[error("unknown key `{key}`, the nearest is `{nearest}`{neighbors}")]
     UnknownKey {
         /// Dotted path of the key, as given.
         key: String,
         /// The most similar key that exists.
         nearest: String,
         /// The end of the sentence, with all keys of the nearest table. Empty if that table is large.
-        neighbours: String,
+        neighbors: String,
     },
     /// A value of the wrong type or out of range.
     #[error("{key} is {found}, but must be {wanted}")]
-    Unfit {
+    InvalidValue {
         /// Dotted path of the key.
         key: String,
         /// The given value.
@@ -64,10 +64,10 @@ pub enum ScenarioError {
         fix: String,
     },
     /// One cell of the matrix is not a valid scenario.
-    #[error("in the cell {cell}: {error}")]
-    InCell {
+    #[error("in the cell {point}: {error}")]
+    AtPoint {
         /// Name of the cell.
-        cell: String,
+        point: String,
         /// The error in this cell.
         error: Box<Self>,
     },
@@ -110,7 +110,7 @@ impl ScenarioError {
             Value::String(text) => format!("{text:?}"),
             other => other.to_string().replace('\n', " "),
         };
-        Self::Unfit { key: key.to_owned(), found: shortened(&text), wanted: wanted.into() }
+        Self::InvalidValue { key: key.to_owned(), found: shortened(&text), wanted: wanted.into() }
     }
 
     /// The error for values that contradict each other.

@@ -9,11 +9,11 @@ use humantime::{format_duration, parse_duration};
 use rumormill_protocol::{Declared, NodeId};
 use toml::{Table, Value};
 
-use crate::{ScenarioError, Victims, values};
+use crate::{NodeSelector, ScenarioError, values};
 
-use kind::{Need, keys_of};
+use kind::{Requirement, keys_of};
 
-pub(crate) use keys::{FaultKey, Takes, key, keys, kinds_with};
+pub(crate) use keys::{FaultKey, FaultValueRange, key, keys, kinds_with};
 pub use kind::{Direction, FaultKind, FaultSettings, FaultWords, Host, RestartAddress, Timing, Verb};
 
 /// One `[[fault]]` of a scenario.
@@ -24,14 +24,14 @@ pub struct Fault {
     /// Kind of the fault.
     pub kind: FaultKind,
     /// The nodes that are hit.
-    pub nodes: Victims,
+    pub nodes: NodeSelector,
     /// The other side of `between`. Without it, a fault of the network concerns packets between `nodes` and all others.
-    pub apart_from: Option<Victims>,
+    pub other_side: Option<NodeSelector>,
     /// If this is not zero, the nodes are hit one after the other, evenly spread over this time. Otherwise all are hit at
     /// the same time.
     pub over: Duration,
     /// Duration, or that of each period if the fault recurs. `None` for a fault that does not end.
-    pub lasts: Option<Duration>,
+    pub duration: Option<Duration>,
     /// The other settings.
     pub settings: FaultSettings,
 }
@@ -42,10 +42,10 @@ impl Fault {
         Self {
             at,
             kind: FaultKind::Crash,
-            nodes: Victims::Count(nodes),
-            apart_from: None,
+            nodes: NodeSelector::Count(nodes),
+            other_side: None,
             over: Duration::ZERO,
-            lasts: None,
+            duration: None,
             settings: FaultSettings::default(),
         }
     }
@@ -54,21 +54,21 @@ impl Fault {
     pub(crate) fn read(value: &Value) -> Self {
         let table = value.as_table().expect("a fault is a table");
         let kind = kind_of(table);
-        let (nodes, apart_from) = match table.get("between").and_then(sides) {
+        let (nodes, other_side) = match table.get("between").and_then(sides) {
             Some([first, second]) => (first, Some(second)),
-            None => (Victims::try_from(table["nodes"].clone()).expect("the key was checked"), None),
+            None => (NodeSelector::try_from(table["nodes"].clone()).expect("the key was checked"), None),
         };
         let default = keys_of(kind).into_iter().find_map(|(name, need)| match need {
-            Need::Default(text) if name == "for" => parse_duration(text).ok(),
+            Requirement::Default(text) if name == "for" => parse_duration(text).ok(),
             _ => None,
         });
         Self {
             at: duration(table, "at").unwrap_or_default(),
             kind,
             nodes,
-            apart_from,
+            other_side,
             over: duration(table, "over").unwrap_or_default(),
-            lasts: duration(table, "for").or(default),
+            duration: duration(table, "for").or(default),
             settings: values::declared(Some(table)),
         }
     }
@@ -76,14 +76,14 @@ impl Fault {
     /// The fault as a scenario file has it.
     pub(crate) fn to_table(&self) -> Table {
         let mut table = Table::new();
-        let durations = [("at", Some(self.at)), ("over", Some(self.over)), ("for", self.lasts)];
+        let durations = [("at", Some(self.at)), ("over", Some(self.over)), ("for", self.duration)];
         for (name, duration) in durations {
             if let Some(duration) = duration.filter(|duration| name != "over" || !duration.is_zero()) {
                 table.insert(name.to_owned(), format_duration(duration).to_string().into());
             }
         }
         table.insert("kind".to_owned(), self.kind.name().into());
-        match self.apart_from.clone() {
+        match self.other_side.clone() {
             Some(other) => {
                 table.insert("between".to_owned(), vec![Value::from(self.nodes.clone()), other.into()].into())
             }
@@ -103,7 +103,7 @@ impl Fault {
 
     /// All nodes that the scenario lists for the fault, in ascending order. `None` if they are selected at random.
     pub(crate) fn listed_nodes(&self) -> Option<Vec<NodeId>> {
-        let others = self.apart_from.as_ref().and_then(Victims::named);
+        let others = self.other_side.as_ref().and_then(NodeSelector::named);
         let mut nodes = [self.nodes.named()?, others.unwrap_or_default()].concat();
         nodes.sort_unstable();
         Some(nodes)
@@ -116,12 +116,12 @@ impl Fault {
 
     /// Whether the fault stops nodes that start again and join.
     pub(crate) const fn restarts(&self) -> bool {
-        self.kind.stops_nodes() && self.lasts.is_some()
+        self.kind.stops_nodes() && self.duration.is_some()
     }
 
     /// The time after which the fault has ended at all nodes. `None` for a fault that does not end.
     pub fn ends_after(&self) -> Option<Duration> {
-        if self.recurs() { Some(self.settings.during) } else { self.lasts }
+        if self.recurs() { Some(self.settings.repeat_for) } else { self.duration }
     }
 }
 
@@ -136,15 +136,15 @@ fn duration(fault: &Table, key: &str) -> Option<Duration> {
 
 /// The two groups of `between`. `None` unless both list their nodes or zones, because random groups could
 /// overlap.
-fn sides(value: &Value) -> Option<[Victims; 2]> {
-    let sides = value.as_array()?.iter().map(|side| Victims::try_from(side.clone()).ok());
+fn sides(value: &Value) -> Option<[NodeSelector; 2]> {
+    let sides = value.as_array()?.iter().map(|side| NodeSelector::try_from(side.clone()).ok());
     let sides: Vec<_> =
         sides.map(|side| side.filter(|side| side.named().is_some())).collect::<Option<_>>()?;
     sides.try_into().ok()
 }
 
 /// Keys of a recurring fault.
-const RECURRENCE: [&str; 3] = ["every", "during", "timing"];
+const RECURRENCE: [&str; 3] = ["every", "repeat_for", "timing"];
 
 /// Checks the combination of keys in a fault. The single keys must be valid.
 pub(crate) fn check(fault: &Table) -> Result<(), ScenarioError> {
@@ -155,7 +155,7 @@ pub(crate) fn check(fault: &Table) -> Result<(), ScenarioError> {
     }
     let kind = kind_of(fault);
     let keys = keys_of(kind);
-    let has_sides = fault.contains_key("between") && kind.concerns_links();
+    let has_sides = fault.contains_key("between") && kind.affects_links();
     if !has_sides && !fault.contains_key("nodes") {
         return Err(missing_key_error("nodes"));
     }
@@ -170,16 +170,16 @@ pub(crate) fn check(fault: &Table) -> Result<(), ScenarioError> {
         }
     }
     if RECURRENCE.into_iter().any(|name| fault.contains_key(name)) {
-        if let Some(name) = ["every", "during"].into_iter().find(|name| !fault.contains_key(*name)) {
+        if let Some(name) = ["every", "repeat_for"].into_iter().find(|name| !fault.contains_key(*name)) {
             return Err(missing_key_error(name));
         }
         if fault.contains_key("over") {
             let problem = "has no effect on a recurring fault".to_owned();
-            let fix = "leave it out, or leave out fault.every and fault.during";
+            let fix = "leave it out, or leave out fault.every and fault.repeat_for";
             return Err(ScenarioError::conflict("fault.over", problem, fix));
         }
     }
-    match keys.into_iter().find(|(name, need)| *need == Need::Required && !fault.contains_key(*name)) {
+    match keys.into_iter().find(|(name, need)| *need == Requirement::Required && !fault.contains_key(*name)) {
         Some((name, _)) => Err(missing_key_error(name)),
         None => Ok(()),
     }

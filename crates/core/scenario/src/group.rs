@@ -3,28 +3,31 @@
 use rumormill_protocol::{NodeId, Scope};
 use toml::{Table, Value};
 
-use crate::{DeclaredProtocol, ProtocolSettings, Rate, ScenarioError, Victims};
+use crate::{DeclaredProtocol, NodeSelector, ProtocolSettings, Rate, ScenarioError};
 
 /// The maximum number of groups in a scenario.
 pub(crate) const GROUPS_MAX: usize = 16;
 
 /// The keys of a group, each with the key that holds for all other nodes.
-pub(crate) const KEYS: [(&str, &str); 3] =
-    [("up", "network.rate"), ("down", "network.down"), ("connections", "cluster.connections")];
+pub(crate) const KEYS: [(&str, &str); 3] = [
+    ("uplink_rate", "network.rate"),
+    ("downlink_rate", "network.downlink_rate"),
+    ("connections", "cluster.connections"),
+];
 
 /// Nodes with different settings.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Group {
     /// The members of the group.
-    pub(crate) nodes: Victims,
+    pub(crate) nodes: NodeSelector,
     /// The settings that the group changes.
     pub(crate) set: Table,
     /// All settings of the group.
     pub node: ProtocolSettings,
     /// The rate at which a member can send. `None` means that of the network.
-    pub up: Option<Rate>,
+    pub uplink_rate: Option<Rate>,
     /// The rate at which a member can receive. `None` means that of the network.
-    pub down: Option<Rate>,
+    pub downlink_rate: Option<Rate>,
     /// Number of random nodes that a member dials. `None` means that of the cluster.
     pub connections: Option<usize>,
 }
@@ -42,15 +45,16 @@ impl Group {
     ) -> Result<Vec<Self>, ScenarioError> {
         let mut groups = Vec::new();
         for value in list.and_then(Value::as_array).into_iter().flatten() {
-            let nodes = Victims::try_from(value["nodes"].clone()).expect("the keys of a group are valid");
+            let nodes =
+                NodeSelector::try_from(value["nodes"].clone()).expect("the keys of a group are valid");
             let set = value["node"].as_table().cloned().unwrap_or_default();
             let connections = value.get("connections").and_then(Value::as_integer);
             let group = Self {
                 nodes,
                 set,
                 node: ProtocolSettings::default(),
-                up: read_rate(value, "up"),
-                down: read_rate(value, "down"),
+                uplink_rate: read_rate(value, "uplink_rate"),
+                downlink_rate: read_rate(value, "downlink_rate"),
                 connections: connections.and_then(|count| usize::try_from(count).ok()),
             };
             groups.push(group.for_protocol(common, protocol)?);
@@ -67,7 +71,7 @@ impl Group {
         let mut all = common.clone();
         all.extend(self.set.clone());
         let node = protocol.settings(&all)?;
-        refuse_divided(protocol, &protocol.settings(common)?, &node)?;
+        reject_divided(protocol, &protocol.settings(common)?, &node)?;
         Ok(Self { node, ..self.clone() })
     }
 
@@ -75,8 +79,8 @@ impl Group {
     pub(crate) fn to_toml(&self) -> String {
         let rate = |rate: Rate| Value::from(rate.to_string());
         let group_keys = [
-            self.up.map(rate),
-            self.down.map(rate),
+            self.uplink_rate.map(rate),
+            self.downlink_rate.map(rate),
             self.connections.map(|count| Value::Integer(count as i64)),
         ];
         let mut text = format!("\n[[group]]\nnodes = {}\n", Value::from(self.nodes.clone()));
@@ -92,7 +96,7 @@ impl Group {
 }
 
 /// Refuses a group that would not understand the other nodes, because a setting of the whole cluster differs.
-fn refuse_divided(
+fn reject_divided(
     protocol: &DeclaredProtocol,
     common: &ProtocolSettings,
     group: &ProtocolSettings,

@@ -7,7 +7,7 @@ use toml::Value;
 use crate::{
     ClusterSettings, EpidemicSettings, NetworkSettings, Phases, Protocols, ScenarioError, WorkloadSettings,
     WriteStage, epidemic,
-    fault::{self, Takes},
+    fault::{self, FaultValueRange},
     protocols::PRESET,
     regions, seeds,
     settings::RunSettings,
@@ -51,7 +51,7 @@ pub struct ScenarioKey {
     /// For keys of `[node]`: the protocols that have this key.
     pub protocols: Vec<&'static str>,
     /// Meaning of the key.
-    pub meaning: String,
+    pub description: String,
     /// The allowed values.
     pub takes: String,
     /// The default. `None` if there is none.
@@ -64,10 +64,10 @@ pub struct ScenarioKey {
 
 impl ScenarioKey {
     /// A key without a default.
-    fn new(path: &str, meaning: &str, takes: &str) -> Self {
+    fn new(path: &str, description: &str, takes: &str) -> Self {
         Self {
             path: path.to_owned(),
-            meaning: meaning.to_owned(),
+            description: description.to_owned(),
             takes: takes.to_owned(),
             ..Self::default()
         }
@@ -229,11 +229,11 @@ pub(crate) fn nearest_at_top(path: &str, protocols: &Protocols) -> String {
 
 /// The error for a key that does not exist.
 pub(crate) fn unknown_key_error(key: String, nearest: String) -> ScenarioError {
-    ScenarioError::UnknownKey { key, neighbours: neighbours(&nearest), nearest }
+    ScenarioError::UnknownKey { key, neighbors: neighbors(&nearest), nearest }
 }
 
 /// Lists all keys of a small table, for an error message. Users often guess synonyms of these keys.
-fn neighbours(nearest: &str) -> String {
+fn neighbors(nearest: &str) -> String {
     let (what, names): (_, Vec<&str>) = match table(nearest) {
         "fault" => ("a fault", fault::keys().iter().map(|key| key.name).collect()),
         "stage" => ("a stage", WriteStage::SETTINGS.iter().map(|setting| setting.name).collect()),
@@ -321,7 +321,7 @@ pub fn keys(protocols: &Protocols) -> Vec<ScenarioKey> {
 }
 
 fn to_owned_pairs(names: &[(&str, &str)]) -> Vec<(String, String)> {
-    names.iter().map(|(name, meaning)| ((*name).to_owned(), meaning.trim().to_owned())).collect()
+    names.iter().map(|(name, description)| ((*name).to_owned(), description.trim().to_owned())).collect()
 }
 
 /// The keys of `[[zones]]`.
@@ -351,9 +351,9 @@ fn stage_keys() -> impl Iterator<Item = ScenarioKey> {
 
 /// The keys of `[[write]]`.
 fn write_keys() -> impl Iterator<Item = ScenarioKey> {
-    writes::KEYS.into_iter().map(|(name, meaning, range)| ScenarioKey {
+    writes::KEYS.into_iter().map(|(name, description, range)| ScenarioKey {
         default: (name == "count").then(|| "1".to_owned()),
-        ..ScenarioKey::new(&format!("write.{name}"), meaning, &writes::expected_text(name, &range))
+        ..ScenarioKey::new(&format!("write.{name}"), description, &writes::expected_text(name, &range))
     })
 }
 
@@ -371,13 +371,13 @@ fn group_keys() -> [ScenarioKey; 5] {
             "a table with keys of `[node]`",
         ),
         ScenarioKey::new(
-            "group.up",
+            "group.uplink_rate",
             "Maximum rate at which a node of the group can send. Without it, `network.rate` holds.",
             crate::Rate::WANTED,
         ),
         ScenarioKey::new(
-            "group.down",
-            "Maximum rate at which a node of the group can receive. Without it, `network.down` holds.",
+            "group.downlink_rate",
+            "Maximum rate at which a node of the group can receive. Without it, `network.downlink_rate` holds.",
             crate::Rate::WANTED,
         ),
         ScenarioKey::new(
@@ -422,7 +422,7 @@ fn describe_setting(table: &str, setting: &Setting) -> ScenarioKey {
     let rule = if setting.scope == Scope::Cluster { " All nodes need the same value." } else { "" };
     let path = if table.is_empty() { setting.name.to_owned() } else { format!("{table}.{}", setting.name) };
     ScenarioKey {
-        meaning: format!("{}{rule}", setting.meaning.trim()),
+        description: format!("{}{rule}", setting.description.trim()),
         takes: takes(&path, &setting.range),
         path,
         default: Some(values::to_toml_value((setting.default)()).to_string()),
@@ -439,14 +439,15 @@ fn node_keys(protocols: &Protocols) -> Vec<ScenarioKey> {
     for protocol in protocols.iter() {
         let preset = protocol.presets.first().map(|first| ScenarioKey {
             path: format!("node.{PRESET}"),
-            meaning: "Set of published values. They are the defaults of the other settings in this table."
-                .to_owned(),
+            description:
+                "Set of published values. They are the defaults of the other settings in this table."
+                    .to_owned(),
             default: Some(format!("\"{}\"", first.name)),
             takes: protocol.takes(PRESET).map(|taken| taken.expected_text()).unwrap_or_default(),
             values: protocol
                 .presets
                 .iter()
-                .map(|preset| (preset.name.to_owned(), preset.meaning.to_owned()))
+                .map(|preset| (preset.name.to_owned(), preset.description.to_owned()))
                 .collect(),
             ..ScenarioKey::default()
         });
@@ -478,10 +479,10 @@ fn fault_key(key: &fault::FaultKey) -> ScenarioKey {
             *kind_default = None;
         }
     }
-    let names: &[_] = if let Takes::In(Range::OneOf(names)) = key.takes { names } else { &[] };
+    let names: &[_] = if let FaultValueRange::In(Range::OneOf(names)) = key.takes { names } else { &[] };
     ScenarioKey {
         path: format!("fault.{}", key.name),
-        meaning: key.meaning.to_owned(),
+        description: key.description.to_owned(),
         takes: key.expected_text(),
         default: default.map(|text| format!("\"{text}\"")),
         values: to_owned_pairs(names),

@@ -9,7 +9,6 @@ mod builder;
 mod clock;
 mod crash_rounds;
 mod differences;
-mod effect;
 mod epidemic;
 mod error;
 mod fault;
@@ -19,6 +18,8 @@ mod limits;
 mod lists;
 mod location;
 mod matrix;
+mod node_selector;
+mod papers;
 mod plan;
 mod planned_fault;
 mod preset;
@@ -32,7 +33,6 @@ mod search;
 mod seeds;
 mod selection;
 mod settings;
-mod shipped;
 mod stages;
 mod table;
 #[cfg(test)]
@@ -40,8 +40,8 @@ mod testing;
 mod thresholds;
 mod topology;
 mod trace;
+mod unused_keys;
 mod values;
-mod victims;
 mod window;
 mod workload;
 mod writes;
@@ -51,33 +51,33 @@ pub use backend::BackendKind;
 pub use builder::{ReadText, ReadTextError, ScenarioBuilder};
 pub use clock::Clock;
 pub use differences::{KeyDifference, changed, differences};
-pub use effect::without_effect;
 pub use epidemic::{Calls, EpidemicSettings, NODES_MAX, Spread, Stop};
 pub use error::{ScenarioError, shortened};
 pub use fault::{Direction, Fault, FaultKind, FaultSettings, FaultWords, Host, RestartAddress, Timing, Verb};
 pub use group::Group;
 pub use keys::{ScenarioKey, keys};
-pub use matrix::{Matrix, MatrixCell};
+pub use matrix::{Matrix, MatrixPoint};
+pub use node_selector::{NodeSelector, ParseNodeSelectorError};
+pub use papers::PAPERS;
 pub use plan::FaultPlan;
 pub use planned_fault::PlannedFault;
 pub use preset::{PRESETS, presets};
-pub use protocols::{DeclaredProtocol, ProtocolSettings, Protocols, RUMORMILL, Taken};
+pub use protocols::{DeclaredProtocol, NodeValueRange, ProtocolSettings, Protocols, RUMORMILL};
 pub use rate::{ParseRateError, Rate};
 pub use recurrence::Recurrence;
 pub use search::{MatchingKeys, NoMatchingKey, search};
 pub use settings::{
-    Boot, ClusterSettings, CongestionControl, CountedNodes, Fidelity, NetworkSettings, Owners, Phases,
+    Boot, ClusterSettings, CongestionControl, Fidelity, MeasuredNodes, NetworkSettings, Owners, Phases,
     RunSettings, Scenario, TYPICAL_CPU_PER_PACKET, WRITES_PER_SECOND_MAX, WorkloadSettings,
 };
-pub use shipped::PAPERS;
 pub use stages::WriteStage;
 pub use topology::topologies;
-pub use trace::Move;
-pub use victims::{ParseVictimsError, Victims};
+pub use trace::ChurnEvent;
+pub use unused_keys::without_effect;
 pub use workload::{
     sizes::InitialData,
     values::{ValueFile, Values},
     writers::Writers,
 };
 pub use writes::{FixedWrites, WriteTotals};
-pub use zones::{Between, Zone};
+pub use zones::{Zone, ZoneLink};

@@ -3,7 +3,7 @@
 use toml::{Table, Value};
 
 use crate::{
-    Between, Protocols, ScenarioError, Victims,
+    NodeSelector, Protocols, ScenarioError, ZoneLink,
     group::{GROUPS_MAX, KEYS},
     keys,
     zones::PAIR_KEYS,
@@ -17,7 +17,7 @@ pub(crate) fn pairs(value: Value, protocols: &Protocols) -> Result<Value, Scenar
     };
     let mut pairs = Vec::new();
     for pair in list {
-        let Some(Between { set, .. }) = Between::read(&pair) else {
+        let Some(ZoneLink { set, .. }) = ZoneLink::read(&pair) else {
             return Err(ScenarioError::invalid_value("network.between", &pair, WANTED));
         };
         let mut accepted = Table::from_iter([("zones".to_owned(), pair["zones"].clone())]);
@@ -37,8 +37,7 @@ pub(crate) fn pairs(value: Value, protocols: &Protocols) -> Result<Value, Scenar
 
 /// Checks the list of groups in a layer.
 pub(crate) fn groups(value: Value, protocols: &Protocols) -> Result<Value, ScenarioError> {
-    const WANTED: &str =
-        "a list of tables such as [{nodes = \"50%\", node = {fanout = 4}}] or [{nodes = 5, up = \"50mbit\"}]";
+    const WANTED: &str = "a list of tables such as [{nodes = \"50%\", node = {fanout = 4}}] or [{nodes = 5, uplink_rate = \"50mbit\"}]";
     let Value::Array(list) = value else { return Err(ScenarioError::invalid_value("group", &value, WANTED)) };
     if list.len() > GROUPS_MAX {
         let problem = format!("is a list of {}, over the limit of {GROUPS_MAX}", list.len());
@@ -66,7 +65,7 @@ pub(crate) fn groups(value: Value, protocols: &Protocols) -> Result<Value, Scena
         let (Some(nodes), Value::Table(node)) = (nodes, node) else {
             return Err(ScenarioError::invalid_value("group", &value, WANTED));
         };
-        if !matches!(Victims::try_from(nodes.clone()), Ok(victims) if victims != Victims::Leader) {
+        if !matches!(NodeSelector::try_from(nodes.clone()), Ok(victims) if victims != NodeSelector::Leader) {
             let wanted = "a count, a percentage or a list of node numbers";
             return Err(ScenarioError::invalid_value("group.nodes", &nodes, wanted.to_owned()));
         }

@@ -19,7 +19,7 @@ pub(crate) fn with_location(text: &str, error: ScenarioError, protocols: &Protoc
 fn key(error: &ScenarioError) -> Option<String> {
     match error {
         ScenarioError::UnknownKey { key, .. }
-        | ScenarioError::Unfit { key, .. }
+        | ScenarioError::InvalidValue { key, .. }
         | ScenarioError::InMatrix { key, .. }
         | ScenarioError::Missing { key, .. }
         | ScenarioError::Conflict { key, .. } => Some(key.clone()),

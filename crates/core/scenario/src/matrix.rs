@@ -14,7 +14,7 @@ use crate::{
 const VALUES_MAX: usize = 100;
 
 /// The maximum number of cells in a matrix.
-const CELLS_MAX: usize = 1_000;
+const POINTS_MAX: usize = 1_000;
 
 /// The maximum number of runs: cells × repetitions.
 const RUNS_MAX: u64 = 10_000;
@@ -41,7 +41,7 @@ pub(crate) struct Axis {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Matrix {
     /// The cells, at least one. The last key of the matrix changes fastest.
-    pub cells: Vec<MatrixCell>,
+    pub points: Vec<MatrixPoint>,
     /// The runs per cell, each with a different seed, if the user has set their number.
     pub repetitions: Option<u64>,
     matrix: Table,
@@ -53,7 +53,7 @@ pub struct Matrix {
 
 /// One combination of values in a matrix.
 #[derive(Clone, Debug, PartialEq)]
-pub struct MatrixCell {
+pub struct MatrixPoint {
     /// The keys of the matrix with their values. Empty without a matrix.
     pub values: Vec<(String, String)>,
     /// The scenario with the seed of the first repetition.
@@ -89,7 +89,7 @@ impl Axis {
     }
 }
 
-impl MatrixCell {
+impl MatrixPoint {
     /// The name, such as `cluster.nodes=100, node.fanout=3`. Empty without a matrix.
     pub fn name(&self) -> String {
         let pairs: Vec<_> = self.values.iter().map(|(key, value)| format!("{key}={value}")).collect();
@@ -111,7 +111,7 @@ impl Matrix {
 
     /// The scenario file that repeats all runs.
     pub fn to_toml(&self) -> String {
-        let first = &self.cells[0].scenario;
+        let first = &self.points[0].scenario;
         // With several presets or protocols, nodes have different values in `[node]`.
         let differ = self.compares_protocols
             || self.matrix.keys().any(|key| key.starts_with("node.") || key == "protocol");
@@ -293,8 +293,8 @@ impl ScenarioBuilder {
     pub fn into_matrix(mut self) -> Result<Matrix, ScenarioError> {
         let repetitions = self.take_repetitions();
         // All cells of a matrix have equal writes, also if their protocols differ.
-        self.shorten_usual_size()?;
-        if self.has_usual_size && self.axes.iter().any(|axis| axis.has_key(sizes::VALUE_BYTES)) {
+        self.clamp_default_size()?;
+        if self.has_default_size && self.axes.iter().any(|axis| axis.has_key(sizes::VALUE_BYTES)) {
             self.remove(sizes::WRITE_BYTES);
         }
         // As in a comparison, `[node]` may have settings that only some of the protocols know.
@@ -304,11 +304,11 @@ impl ScenarioBuilder {
         let given = DERIVED.map(|path| self.get(path).cloned());
         let axes = std::mem::take(&mut self.axes);
         let count = axes.iter().map(|axis| axis.values.len()).try_fold(1, usize::checked_mul);
-        let Some(count) = count.filter(|count| *count <= CELLS_MAX) else {
+        let Some(count) = count.filter(|count| *count <= POINTS_MAX) else {
             let lengths: Vec<_> = axes.iter().map(|axis| axis.values.len().to_string()).collect();
             return Err(ScenarioError::InMatrix {
                 key: "matrix".into(),
-                problem: format!("makes {} cells, over the limit of {CELLS_MAX}", lengths.join(" × ")),
+                problem: format!("makes {} cells, over the limit of {POINTS_MAX}", lengths.join(" × ")),
                 fix: "give fewer values".into(),
             });
         };
@@ -323,11 +323,11 @@ impl ScenarioBuilder {
                 fix: "lower it, or give the matrix fewer values".into(),
             });
         }
-        let cells =
-            (0..count).map(|number| self.cell(&axes, number, repetitions)).collect::<Result<_, _>>()?;
+        let points =
+            (0..count).map(|number| self.point(&axes, number, repetitions)).collect::<Result<_, _>>()?;
         let matrix = axes.into_iter().map(|axis| (axis.key, Value::Array(axis.values))).collect();
         Ok(Matrix {
-            cells,
+            points,
             repetitions,
             matrix,
             given,
@@ -336,12 +336,12 @@ impl ScenarioBuilder {
     }
 
     /// The cell with this number. The last axis changes fastest.
-    fn cell(
+    fn point(
         &self,
         axes: &[Axis],
         mut number: usize,
         repetitions: Option<u64>,
-    ) -> Result<MatrixCell, ScenarioError> {
+    ) -> Result<MatrixPoint, ScenarioError> {
         let mut builder = self.clone();
         let mut values = Vec::with_capacity(axes.len());
         for axis in axes.iter().rev() {
@@ -353,11 +353,11 @@ impl ScenarioBuilder {
         }
         values.reverse();
         match builder.finish().and_then(|scenario| check_repetitions(scenario, repetitions)) {
-            Ok(scenario) => Ok(MatrixCell { values, scenario }),
+            Ok(scenario) => Ok(MatrixPoint { values, scenario }),
             Err(error) if values.is_empty() => Err(error),
             Err(error) => {
-                let cell: Vec<_> = values.iter().map(|(key, value)| format!("{key}={value}")).collect();
-                Err(ScenarioError::InCell { cell: cell.join(", "), error: Box::new(error) })
+                let point: Vec<_> = values.iter().map(|(key, value)| format!("{key}={value}")).collect();
+                Err(ScenarioError::AtPoint { point: point.join(", "), error: Box::new(error) })
             }
         }
     }
@@ -382,7 +382,7 @@ mod tests {
         builder.into_matrix()
     }
 
-    fn refusal(text: &str) -> String {
+    fn rejection(text: &str) -> String {
         series(text).expect_err("a refusal").to_string()
     }
 
@@ -390,7 +390,7 @@ mod tests {
     fn every_combination_is_a_cell_and_the_last_key_changes_fastest() {
         let text = "repetitions = 2\n[matrix]\nnodes = [10, 20]\n\"node.sync\" = [\"full\", \"delta\"]";
         let series = series(text).expect("a matrix");
-        let names: Vec<_> = series.cells.iter().map(MatrixCell::name).collect();
+        let names: Vec<_> = series.points.iter().map(MatrixPoint::name).collect();
         assert_eq!(
             names,
             [
@@ -400,7 +400,7 @@ mod tests {
                 "cluster.nodes=20, node.sync=delta",
             ]
         );
-        assert_eq!(series.cells[2].scenario.cluster.nodes, 20);
+        assert_eq!(series.points[2].scenario.cluster.nodes, 20);
         assert_eq!(series.repetitions, Some(2));
     }
 
@@ -419,7 +419,7 @@ mod tests {
             let series = series(text).expect("a matrix");
             let mut again = testing::builder();
             again.overlay(&series.to_toml()).expect("printed by to_toml");
-            assert_eq!(again.into_matrix().map(|again| again.cells), Ok(series.cells), "{text}");
+            assert_eq!(again.into_matrix().map(|again| again.points), Ok(series.points), "{text}");
         }
     }
 
@@ -439,7 +439,7 @@ mod tests {
         builder.overlay("[matrix]\nnodes = [10, 20]\n\"node.fanout\" = [2, 3]").expect("a matrix");
         builder.set("cluster.nodes=50").expect("a valid size");
         let names = |builder: &ScenarioBuilder| -> Vec<String> {
-            builder.clone().into_matrix().expect("a matrix").cells.iter().map(MatrixCell::name).collect()
+            builder.clone().into_matrix().expect("a matrix").points.iter().map(MatrixPoint::name).collect()
         };
         assert_eq!(names(&builder), ["node.fanout=2", "node.fanout=3"]);
         builder.set("node.fanout=4").expect("a valid fanout");
@@ -452,17 +452,17 @@ mod tests {
                       [[fault]]\nat = \"2s\"\nkind = \"loss\"\nnodes = 3\nfor = \"5s\"\nloss = 0.1\n";
         let matrix = "[matrix]\n\"fault.2.loss\" = [0.2, 0.5]\n\"fault.1.at\" = [\"3s\"]";
         let series = series(&format!("{faults}{matrix}")).expect("a matrix");
-        let faults = series.cells.iter().map(|cell| &cell.scenario.faults);
+        let faults = series.points.iter().map(|point| &point.scenario.faults);
         let varied: Vec<_> = faults.map(|faults| (faults[0].at.as_secs(), faults[1].settings.loss)).collect();
         assert_eq!(varied, [(3, 0.2), (3, 0.5)]);
-        assert_eq!(series.cells[1].name(), "fault.1.at=3s, fault.2.loss=0.5");
+        assert_eq!(series.points[1].name(), "fault.1.at=3s, fault.2.loss=0.5");
     }
 
     #[test]
     fn repetitions_have_different_seeds_and_cells_the_same() {
         let series = series("seed = 5\nrepetitions = 3\n[matrix]\nnodes = [10, 20]").expect("a matrix");
         let seeds =
-            |cell: usize| [0, 1, 2].map(|number| series.cells[cell].scenario.seed_of_repetition(number));
+            |point: usize| [0, 1, 2].map(|number| series.points[point].scenario.seed_of_repetition(number));
         assert_eq!(seeds(0), seeds(1));
         assert_eq!(seeds(0)[0], 5);
         assert!(seeds(0)[1] != seeds(0)[2] && seeds(0).iter().all(|seed| *seed <= i64::MAX as u64));
@@ -476,7 +476,7 @@ mod tests {
             "an eighth node leaves only with one seed in twenty"
         );
         assert!(
-            refusal(&format!("repetitions = 200\n{text}")).contains("workload.leaves_per_second is 0.235")
+            rejection(&format!("repetitions = 200\n{text}")).contains("workload.leaves_per_second is 0.235")
         );
     }
 
@@ -501,13 +501,13 @@ mod tests {
                 &["node.probe_timeout=2s", "node.probe_timeout is 2s"],
             ),
         ] {
-            let refusal = refusal(text);
-            assert!(parts.iter().all(|part| refusal.contains(part)), "{refusal} lacks one of {parts:?}");
+            let rejection = rejection(text);
+            assert!(parts.iter().all(|part| rejection.contains(part)), "{rejection} lacks one of {parts:?}");
         }
         let many: Vec<_> = (10..50).map(|n| n.to_string()).collect();
         let many = many.join(",");
         let text = format!("[matrix]\nnodes = [{many}]\nfanout_ = 1")
             .replace("fanout_ = 1", &format!("\"node.fanout\" = [{many}]"));
-        assert!(refusal(&text).contains("makes 40 × 40 cells, over the limit of 1000"));
+        assert!(rejection(&text).contains("makes 40 × 40 cells, over the limit of 1000"));
     }
 }

@@ -69,7 +69,7 @@ impl FaultPlan {
         let measured = scenario.phases.measure;
         let mut random = generator(stream(scenario.run.seed, Purpose::Churn, None));
         // Nodes that a fault hits, seed nodes, one of few writers, and nodes with writes at fixed times do not leave.
-        hit.extend(scenario.lasting_writer());
+        hit.extend(scenario.protected_writer());
         hit.extend(scenario.writes.iter().filter_map(|write| write.node));
         let mut staying: Vec<_> = boot.filter(|id| !hit.contains(id) && !plan.seeds.contains(id)).collect();
         if !scenario.trace.is_empty() {

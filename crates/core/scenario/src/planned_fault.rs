@@ -8,12 +8,12 @@ use crate::{Fault, FaultKind, FaultSettings, Recurrence, RestartAddress};
 /// A fault with the nodes that it hits.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PlannedFault {
-    /// Start, relative to the beginning of the measured phase, or to `phases.head_start` before it.
+    /// Start, relative to the beginning of the measured phase, or to `phases.fault_lead_time` before it.
     pub at: Duration,
     /// Kind of the fault.
     pub kind: FaultKind,
     /// Duration, or that of each period if the fault recurs. `None` for a fault that does not end.
-    pub lasts: Option<Duration>,
+    pub duration: Option<Duration>,
     /// The other settings.
     pub settings: FaultSettings,
     /// The nodes, in ascending order.
@@ -39,33 +39,33 @@ impl PlannedFault {
         let mut planned = Vec::new();
         if fault.kind.stops_nodes()
             && let Some(recurrence) = &recurrence
-            && let Some(lasts) = fault.lasts
+            && let Some(duration) = fault.duration
         {
             // Each recurrence is a separate restart.
             for (index, node) in nodes.into_iter().enumerate() {
-                for period in recurrence.periods(index, lasts) {
+                for period in recurrence.periods(index, duration) {
                     let at = fault.at + period.start;
                     planned.push(Self {
-                        lasts: Some(period.end - period.start),
+                        duration: Some(period.end - period.start),
                         ..Self::new(fault, at, vec![node])
                     });
                 }
             }
         } else if fault.over.is_zero() {
-            let mut apart = fault.apart_from.as_ref().and(fault.nodes.named()).map(<[NodeId]>::to_vec);
+            let mut apart = fault.other_side.as_ref().and(fault.nodes.named()).map(<[NodeId]>::to_vec);
             if let Some(side) = &mut apart {
                 side.sort_unstable();
             }
             planned.push(Self { apart, recurrence, ..Self::new(fault, fault.at, nodes) });
         } else if fault.kind == FaultKind::Rekey {
             nodes.shuffle(random);
-            let lasts = fault.over / nodes.len().max(1) as u32;
+            let duration = fault.over / nodes.len().max(1) as u32;
             // Each time, the nodes with the new key do not reach the others. This ends when all nodes have it, or after `over`.
             for turn in 1..=nodes.len().min(cluster - 1) {
                 let mut rekeyed = nodes[..turn].to_vec();
                 rekeyed.sort_unstable();
-                let at = fault.at + lasts * (turn as u32 - 1);
-                planned.push(Self { lasts: Some(lasts), ..Self::new(fault, at, rekeyed) });
+                let at = fault.at + duration * (turn as u32 - 1);
+                planned.push(Self { duration: Some(duration), ..Self::new(fault, at, rekeyed) });
             }
         } else {
             nodes.shuffle(random);
@@ -78,8 +78,8 @@ impl PlannedFault {
     }
 
     fn new(fault: &Fault, at: Duration, nodes: Vec<NodeId>) -> Self {
-        let &Fault { kind, lasts, ref settings, .. } = fault;
-        Self { at, kind, lasts, settings: settings.clone(), nodes, apart: None, recurrence: None }
+        let &Fault { kind, duration, ref settings, .. } = fault;
+        Self { at, kind, duration, settings: settings.clone(), nodes, apart: None, recurrence: None }
     }
 
     /// Takes a node out of the fault. A fault without nodes does nothing.
@@ -99,13 +99,13 @@ impl PlannedFault {
 
     /// The time after which the fault has ended at all nodes. `None` for a fault that does not end.
     pub fn ends_after(&self) -> Option<Duration> {
-        self.recurrence.as_ref().map_or(self.lasts, |recurrence| Some(recurrence.during))
+        self.recurrence.as_ref().map_or(self.duration, |recurrence| Some(recurrence.repeat_for))
     }
 
     /// The end of a fault that does not recur. `None` if it does not end.
     #[inline]
     pub fn end(&self) -> Option<Duration> {
-        self.lasts.map(|lasts| self.at + lasts)
+        self.duration.map(|duration| self.at + duration)
     }
 
     /// Whether restarted nodes get a new address.
@@ -135,14 +135,14 @@ impl PlannedFault {
     #[inline]
     pub fn hits(&self, node: NodeId, observer: NodeId) -> bool {
         let is_listed = self.apart.is_none() && self.nodes.binary_search(&node).is_ok();
-        let disturbs_link = self.apart.is_some() || self.kind.cuts_off();
+        let disturbs_link = self.apart.is_some() || self.kind.is_partition();
         is_listed || disturbs_link && self.is_across(node, observer)
     }
 
     /// Whether the fault is a partition that separates two nodes.
     #[inline]
     pub fn separates(&self, node: NodeId, other: NodeId) -> bool {
-        self.kind.cuts_off() && self.is_across(node, other)
+        self.kind.is_partition() && self.is_across(node, other)
     }
 
     /// Whether a fault of the network affects packets between two nodes.
@@ -161,8 +161,8 @@ impl PlannedFault {
         let index = self.nodes.binary_search(&node).ok()?;
         let since = at.checked_sub(self.at)?;
         let end = match &self.recurrence {
-            Some(recurrence) => recurrence.period_before(index, self.lasts?, since)?.end,
-            None => self.lasts?,
+            Some(recurrence) => recurrence.period_before(index, self.duration?, since)?.end,
+            None => self.duration?,
         };
         (since < end).then_some(self.at + end)
     }
@@ -172,9 +172,9 @@ impl PlannedFault {
     #[inline]
     pub fn disturbs(&self, node: NodeId, since: Duration, before: Duration) -> bool {
         let Ok(index) = self.nodes.binary_search(&node) else { return false };
-        let period = match (self.lasts, &self.recurrence) {
-            (Some(lasts), Some(recurrence)) => recurrence.period_before(index, lasts, since),
-            (lasts, _) => Some(Duration::ZERO..lasts.unwrap_or(Duration::MAX)),
+        let period = match (self.duration, &self.recurrence) {
+            (Some(duration), Some(recurrence)) => recurrence.period_before(index, duration, since),
+            (duration, _) => Some(Duration::ZERO..duration.unwrap_or(Duration::MAX)),
         };
         period.is_some_and(|period| since < period.end.saturating_add(before))
     }

@@ -1,7 +1,7 @@
 use crate::ScenarioError;
 
 /// A preset: its name, and the text of its scenario file.
-type ShippedScenario = (&'static str, &'static str);
+type BuiltInScenario = (&'static str, &'static str);
 
 /// The preset of a file in `scenarios/`.
 macro_rules! preset {
@@ -11,7 +11,7 @@ macro_rules! preset {
 }
 
 /// The presets by purpose.
-pub const PRESETS: [(&str, &[ShippedScenario]); 5] = [
+pub const PRESETS: [(&str, &[BuiltInScenario]); 5] = [
     ("First measurements", &[preset!("idle"), preset!("writes"), preset!("crash"), preset!("join")]),
     (
         "Changes and failures of a cluster",
@@ -37,7 +37,7 @@ pub fn presets() -> impl Iterator<Item = &'static str> {
     all().map(|(name, _)| *name)
 }
 
-fn all() -> impl Iterator<Item = &'static ShippedScenario> {
+fn all() -> impl Iterator<Item = &'static BuiltInScenario> {
     PRESETS.iter().flat_map(|(_, presets)| *presets)
 }
 

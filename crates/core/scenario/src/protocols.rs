@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    AnySpec, Contradiction, Declaration, Declared, NodeKind, Preset, ProtocolTraits, Resolved, Setting,
+    AnySpec, Declaration, Declared, NodeKind, Preset, ProtocolTraits, Resolved, Setting, SettingConflict,
     SettingValue, Settings,
 };
 use toml::{Table, Value};
@@ -24,7 +24,7 @@ pub(crate) const PRESET: &str = "preset";
 pub struct Protocols {
     declared: Vec<DeclaredProtocol>,
     /// Names that are no protocols, and what to use for them.
-    advice_by_name: Vec<(&'static str, String)>,
+    hint_by_name: Vec<(&'static str, String)>,
 }
 
 /// A protocol and its settings.
@@ -61,7 +61,7 @@ impl Protocols {
     /// Explains a name that is no protocol, such as that of a program. `fix` says what to use, and errors about unknown protocols
     /// repeat it.
     pub fn explain(&mut self, name: &'static str, fix: String) {
-        self.advice_by_name.push((name, fix));
+        self.hint_by_name.push((name, fix));
     }
 
     /// The protocols in the order in which they were added.
@@ -107,9 +107,9 @@ impl Protocols {
         }
 
         // `redis` means `redis-cluster`, and `gossipsub` means `libp2p-gossipsub`.
-        for (candidate, advice) in &self.advice_by_name {
+        for (candidate, hint) in &self.hint_by_name {
             if *candidate == name || candidate.split('-').any(|part| part == name) {
-                return Some(advice.clone());
+                return Some(hint.clone());
             }
         }
 
@@ -178,19 +178,19 @@ impl Settings for ProgramSettings {
 }
 
 /// The allowed values of a key of `[node]`.
-pub enum Taken {
+pub enum NodeValueRange {
     /// The range of a setting.
     Setting(&'static Setting),
     /// The names of the presets.
     Preset(&'static [Preset]),
 }
 
-impl Taken {
+impl NodeValueRange {
     /// Checks a value. A text such as `"1kB"` becomes a number, because a library gets the values without their types.
     pub fn accept(&self, value: &Value) -> Option<Value> {
         match self {
             Self::Setting(setting) => match values::read(&setting.range, value)? {
-                number @ (SettingValue::Whole(_) | SettingValue::Number(_)) if value.is_str() => {
+                number @ (SettingValue::Integer(_) | SettingValue::Number(_)) if value.is_str() => {
                     Some(values::to_toml_value(number))
                 }
                 _ => Some(value.clone()),
@@ -220,11 +220,11 @@ impl DeclaredProtocol {
     }
 
     /// The allowed values of a key of `[node]`. `None` if the protocol lacks the key.
-    pub fn takes(&self, name: &str) -> Option<Taken> {
+    pub fn takes(&self, name: &str) -> Option<NodeValueRange> {
         if name == PRESET && !self.presets.is_empty() {
-            return Some(Taken::Preset(self.presets));
+            return Some(NodeValueRange::Preset(self.presets));
         }
-        self.settings.iter().find(|setting| setting.name == name).map(Taken::Setting)
+        self.settings.iter().find(|setting| setting.name == name).map(NodeValueRange::Setting)
     }
 
     /// The settings of this protocol with the values in `[node]`. Keys and presets of other protocols are ignored.
@@ -239,7 +239,7 @@ impl DeclaredProtocol {
             {
                 let key = format!("node.{name}");
                 let found = value.to_string();
-                return Err(ScenarioError::Unfit { key, found, wanted: taken.expected_text() });
+                return Err(ScenarioError::InvalidValue { key, found, wanted: taken.expected_text() });
             }
         }
         let preset = explicit.get(PRESET).and_then(Value::as_str);
@@ -247,7 +247,7 @@ impl DeclaredProtocol {
             self.presets.iter().find(|candidate| Some(candidate.name) == preset).or(self.presets.first());
         let set = |setting: &Setting| values::read(&setting.range, explicit.get(setting.name)?);
         let resolved = self.declaration.resolve(&set, preset.map_or(&[], |preset| preset.values));
-        let Resolved { values, traits } = resolved.map_err(|Contradiction { setting, problem, fix }| {
+        let Resolved { values, traits } = resolved.map_err(|SettingConflict { setting, problem, fix }| {
             ScenarioError::Conflict { key: format!("node.{setting}"), problem, fix: fix.to_owned() }
         })?;
         let names = self.settings.iter().map(|setting| setting.name);

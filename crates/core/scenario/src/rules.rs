@@ -5,8 +5,8 @@ mod faults;
 use humantime::format_duration;
 
 use crate::{
-    Boot, FaultKind, Scenario, ScenarioError, Victims, epidemic, group,
-    limits::{NEWCOMERS_MAX, NODES_MAX},
+    Boot, FaultKind, NodeSelector, Scenario, ScenarioError, epidemic, group,
+    limits::{JOINING_NODES_MAX, NODES_MAX},
 };
 
 /// The maximum size of all values in a cluster, 1 GiB. Each value is stored once per process.
@@ -62,7 +62,7 @@ fn cluster(scenario: &Scenario) -> Result<(), ScenarioError> {
 
 fn state(scenario: &Scenario) -> Result<(), ScenarioError> {
     let cluster = &scenario.cluster;
-    let nodes = scenario.nodes_ever();
+    let nodes = scenario.total_nodes();
     if scenario.node.traits.writes_are_events {
         return Ok(());
     }
@@ -96,14 +96,14 @@ fn newcomers(scenario: &Scenario) -> Result<(), ScenarioError> {
     let storms = scenario.faults.iter().filter(|fault| fault.kind == FaultKind::JoinStorm);
     let mut storm_nodes = 0usize;
     for fault in storms {
-        if !matches!(fault.nodes, Victims::Count(_) | Victims::Percent(_)) {
+        if !matches!(fault.nodes, NodeSelector::Count(_) | NodeSelector::Percent(_)) {
             let problem = "lists nodes, but the nodes of a join_storm do not exist yet".to_owned();
             return conflict("fault.nodes", problem, "give a count, or a percentage of cluster.nodes");
         }
         storm_nodes = storm_nodes.saturating_add(fault.nodes.count(scenario.cluster.nodes));
     }
-    if storm_nodes as f64 > NEWCOMERS_MAX {
-        let problem = format!("makes {storm_nodes} nodes join, over the limit of {NEWCOMERS_MAX}");
+    if storm_nodes as f64 > JOINING_NODES_MAX {
+        let problem = format!("makes {storm_nodes} nodes join, over the limit of {JOINING_NODES_MAX}");
         return conflict("fault.nodes", problem, "lower it");
     }
     for (key, rate) in [
@@ -115,9 +115,10 @@ fn newcomers(scenario: &Scenario) -> Result<(), ScenarioError> {
             return conflict(key, problem, "leave one of them out");
         }
         let churned_nodes = rate * measure;
-        if churned_nodes > NEWCOMERS_MAX {
-            let problem =
-                format!("is {rate}, which gives {churned_nodes:.0} nodes, over the limit of {NEWCOMERS_MAX}");
+        if churned_nodes > JOINING_NODES_MAX {
+            let problem = format!(
+                "is {rate}, which gives {churned_nodes:.0} nodes, over the limit of {JOINING_NODES_MAX}"
+            );
             return conflict(key, problem, "lower it or phases.measure");
         }
     }
@@ -128,12 +129,12 @@ fn network(scenario: &Scenario) -> Result<(), ScenarioError> {
     let network = &scenario.network;
     // The mean length of a series of losses if packets are lost independently.
     let burst_min = 1.0 / (1.0 - network.loss);
-    if network.burst > 1.0 && network.burst < burst_min {
+    if network.loss_burst > 1.0 && network.loss_burst < burst_min {
         let problem = format!(
             "is {}, but at a network.loss of {} independent losses already come {burst_min:.1} in a row",
-            network.burst, network.loss
+            network.loss_burst, network.loss
         );
-        return conflict("network.burst", problem, "raise it, or leave it at 1");
+        return conflict("network.loss_burst", problem, "raise it, or leave it at 1");
     }
     Ok(())
 }
@@ -141,7 +142,7 @@ fn network(scenario: &Scenario) -> Result<(), ScenarioError> {
 fn workload(scenario: &Scenario) -> Result<(), ScenarioError> {
     let rate = scenario.peak_writes_per_second();
     fixed_writes(scenario)?;
-    let shares_all = scenario.workload.hot_keys > 0 && scenario.workload.shared >= 1.0;
+    let shares_all = scenario.workload.hot_keys > 0 && scenario.workload.hot_key_fraction >= 1.0;
     if rate > 0.0 && scenario.cluster.keys_per_node == 0 && !shares_all {
         let problem = format!("is {rate}, but cluster.keys_per_node is 0, so there is no key to write");
         return conflict("workload.writes_per_second", problem, "give nodes at least one key, or no writes");

@@ -36,11 +36,17 @@ static TOPICS: &[Topic] = &[
             "download",
             "shaping",
         ],
-        &["network.rate", "network.down", "network.between.rate", "group.up", "group.down"],
+        &[
+            "network.rate",
+            "network.downlink_rate",
+            "network.between.rate",
+            "group.uplink_rate",
+            "group.downlink_rate",
+        ],
     ),
     topic(
         &["queue", "buffer", "backlog", "congestion"],
-        &["network.rate", "network.down", "workload.writes_per_second", "node.retransmit_mult"],
+        &["network.rate", "network.downlink_rate", "workload.writes_per_second", "node.retransmit_mult"],
     ),
     topic(
         &["latency", "ping", "rtt", "round trip", "distance", "lag", "slow"],
@@ -109,6 +115,25 @@ static TOPICS: &[Topic] = &[
     topic(&["encryption", "tls"], &["node.encrypt"]),
 ];
 
+/// Former key names, in normalized form, and the keys that replaced them.
+static RENAMED_KEYS: &[(&str, &str)] = &[
+    ("node.partners", "node.neighbors"),
+    ("node.judge only when connected", "node.defer_dead_when_isolated"),
+    ("node.member choice", "node.member_selection"),
+    ("network.down", "network.downlink_rate"),
+    ("group.up", "group.uplink_rate"),
+    ("group.down", "group.downlink_rate"),
+    ("network.burst", "network.loss_burst"),
+    ("workload.in turn", "workload.round_robin"),
+    ("workload.shared", "workload.hot_key_fraction"),
+    ("workload.deletes", "workload.delete_fraction"),
+    ("workload.counted", "workload.measured_nodes"),
+    ("phases.head start", "phases.fault_lead_time"),
+    ("fault.reading", "fault.drain_per_packet"),
+    ("fault.during", "fault.repeat_for"),
+    ("fault.longest", "fault.max_udp_bytes"),
+];
+
 /// The keys that a search found.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MatchingKeys {
@@ -137,12 +162,17 @@ fn topic_names() -> String {
 /// If there are none. The text lists the subjects.
 pub fn search(word: &str, protocols: &Protocols) -> Result<MatchingKeys, NoMatchingKey> {
     let all = keys(protocols);
-    let word = normalise(word.trim());
+    let word = normalize(word.trim());
     if word.is_empty() {
         return Ok(MatchingKeys { keys: all, note: None });
     }
     let mut found = MatchingKeys::default();
     found.add(&all, |key| has_word(&key.path, &word, false));
+    for (old, new) in RENAMED_KEYS {
+        if *old == word || old.rsplit('.').next() == Some(&word) {
+            found.add(&all, |key| key.path == *new);
+        }
+    }
     for topic in TOPICS.iter().filter(|topic| topic.words.iter().any(|known| is_same(&word, known))) {
         found.add_topic(topic, &all);
     }
@@ -180,7 +210,7 @@ impl MatchingKeys {
 }
 
 /// A text in lower case, with spaces between its words.
-fn normalise(text: &str) -> String {
+fn normalize(text: &str) -> String {
     text.to_lowercase().replace(['-', '_'], " ")
 }
 
@@ -192,7 +222,7 @@ fn is_same(word: &str, known: &str) -> bool {
 
 /// Whether a text has this word, or one that begins with it. So `fault` does not find `default`.
 fn has_word(text: &str, word: &str, is_whole: bool) -> bool {
-    let text = normalise(text);
+    let text = normalize(text);
     text.match_indices(word).any(|(start, _)| {
         let before = &text[..start];
         let after = &text[start + word.len()..];
@@ -202,8 +232,8 @@ fn has_word(text: &str, word: &str, is_whole: bool) -> bool {
 
 /// The texts about a key, without its path.
 fn texts(key: &ScenarioKey) -> impl Iterator<Item = &str> {
-    let values = key.values.iter().flat_map(|(name, meaning)| [name.as_str(), meaning]);
-    std::iter::once(key.meaning.as_str()).chain(values)
+    let values = key.values.iter().flat_map(|(name, description)| [name.as_str(), description]);
+    std::iter::once(key.description.as_str()).chain(values)
 }
 
 /// The known word that a misspelled word means, with its topic.

@@ -57,7 +57,7 @@ impl Scenario {
     pub fn replaced_seeds(&self) -> Option<u64> {
         let default_seeds = (0..self.cluster.seeds as u32).map(NodeId);
         let restarts =
-            self.plan.faults.iter().filter(|fault| fault.kind.stops_nodes() && fault.lasts.is_some());
+            self.plan.faults.iter().filter(|fault| fault.kind.stops_nodes() && fault.duration.is_some());
         let all_stop =
             restarts.into_iter().any(|fault| default_seeds.clone().all(|node| fault.nodes.contains(&node)));
         let has_seeds = !self.node.traits.dials_random_members;

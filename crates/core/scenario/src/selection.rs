@@ -8,7 +8,7 @@ use humantime::format_duration;
 use rand::seq::SliceRandom;
 use rumormill_protocol::{NodeId, Purpose, Random, generator, rank, stream};
 
-use crate::{Boot, Fault, FaultKind, PlannedFault, Scenario, ScenarioError, Victims};
+use crate::{Boot, Fault, FaultKind, NodeSelector, PlannedFault, Scenario, ScenarioError};
 
 /// Selects the nodes of all faults. Returns the faults in the order of time. The selection depends only on the
 /// scenario and its seed.
@@ -107,7 +107,7 @@ impl<'a> Selection<'a> {
         stops: &[(usize, &Fault)],
     ) -> Result<BTreeMap<usize, NodeId>, ScenarioError> {
         let mut leader_stops = stops.to_vec();
-        leader_stops.retain(|(_, fault)| fault.nodes == Victims::Leader);
+        leader_stops.retain(|(_, fault)| fault.nodes == NodeSelector::Leader);
         leader_stops.sort_by_key(|(_, fault)| fault.at);
         let mut leaders = BTreeMap::new();
         for (index, fault) in leader_stops {
@@ -128,7 +128,7 @@ impl<'a> Selection<'a> {
                 (first..next_new).map(NodeId).collect()
             } else if let Some(nodes) = fault.listed_nodes() {
                 nodes
-            } else if fault.nodes == Victims::Leader {
+            } else if fault.nodes == NodeSelector::Leader {
                 self.leader_at(fault.at).into_iter().collect()
             } else {
                 self.draw_for(fault)?
@@ -157,7 +157,7 @@ impl<'a> Selection<'a> {
         let needed = fault.needs_up();
         for (_, stop) in &self.planned {
             // A fault that holds up its nodes needs them at its start. Others have an effect as soon as the nodes are up.
-            let (is_unreachable, is_down) = if fault.kind.holds_up() {
+            let (is_unreachable, is_down) = if fault.kind.suspends_nodes() {
                 (stop.keeps_down(&needed), stop.keeps_down(&span))
             } else {
                 (stop.outlasts(&span), false)
@@ -195,7 +195,7 @@ fn draw(
     if requested > left {
         return Err(shortage(fault, requested, left));
     }
-    let writer = if fault.kind.stops_nodes() { scenario.lasting_writer() } else { None };
+    let writer = if fault.kind.stops_nodes() { scenario.protected_writer() } else { None };
     let is_needed = |id: NodeId| needs_seeds && scenario.is_seed(id) || writer == Some(id);
     let (mut first, mut rest): (Vec<_>, Vec<_>) =
         free.iter().partition(|id| preferred.contains(id) && !is_needed(**id));
@@ -212,13 +212,15 @@ fn spared_nodes(scenario: &Scenario, fault: &Fault) -> BTreeSet<NodeId> {
     let down = fault.span();
     let until = down.end.saturating_add(fault.over);
     let mut spared = BTreeSet::new();
-    for other in scenario.faults.iter().filter(|other| other.kind.holds_up()) {
+    for other in scenario.faults.iter().filter(|other| other.kind.suspends_nodes()) {
         let needed = other.needs_up();
         if needed.start < until && down.start < needed.end {
             spared.extend(other.nodes.named().unwrap_or_default());
         }
     }
-    for write in scenario.writes.iter().filter(|write| down.start <= scenario.phases.head_start + write.at) {
+    for write in
+        scenario.writes.iter().filter(|write| down.start <= scenario.phases.fault_lead_time + write.at)
+    {
         spared.extend(write.node);
     }
     spared
@@ -241,14 +243,14 @@ fn shortage(fault: &Fault, requested: usize, left: usize) -> ScenarioError {
 impl Fault {
     /// The time in which the fault has effects. It has no end if the fault does not end.
     fn span(&self) -> Range<Duration> {
-        self.at..self.ends_after().map_or(Duration::MAX, |lasts| self.at + lasts)
+        self.at..self.ends_after().map_or(Duration::MAX, |duration| self.at + duration)
     }
 
     /// The time in which the nodes must be up. This is the start of the fault, or its whole duration if it
     /// recurs.
     fn needs_up(&self) -> Range<Duration> {
-        let lasts = if self.recurs() { self.settings.during } else { Duration::from_nanos(1) };
-        self.at..self.at + lasts
+        let duration = if self.recurs() { self.settings.repeat_for } else { Duration::from_nanos(1) };
+        self.at..self.at + duration
     }
 }
 
@@ -335,7 +337,7 @@ mod tests {
             r#"kind = "leave""#,
             r#"kind = "restart", for = "2s""#,
             r#"kind = "pause", for = "9s""#,
-            r#"kind = "block", for = "1s", every = "2s", during = "9s""#,
+            r#"kind = "block", for = "1s", every = "2s", repeat_for = "9s""#,
             r#"kind = "partition", for = "9s""#,
             r#"kind = "loss", loss = 0.5, for = "9s""#,
             r#"kind = "slow", delay = "1s", for = "9s""#,
@@ -343,24 +345,24 @@ mod tests {
             r#"kind = "join_storm""#,
         ];
         let mut valid = 0;
-        let mut refused = 0;
+        let mut rejected = 0;
         for (nodes, boot) in [(3, "warm"), (3, "join"), (10, "warm"), (10, "join")] {
             for (first, second) in kinds.iter().flat_map(|first| kinds.map(|second| (first, second))) {
-                for (share, other) in [(80, 10), (40, 40), (60, 100)] {
+                for (fraction, other) in [(80, 10), (40, 40), (60, 100)] {
                     let mut builder = testing::builder();
                     builder.set(&format!("cluster.nodes={nodes}")).expect("a valid setting");
                     builder.set(&format!("cluster.boot={boot}")).expect("a valid setting");
                     let faults = format!(
-                        r#"fault=[{{at="5s",{first},nodes="{share}%"}},{{at="6s",{second},nodes="{other}%"}}]"#
+                        r#"fault=[{{at="5s",{first},nodes="{fraction}%"}},{{at="6s",{second},nodes="{other}%"}}]"#
                     );
                     builder.set(&faults).expect("valid faults");
                     let Ok(scenario) = builder.finish() else {
-                        refused += 1;
+                        rejected += 1;
                         continue;
                     };
                     valid += 1;
-                    let expected =
-                        [share, other].map(|percent| (f64::from(nodes * percent) / 100.0).round().max(1.0));
+                    let expected = [fraction, other]
+                        .map(|percent| (f64::from(nodes * percent) / 100.0).round().max(1.0));
                     let hit: Vec<f64> =
                         scenario.plan.faults.iter().map(|fault| fault.nodes.len() as f64).collect();
                     assert_eq!(hit, expected, "{nodes} nodes, {boot}, {faults}");
@@ -368,7 +370,7 @@ mod tests {
                 }
             }
         }
-        assert!(valid > 600 && refused > 100, "{valid} valid, {refused} refused");
+        assert!(valid > 600 && rejected > 100, "{valid} valid, {rejected} refused");
     }
 
     /// The crash cannot hit nodes 5 and 6, which are paused later. So its nodes are selected before those of
@@ -410,8 +412,8 @@ mod tests {
         let faults = scenario(1, &["cluster.nodes=10", "cluster.seeds=3"], r#"fault = []"#).plan.faults;
         assert_eq!(faults, []);
         for boot in ["cluster.boot=warm", "cluster.boot=join"] {
-            let restart = |share| {
-                scenario(1, &["cluster.nodes=10", "cluster.seeds=4", boot], &all.replace("100%", share))
+            let restart = |fraction| {
+                scenario(1, &["cluster.nodes=10", "cluster.seeds=4", boot], &all.replace("100%", fraction))
             };
             assert_eq!(distinct(&restart("60%").plan.faults), (4..10).collect());
             assert_eq!(restart("60%").plan.seeds, [0, 1, 2, 3].map(NodeId));

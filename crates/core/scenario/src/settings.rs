@@ -6,8 +6,8 @@ use rumormill_protocol::{
 use toml::{Table, Value};
 
 use crate::{
-    BackendKind, Between, Clock, EpidemicSettings, Fault, FaultPlan, FixedWrites, Group, Move, NODES_MAX,
-    ProtocolSettings, Protocols, Rate, ScenarioError, Values, WriteStage, Writers, Zone,
+    BackendKind, ChurnEvent, Clock, EpidemicSettings, Fault, FaultPlan, FixedWrites, Group, NODES_MAX,
+    ProtocolSettings, Protocols, Rate, ScenarioError, Values, WriteStage, Writers, Zone, ZoneLink,
     builder::value_at,
     group,
     limits::WRITE_BYTES_MAX,
@@ -27,7 +27,7 @@ pub struct Scenario {
     /// Settings of the whole run.
     pub run: RunSettings,
     /// Whether the scenario has the key `clock`. Otherwise a command may choose the clock.
-    pub names_clock: bool,
+    pub has_explicit_clock: bool,
     /// Whether `phases.warm_up` is final. Otherwise a command may lengthen it to suit the sync strategy.
     pub has_fixed_warm_up: bool,
     /// Name of the nodes' protocol.
@@ -48,7 +48,7 @@ pub struct Scenario {
     /// `[network]`
     pub network: NetworkSettings,
     /// `[[network.between]]`
-    pub between: Vec<Between>,
+    pub between: Vec<ZoneLink>,
     /// `[workload]`
     pub workload: WorkloadSettings,
     /// `workload.values`
@@ -56,7 +56,7 @@ pub struct Scenario {
     /// `workload.writers`. Call [`update_plan`](Self::update_plan) if the seed or the number of nodes changes.
     pub writers: Writers,
     /// `workload.trace`, in the order of time.
-    pub trace: Vec<Move>,
+    pub trace: Vec<ChurnEvent>,
     /// `[[write]]`, in the order of time.
     pub writes: Vec<FixedWrites>,
     /// `[[stage]]`, in the order of time. Without stages, the measured phase has the rate of `[workload]`.
@@ -70,7 +70,7 @@ pub struct Scenario {
 }
 
 const COUNT_MAX: u64 = i64::MAX as u64;
-const SHARE: Range = Range::number(0.0, 1.0);
+const FRACTION: Range = Range::number(0.0, 1.0);
 pub(crate) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 pub(crate) const PAUSE: Range = Range::Duration { least: Duration::ZERO, most: DAY };
 const CPU_PER_PACKET: Range = Range::Duration { least: Duration::ZERO, most: Duration::from_secs(1) };
@@ -80,20 +80,20 @@ const RATE: Range = Range::number(0.0, 1_000.0);
 /// The highest rate of writes in a scenario, per second.
 pub const WRITES_PER_SECOND_MAX: f64 = 100_000.0;
 pub(crate) const WRITE_RATE: Range = Range::number(0.0, WRITES_PER_SECOND_MAX);
-const VALUE_BYTES: Range = Range::whole(1, WRITE_BYTES_MAX as u64);
+const VALUE_BYTES: Range = Range::integer(1, WRITE_BYTES_MAX as u64);
 /// The highest value of `cluster.keys_per_node`.
 pub(crate) const KEYS_PER_NODE_MAX: usize = 1_024;
 /// The seconds of 365.25 days.
 const YEAR_SECONDS: u64 = 31_557_600;
 const AGE: Range = Range::Duration { least: Duration::ZERO, most: Duration::from_secs(10 * YEAR_SECONDS) };
 /// Each protocol with state accepts a value of this size, also as Base64.
-const CONSTANT_BYTES: Range = Range::whole(0, MAX_VALUE_BYTES as u64 / 2);
+const CONSTANT_BYTES: Range = Range::integer(0, MAX_VALUE_BYTES as u64 / 2);
 
 settings! {
     /// Settings of the whole run.
     pub struct RunSettings {
         /// Seed of all random numbers.
-        seed: u64 = 1, Range::whole(0, COUNT_MAX);
+        seed: u64 = 1, Range::integer(0, COUNT_MAX);
         /// Backend of the nodes.
         on: BackendKind = BackendKind::default(), BackendKind::RANGE;
         /// Price of a GB that is sent from one zone to another, in any currency. With a price, the result has the monthly cost.
@@ -120,20 +120,20 @@ settings! {
     /// `[cluster]`: the nodes and their state.
     pub struct ClusterSettings {
         /// Number of nodes after the boot.
-        nodes: usize = 100, Range::whole(2, NODES_MAX as u64);
+        nodes: usize = 100, Range::integer(2, NODES_MAX as u64);
         /// How the nodes become a cluster.
         boot: Boot = Boot::Warm, Boot::RANGE;
         /// Number of seed nodes, or a list of them such as `[0, 1, 2]`. Restarted and new nodes join through them. A
         /// number stands for the lowest-numbered nodes that no fault shuts down. Listed nodes stay the seed nodes,
         /// whatever faults do.
-        seeds: usize = 3, Range::whole(1, SEEDS_MAX as u64);
+        seeds: usize = 3, Range::integer(1, SEEDS_MAX as u64);
         /// Number of random members that each node dials. Only programs that do not find their peers
         /// themselves use it, such as `--program libp2p-gossipsub`.
-        connections: usize = 10, Range::whole(1, 64);
+        connections: usize = 10, Range::integer(1, 64);
         /// The nodes that start with keys.
         owners: Owners = Owners::All, Owners::RANGE;
         /// Number of keys that each node owns at the start. Its writes replace their values.
-        keys_per_node: usize = 8, Range::whole(0, KEYS_PER_NODE_MAX as u64);
+        keys_per_node: usize = 8, Range::integer(0, KEYS_PER_NODE_MAX as u64);
         /// Size of each value at the start, in bytes. If only `workload.write_bytes` is set, that holds here too.
         value_bytes: usize = 128, VALUE_BYTES;
         /// Size of one more value of each node, in bytes. It is random and never changes, like the tokens of a hash ring.
@@ -185,19 +185,19 @@ settings! {
         /// Maximum additional latency. Each packet has its own random value.
         jitter: Duration = Duration::ZERO, DELAY;
         /// Share of packets that are lost.
-        loss: f64 = 0.0, SHARE;
+        loss: f64 = 0.0, FRACTION;
         /// Mean number of packets that are lost in a row. With 1, each packet is lost independently.
-        burst: f64 = 1.0, Range::number(1.0, 1000.0);
+        loss_burst: f64 = 1.0, Range::number(1.0, 1000.0);
         /// Maximum rate at which a node can send.
         rate: Rate = Rate { bits_per_second: None }, Range::Rate;
         /// Maximum rate at which a node can receive. Only a simulation has this limit.
-        down: Rate = Rate { bits_per_second: None }, Range::Rate;
+        downlink_rate: Rate = Rate { bits_per_second: None }, Range::Rate;
         /// Share of packets that get an additional delay, so that later packets can overtake them.
-        reorder: f64 = 0.0, SHARE;
+        reorder: f64 = 0.0, FRACTION;
         /// Share of packets that arrive twice.
-        duplicate: f64 = 0.0, SHARE;
+        duplicate: f64 = 0.0, FRACTION;
         /// Share of packets that the real network between hosts may lose. A higher loss makes the result invalid.
-        real_loss_max: f64 = 0.001, SHARE;
+        real_loss_max: f64 = 0.001, FRACTION;
         /// TCP's congestion control between programs (`--program`). Only they use the TCP of the host.
         congestion_control: CongestionControl = CongestionControl::Reno, CongestionControl::RANGE;
     }
@@ -228,19 +228,19 @@ settings! {
         /// time is adjusted so that each phase has a whole number of bursts. With 0, writes come evenly.
         burst_interval: Duration = Duration::ZERO, PAUSE;
         /// Whether the writers take turns, so that each one writes at regular intervals.
-        in_turn: bool = false, Range::Flag;
+        round_robin: bool = false, Range::Flag;
         /// New slots per second. For each slot, nodes propose values, and the cluster agrees on one of them.
         proposals_per_second: f64 = 0.0, RATE;
         /// Number of nodes that propose a value for each slot, all at the same time.
-        proposers: usize = 1, Range::whole(1, 1_000);
+        proposers: usize = 1, Range::integer(1, 1_000);
         /// Number of keys that all nodes write, besides their own.
-        hot_keys: usize = 0, Range::whole(0, 65_536);
+        hot_keys: usize = 0, Range::integer(0, 65_536);
         /// Share of writes that go to a hot key, if there are hot keys.
-        shared: f64 = 1.0, SHARE;
+        hot_key_fraction: f64 = 1.0, FRACTION;
         /// Share of writes that delete their key.
-        deletes: f64 = 0.0, SHARE;
+        delete_fraction: f64 = 0.0, FRACTION;
         /// The nodes whose writes count in the metrics, and that these writes must reach.
-        counted: CountedNodes = CountedNodes::All, CountedNodes::RANGE;
+        measured_nodes: MeasuredNodes = MeasuredNodes::All, MeasuredNodes::RANGE;
         /// New nodes per second that join.
         joins_per_second: f64 = 0.0, RATE;
         /// Nodes per second that leave.
@@ -250,7 +250,7 @@ settings! {
 
 choices! {
     /// The nodes whose writes count.
-    pub enum CountedNodes {
+    pub enum MeasuredNodes {
         /// All nodes that are up.
         All = "all",
         /// Only nodes that no fault of the scenario hits.
@@ -265,7 +265,7 @@ settings! {
         /// used as written. The default is lengthened if the sync strategy needs more time to reach steady traffic.
         warm_up: Duration = Duration::from_secs(5), PAUSE;
         /// How long before the measured phase faults can begin. Their times count from then. At most `warm_up`.
-        head_start: Duration = Duration::ZERO, PAUSE;
+        fault_lead_time: Duration = Duration::ZERO, PAUSE;
         /// Duration of the measured phase. The default experiment has `"auto"`: 35 s, or longer if writes are rare or
         /// the sync interval is long.
         measure: Duration = Duration::from_secs(30), Range::INTERVAL;
@@ -274,7 +274,7 @@ settings! {
         /// With 1, a crash round follows the cool-down and measures detection without writes: a tenth of the nodes
         /// crash, at most 30. The default experiment has one, except in a parameter sweep. A scenario with faults, joins
         /// or leaves has none. Use `repetitions` for more crashes.
-        crash_rounds: usize = 0, Range::whole(0, 1);
+        crash_rounds: usize = 0, Range::integer(0, 1);
     }
 }
 
@@ -310,7 +310,7 @@ impl Scenario {
         let mut scenario = Self {
             name,
             thresholds: thresholds::read(explicit),
-            names_clock: explicit.contains_key("clock"),
+            has_explicit_clock: explicit.contains_key("clock"),
             has_fixed_warm_up: value_at(explicit, "phases.warm_up").is_some(),
             epidemic: explicit
                 .contains_key(crate::epidemic::SPREAD_KEY)
@@ -328,7 +328,7 @@ impl Scenario {
             phases: read_table(explicit.get("phases")),
             faults: faults.map(Fault::read).collect(),
             zones: Zone::read_all(explicit.get("zones")),
-            between: Between::read_all(between),
+            between: ZoneLink::read_all(between),
             run,
             protocol,
             network,
@@ -389,7 +389,7 @@ impl Scenario {
     }
 
     /// The number of all nodes in the run, including nodes that join later.
-    pub const fn nodes_ever(&self) -> usize {
+    pub const fn total_nodes(&self) -> usize {
         self.plan.nodes
     }
 
@@ -417,10 +417,15 @@ impl Scenario {
     pub fn rates(&self) -> impl Iterator<Item = (NodeSet, [Rate; 2])> {
         let members = group::members(&self.groups, self.cluster.nodes);
         let groups = members.into_iter().zip(&self.groups);
-        groups.filter(|(_, group)| group.up.or(group.down).is_some()).map(|(nodes, group)| {
-            let rates = [group.up.unwrap_or(self.network.rate), group.down.unwrap_or(self.network.down)];
-            (nodes.into_iter().collect(), rates)
-        })
+        groups.filter(|(_, group)| group.uplink_rate.or(group.downlink_rate).is_some()).map(
+            |(nodes, group)| {
+                let rates = [
+                    group.uplink_rate.unwrap_or(self.network.rate),
+                    group.downlink_rate.unwrap_or(self.network.downlink_rate),
+                ];
+                (nodes.into_iter().collect(), rates)
+            },
+        )
     }
 
     /// Whether a simulation may carry several messages as one: nothing splits, queues or drops them on their way.
@@ -429,7 +434,7 @@ impl Scenario {
         const DELAY_MAX: Duration = Duration::from_millis(5);
 
         let network = &self.network;
-        let has_queues = network.rate.bits_per_second.or(network.down.bits_per_second).is_some()
+        let has_queues = network.rate.bits_per_second.or(network.downlink_rate.bits_per_second).is_some()
             || self.rates().next().is_some()
             || !self.cluster.cpu_per_packet.is_zero();
         let has_special_paths = self
@@ -472,7 +477,7 @@ impl Scenario {
             return text + &format!("\n[cluster]\nnodes = {}\n", self.cluster.nodes);
         }
         let run = lines(&self.run);
-        text += &if self.names_clock { run } else { run.replace("clock = \"real\"\n", "") };
+        text += &if self.has_explicit_clock { run } else { run.replace("clock = \"real\"\n", "") };
         text += &format!("protocol = {}\n", Value::from(self.protocol.as_str()));
         let mut cluster = lines(&self.cluster);
         let mut workload = lines(&self.workload);
@@ -495,7 +500,7 @@ impl Scenario {
         }
         text.extend(self.zones.iter().map(Zone::to_toml));
         text += &format!("\n[network]\n{network}");
-        text.extend(self.between.iter().map(Between::to_toml));
+        text.extend(self.between.iter().map(ZoneLink::to_toml));
         text += &format!("\n[workload]\nvalues = {}\n", self.values.to_value());
         text += &format!("writers = {}\n{workload}", self.writers.to_value());
         if !self.trace.is_empty() {

@@ -3,7 +3,7 @@
 use rumormill_protocol::Unit;
 use toml::{Table, Value};
 
-use crate::{Between, ScenarioError, regions, table::TextFile};
+use crate::{ScenarioError, ZoneLink, regions, table::TextFile};
 
 /// The topology without zones.
 const NONE: &str = "none";
@@ -34,7 +34,7 @@ pub(crate) fn all() -> Vec<(String, String)> {
         let about = file.text.lines().next().unwrap_or_default().trim_start_matches(['#', ' ']);
         let keys = built_in(file);
         let latencies =
-            Between::read_all(keys["network"].get("between")).into_iter().filter_map(|pair| pair.latency());
+            ZoneLink::read_all(keys["network"].get("between")).into_iter().filter_map(|pair| pair.latency());
         let longest = latencies.max().unwrap_or_default().as_micros() as f64;
         (file.name.to_owned(), format!("{about} Largest latency: {} one way.", Unit::Micros.show(longest)))
     }));
@@ -90,13 +90,13 @@ mod tests {
     /// The longest round trip of asonnino/mysticeti#277 is 238.3 ms, from Frankfurt to Tokyo.
     #[test]
     fn the_list_has_the_source_and_the_largest_latency() {
-        let [_, _, _, (name, meaning), ..] = &all()[..] else { panic!("there are more") };
+        let [_, _, _, (name, description), ..] = &all()[..] else { panic!("there are more") };
         assert_eq!(name, "aws-6");
         assert!(
-            meaning.contains("asonnino/mysticeti#277, median round trips of 18 September 2026."),
-            "{meaning}"
+            description.contains("asonnino/mysticeti#277, median round trips of 18 September 2026."),
+            "{description}"
         );
-        assert!(meaning.ends_with("Largest latency: 119 ms one way."), "{meaning}");
+        assert!(description.ends_with("Largest latency: 119 ms one way."), "{description}");
     }
 
     #[test]

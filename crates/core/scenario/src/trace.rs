@@ -7,7 +7,7 @@ use rand::RngExt;
 use rumormill_protocol::{NodeId, Random};
 use toml::Value;
 
-use crate::{FaultPlan, Scenario, ScenarioError, limits::NEWCOMERS_MAX, table::TextFile};
+use crate::{FaultPlan, Scenario, ScenarioError, limits::JOINING_NODES_MAX, table::TextFile};
 
 /// The key that names the file.
 pub(crate) const KEY: &str = "workload.trace";
@@ -17,7 +17,7 @@ const UNITS: [&str; 3] = ["us", "ms", "s"];
 
 /// A node that joins or leaves.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Move {
+pub struct ChurnEvent {
     /// Time since the start of the measured phase.
     pub at: Duration,
     /// Name of the node in the trace.
@@ -27,7 +27,7 @@ pub struct Move {
 }
 
 /// Reads a trace, and puts it in the order of time.
-pub(crate) fn read(file: TextFile<'_>) -> Result<Vec<Move>, ScenarioError> {
+pub(crate) fn read(file: TextFile<'_>) -> Result<Vec<ChurnEvent>, ScenarioError> {
     let mut moves = Vec::new();
     let mut unit = "s";
     for (index, row) in file.rows().iter().enumerate() {
@@ -59,22 +59,22 @@ pub(crate) fn read(file: TextFile<'_>) -> Result<Vec<Move>, ScenarioError> {
                 format!("the time is {:?}, but must be a number or a duration such as 1m 30s", at.text),
             )
         })?;
-        moves.push(Move { at, node: node.text.clone(), joins });
+        moves.push(ChurnEvent { at, node: node.text.clone(), joins });
     }
     moves.sort_by_key(|step| step.at);
     Ok(moves)
 }
 
 /// Reads the value of a key that [`to_toml_value`] wrote.
-pub(crate) fn read_key(value: Option<&Value>) -> Vec<Move> {
+pub(crate) fn read_key(value: Option<&Value>) -> Vec<ChurnEvent> {
     let text = value.and_then(Value::as_str).unwrap_or_default();
     read(TextFile { name: KEY, text }).unwrap_or_default()
 }
 
 /// The trace in the format of a scenario file.
-pub(crate) fn to_toml_value(trace: &[Move]) -> Value {
+pub(crate) fn to_toml_value(trace: &[ChurnEvent]) -> Value {
     let mut text = "time,node,event\n".to_owned();
-    for Move { at, node, joins } in trace {
+    for ChurnEvent { at, node, joins } in trace {
         let event = if *joins { "joins" } else { "leaves" };
         text += &format!("{},\"{}\",{event}\n", format_duration(*at), node.replace('"', "\"\""));
     }
@@ -90,14 +90,16 @@ impl FaultPlan {
         random: &mut Random,
     ) -> Result<(), ScenarioError> {
         let conflict = |problem: String, fix: &str| Err(ScenarioError::conflict(KEY, problem, fix));
-        if scenario.trace.len() as f64 > NEWCOMERS_MAX {
-            let problem =
-                format!("has {} joins and leaves, over the limit of {NEWCOMERS_MAX}", scenario.trace.len());
+        if scenario.trace.len() as f64 > JOINING_NODES_MAX {
+            let problem = format!(
+                "has {} joins and leaves, over the limit of {JOINING_NODES_MAX}",
+                scenario.trace.len()
+            );
             return conflict(problem, "shorten it");
         }
         // The nodes of the trace. `None` stands for a node that has left.
         let mut nodes = BTreeMap::<&str, Option<NodeId>>::new();
-        for Move { at, node: name, joins } in &scenario.trace {
+        for ChurnEvent { at, node: name, joins } in &scenario.trace {
             let shown = format_duration(*at);
             if *at >= scenario.phases.measure {
                 let measure = format_duration(scenario.phases.measure);

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Mutex};
 
 use humantime::{format_duration, parse_duration};
 use rumormill_protocol::{
-    Declared, Range, SettingValue, parse_bytes, parse_count, parse_number, parse_share, units, whole,
+    Declared, Range, SettingValue, parse_bytes, parse_count, parse_fraction, parse_number, units, whole,
 };
 use toml::{Table, Value};
 
@@ -18,21 +18,21 @@ pub(crate) fn read(range: &Range, value: &Value) -> Option<SettingValue> {
             Some(SettingValue::Duration(duration))
         }
         (Range::Duration { .. }, Value::Integer(0)) => read(range, &Value::from("0s")),
-        (Range::Whole { least, most }, Value::Integer(number)) => {
+        (Range::Integer { least, most }, Value::Integer(number)) => {
             let number = u64::try_from(*number).ok().filter(|number| (least..=most).contains(&number))?;
-            Some(SettingValue::Whole(number))
+            Some(SettingValue::Integer(number))
         }
         (Range::Numbers(numbers), Value::Integer(number)) => {
             let number = u64::try_from(*number).ok().filter(|number| numbers.contains(number))?;
-            Some(SettingValue::Whole(number))
+            Some(SettingValue::Integer(number))
         }
-        (Range::Whole { .. } | Range::Numbers(_), Value::String(text)) => {
+        (Range::Integer { .. } | Range::Numbers(_), Value::String(text)) => {
             let number = parse_count(text).ok().or_else(|| whole(parse_bytes(text).ok()?))?;
             read(range, &Value::Integer(i64::try_from(number).ok()?))
         }
         (Range::Number { most, .. }, Value::String(text)) => {
-            let is_share = *most <= 1.0;
-            let number = if is_share { parse_share(text) } else { parse_number(text) };
+            let is_fraction = *most <= 1.0;
+            let number = if is_fraction { parse_fraction(text) } else { parse_number(text) };
             read(range, &Value::Float(number.ok()?))
         }
         (Range::Number { .. }, Value::Integer(number)) => read(range, &Value::Float(*number as f64)),
@@ -75,7 +75,7 @@ fn intern(text: &str) -> Option<&'static str> {
 pub(crate) fn to_toml_value(value: SettingValue) -> Value {
     match value {
         SettingValue::Duration(duration) => format_duration(duration).to_string().into(),
-        SettingValue::Whole(number) => Value::Integer(i64::try_from(number).unwrap_or(i64::MAX)),
+        SettingValue::Integer(number) => Value::Integer(i64::try_from(number).unwrap_or(i64::MAX)),
         SettingValue::Number(number) => number.into(),
         SettingValue::Flag(flag) => flag.into(),
         SettingValue::Rate(bits_per_second) => Rate { bits_per_second }.to_string().into(),
@@ -89,7 +89,7 @@ pub(crate) fn expected_text(range: &Range) -> String {
         Range::Duration { least, most } => {
             format!("a duration from \"{}\" to \"{}\"", format_duration(*least), format_duration(*most))
         }
-        Range::Whole { least, most } => {
+        Range::Integer { least, most } => {
             format!("a whole number from {} to {}", units::count(*least), units::count(*most))
         }
         Range::Number { least, most } => format!("a number from {least} to {most}"),

@@ -70,7 +70,7 @@ mod tests {
                 builder.overlay(&text).expect("valid keys");
                 let matrix = builder.into_matrix().expect("a valid scenario");
                 let seconds: Vec<_> =
-                    matrix.cells.iter().map(|cell| cell.scenario.phases.measure.as_secs()).collect();
+                    matrix.points.iter().map(|point| point.scenario.phases.measure.as_secs()).collect();
                 assert_eq!(seconds, expected, "{text}");
                 text = matrix.to_toml();
             }

@@ -7,8 +7,8 @@ use rumormill_protocol::{NodeId, Range};
 use toml::{Table, Value};
 
 use crate::{
-    Scenario, ScenarioError, limits::NODES_MAX, limits::WRITE_BYTES_MAX, settings::PAUSE, values,
-    victims::ZONE, workload::sizes::WRITE_BYTES,
+    Scenario, ScenarioError, limits::NODES_MAX, limits::WRITE_BYTES_MAX, node_selector::ZONE,
+    settings::PAUSE, values, workload::sizes::WRITE_BYTES,
 };
 
 /// The maximum number of writes of one table.
@@ -21,17 +21,17 @@ pub(crate) const KEYS: [(&str, &str, Range); 4] = [
         "node",
         "Number of the node that makes the writes, such as the proposer of a block. For a zone such as \"zone:a\", \
          this is the first node of the zone. Without it, this is a random node.",
-        Range::whole(0, NODES_MAX as u64 - 1),
+        Range::integer(0, NODES_MAX as u64 - 1),
     ),
     (
         "count",
         "Number of writes. The same node makes all of them, at the same time.",
-        Range::whole(1, COUNT_MAX),
+        Range::integer(1, COUNT_MAX),
     ),
     (
         "bytes",
         "Size of each written value in bytes. Without it, `workload.write_bytes` holds.",
-        Range::whole(1, WRITE_BYTES_MAX as u64),
+        Range::integer(1, WRITE_BYTES_MAX as u64),
     ),
 ];
 
@@ -260,8 +260,8 @@ mod tests {
         let mut builder = testing::builder();
         builder.overlay("write = [{at = \"1s\"}]\n[matrix]\n\"write.count\" = [2, 5]").expect("a matrix");
         let series = builder.into_matrix().expect("a matrix");
-        let counts: Vec<_> = series.cells.iter().map(|cell| cell.scenario.writes[0].count).collect();
+        let counts: Vec<_> = series.points.iter().map(|point| point.scenario.writes[0].count).collect();
         assert_eq!(counts, [2, 5]);
-        assert_eq!(series.cells[1].name(), "write.count=5");
+        assert_eq!(series.points[1].name(), "write.count=5");
     }
 }

@@ -6,7 +6,9 @@ use humantime::parse_duration;
 use rumormill_protocol::{Declared, NodeId, ZONES_MAX};
 use toml::{Table, Value};
 
-use crate::{NetworkSettings, Rate, Scenario, ScenarioError, Victims, values, victims::UnknownZone};
+use crate::{
+    NetworkSettings, NodeSelector, Rate, Scenario, ScenarioError, node_selector::UnknownZone, values,
+};
 
 /// The sum of all percentages can differ from 100 % by this much, because a third has no exact percentage.
 const SUM_TOLERANCE_PERCENT: f64 = 0.05;
@@ -20,12 +22,12 @@ pub struct Zone {
     /// The zone's name.
     pub name: String,
     /// The size of the zone, as a number of nodes or a percentage.
-    nodes: Victims,
+    nodes: NodeSelector,
 }
 
 /// The network between two zones.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Between {
+pub struct ZoneLink {
     /// The names of the zones.
     pub zones: [String; 2],
     /// The keys of `[network]` that are set for this pair.
@@ -52,7 +54,7 @@ pub(crate) fn keep(topology: &mut Table, own: &Value) -> Result<(), ScenarioErro
         topology.get_mut("network").and_then(|network| network.get_mut("between"))
     {
         pairs.retain(|pair| {
-            Between::read(pair).is_some_and(|pair| pair.zones.iter().all(|name| own.contains(name)))
+            ZoneLink::read(pair).is_some_and(|pair| pair.zones.iter().all(|name| own.contains(name)))
         });
     }
     Ok(())
@@ -62,13 +64,13 @@ impl Zone {
     /// Whether a value has a name and a size, and nothing else.
     fn is_valid(value: &Value) -> bool {
         let Some(Self { name, nodes }) = Self::read(value) else { return false };
-        let is_size = matches!(nodes, Victims::Count(_) | Victims::Percent(_));
+        let is_size = matches!(nodes, NodeSelector::Count(_) | NodeSelector::Percent(_));
         values::is_name(&name) && is_size && value.as_table().is_some_and(|table| table.len() == 2)
     }
 
     fn read(value: &Value) -> Option<Self> {
         let name = value.get("name")?.as_str()?.to_owned();
-        Some(Self { name, nodes: Victims::try_from(value.get("nodes")?.clone()).ok()? })
+        Some(Self { name, nodes: NodeSelector::try_from(value.get("nodes")?.clone()).ok()? })
     }
 
     /// Formats the zone for a scenario file.
@@ -84,7 +86,7 @@ impl Zone {
     }
 }
 
-impl Between {
+impl ZoneLink {
     pub(crate) fn read(value: &Value) -> Option<Self> {
         let mut set = value.as_table()?.clone();
         let names = set.remove("zones")?;
@@ -137,8 +139,12 @@ impl Scenario {
     pub fn double_link_rates(&mut self) {
         let doubled =
             |rate: Rate| Rate { bits_per_second: rate.bits_per_second.map(|bits| bits.saturating_mul(2)) };
-        let of_groups = self.groups.iter_mut().flat_map(|group| [&mut group.up, &mut group.down]).flatten();
-        for rate in of_groups.chain([&mut self.network.rate, &mut self.network.down]) {
+        let of_groups = self
+            .groups
+            .iter_mut()
+            .flat_map(|group| [&mut group.uplink_rate, &mut group.downlink_rate])
+            .flatten();
+        for rate in of_groups.chain([&mut self.network.rate, &mut self.network.downlink_rate]) {
             *rate = doubled(*rate);
         }
         for value in self.between.iter_mut().filter_map(|pair| pair.set.get_mut("rate")) {
@@ -190,7 +196,7 @@ impl Scenario {
     /// Consecutive nodes are in different zones, so the seeds are as well. Nodes that join later are
     /// distributed in the same proportions.
     pub fn zone_of_nodes(&self) -> Vec<u8> {
-        self.zone_of_first(self.nodes_ever())
+        self.zone_of_first(self.total_nodes())
     }
 
     /// Like [`zone_of_nodes`](Self::zone_of_nodes), for the first `count` nodes. Does not need a checked scenario.
@@ -222,9 +228,9 @@ impl Scenario {
             }
         }
         if !self.zones.is_empty()
-            && let Err(share) = sizes(&self.zones, self.cluster.nodes)
+            && let Err(fraction) = sizes(&self.zones, self.cluster.nodes)
         {
-            let problem = format!("adds up to {share}% of {} nodes", self.cluster.nodes);
+            let problem = format!("adds up to {fraction}% of {} nodes", self.cluster.nodes);
             return Err(ScenarioError::conflict(
                 "zones.nodes",
                 problem,
@@ -252,7 +258,7 @@ impl Scenario {
             nodes_by_zone.entry(&self.zones[usize::from(zone)].name).or_default().push(NodeId(number));
         }
         for fault in &mut self.faults {
-            for victims in [Some(&mut fault.nodes), fault.apart_from.as_mut()].into_iter().flatten() {
+            for victims in [Some(&mut fault.nodes), fault.other_side.as_mut()].into_iter().flatten() {
                 let resolved = victims.resolve(&nodes_by_zone);
                 resolved
                     .map_err(|UnknownZone(name)| unknown_zone_error("fault.nodes", &name, &self.zones))?;
@@ -291,8 +297,8 @@ fn sizes(zones: &[Zone], nodes: usize) -> Result<Vec<usize>, f64> {
     let mut percentages = Vec::with_capacity(zones.len());
     for zone in zones {
         percentages.push(match zone.nodes {
-            Victims::Count(count) => 100.0 * count as f64 / nodes as f64,
-            Victims::Percent(percent) => percent,
+            NodeSelector::Count(count) => 100.0 * count as f64 / nodes as f64,
+            NodeSelector::Percent(percent) => percent,
             _ => 0.0,
         });
     }
@@ -301,7 +307,7 @@ fn sizes(zones: &[Zone], nodes: usize) -> Result<Vec<usize>, f64> {
     let mut sizes: Vec<usize> = exact.iter().map(|exact| (exact + 1e-9) as usize).collect();
     // Rounding can leave some nodes without a zone. They go to the zones with the largest remainders.
     let mut rest: Vec<usize> =
-        (0..zones.len()).filter(|zone| matches!(zones[*zone].nodes, Victims::Percent(_))).collect();
+        (0..zones.len()).filter(|zone| matches!(zones[*zone].nodes, NodeSelector::Percent(_))).collect();
     let remainders: Vec<f64> = exact.iter().zip(&sizes).map(|(exact, &size)| exact - size as f64).collect();
     rest.sort_by(|a, b| remainders[*b].total_cmp(&remainders[*a]));
     let missing = nodes.checked_sub(sizes.iter().sum());
@@ -335,10 +341,10 @@ mod tests {
             let assigned = scenario(&[&format!("cluster.nodes={nodes}"), zones])
                 .expect("a valid scenario")
                 .zone_of_nodes();
-            for (zone, share) in [(0, 0.5), (1, 0.3), (2, 0.2)] {
+            for (zone, fraction) in [(0, 0.5), (1, 0.3), (2, 0.2)] {
                 let count = assigned.iter().filter(|own| **own == zone).count() as f64;
                 assert!(
-                    (count - share * f64::from(nodes)).abs() < 1.0,
+                    (count - fraction * f64::from(nodes)).abs() < 1.0,
                     "{count} of {nodes} nodes in zone {zone}"
                 );
             }
@@ -362,8 +368,8 @@ mod tests {
     fn too_many_crashes_are_refused_with_and_without_zones() {
         let crash = r#"fault=[{at="1s", kind="crash", nodes=200}]"#;
         let [without, with] = ["none", "three-zones"].map(|topology| {
-            let refused = scenario(&[&format!("topology={topology}"), crash]);
-            refused.expect_err("there are 100 nodes").to_string()
+            let rejected = scenario(&[&format!("topology={topology}"), crash]);
+            rejected.expect_err("there are 100 nodes").to_string()
         });
         assert_eq!(with, without);
     }

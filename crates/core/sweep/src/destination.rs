@@ -46,7 +46,7 @@ impl Destination {
             )));
         }
 
-        inventory::refuse_foreign_files(&home, &output_paths(plan, home.path()))?;
+        inventory::reject_foreign_files(&home, &output_paths(plan, home.path()))?;
         Ok(Self { home, existing })
     }
 
@@ -59,7 +59,7 @@ impl Destination {
         match self.existing {
             Existing::Resume => Ok(resume::latest_directory(&self.home, &plan.file, fingerprints)),
             Existing::Overwrite if !inventory::files(&self.home).is_empty() => self.home.aside(),
-            Existing::Refuse | Existing::Overwrite => Ok(RunDirectory::existing(self.path())),
+            Existing::Reject | Existing::Overwrite => Ok(RunDirectory::existing(self.path())),
         }
     }
 

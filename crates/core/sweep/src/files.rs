@@ -1,8 +1,8 @@
 //! The files of results: their directory, the list of files that belong to a result, reading and writing.
 
+pub mod confined;
 mod directory;
 mod failure;
-pub mod inside;
 pub mod inventory;
 pub(crate) mod logs;
 mod new_directory;

@@ -40,7 +40,8 @@ pub(crate) fn of_runs(plan: &Plan<'_>) -> Result<Vec<Hash>, Error> {
 
 /// The inputs of a run as text. Neither thresholds nor the scenario's name affect its measurements.
 fn describe(run: Run<'_>) -> String {
-    let mut scenario = run.variant().map_or_else(|| run.cell.scenario(), |variant| &variant.scenario).clone();
+    let mut scenario =
+        run.variant().map_or_else(|| run.planned_point.scenario(), |variant| &variant.scenario).clone();
     scenario.run.seed = scenario.seed_of_repetition(run.repetition);
     let mut text = Scenario { name: String::new(), thresholds: Vec::new(), ..scenario }.to_toml();
 

@@ -24,14 +24,14 @@ pub struct Plan<'a> {
     pub reference: Option<Reference>,
     thresholds: Vec<Threshold>,
     /// Never empty.
-    pub(crate) cells: Vec<Cell>,
+    pub(crate) points: Vec<PlannedPoint>,
     /// The scenario file that repeats all runs.
     pub(crate) file: String,
     pub(crate) registry: &'a Registry,
 }
 
 /// What runs at one point of the sweep.
-pub(crate) struct Cell {
+pub(crate) struct PlannedPoint {
     pub(crate) point: Point,
     pub(crate) subject: Subject,
     repetitions: u64,
@@ -47,7 +47,7 @@ pub(crate) enum Subject {
 pub(crate) struct Run<'a> {
     /// Its position in the plan and in the summary.
     pub(crate) index: usize,
-    pub(crate) cell: &'a Cell,
+    pub(crate) planned_point: &'a PlannedPoint,
     /// The position of its variant in the cell.
     pub(crate) variant_index: usize,
     /// Counted from 0.
@@ -65,30 +65,30 @@ impl<'a> Plan<'a> {
         epidemic: SimulateEpidemic,
         experiment: impl Fn(Scenario) -> Result<Experiment, Error>,
     ) -> Result<Self, Error> {
-        let mut cells = Vec::new();
-        for (cell, point) in matrix.cells.iter().zip(Point::all(matrix)) {
-            let scenario = cell.scenario.clone();
+        let mut points = Vec::new();
+        for (matrix_point, point) in matrix.points.iter().zip(Point::all(matrix)) {
+            let scenario = matrix_point.scenario.clone();
             let subject = if scenario.epidemic.is_some() {
                 Subject::Epidemic(scenario, epidemic)
             } else {
                 Subject::Cluster(experiment(scenario).map_err(|error| match error {
-                    Error::BadInput(problem) if !cell.values.is_empty() => {
+                    Error::BadInput(problem) if !matrix_point.values.is_empty() => {
                         Error::BadInput(format!("in the cell {point}: {problem}"))
                     }
                     other => other,
                 })?)
             };
             let repetitions = matrix.repetitions.unwrap_or_else(|| subject.default_repetitions());
-            cells.push(Cell { point, subject, repetitions });
+            points.push(PlannedPoint { point, subject, repetitions });
         }
 
-        let head = cells[0].experiment().map(Experiment::head).unwrap_or_default();
+        let head = points[0].experiment().map(Experiment::head).unwrap_or_default();
         Ok(Self {
             jobs: None,
             invocation: Invocation::default(),
             reference: None,
             thresholds: Vec::new(),
-            cells,
+            points,
             file: head + &matrix.to_toml(),
             registry,
         })
@@ -101,7 +101,7 @@ impl<'a> Plan<'a> {
     pub fn set_thresholds(&mut self, thresholds: Vec<Threshold>) -> Result<(), Error> {
         let runs = self.runs();
         for threshold in &thresholds {
-            let rows = runs.iter().map(|run| (&run.cell.point, run.variant_name()));
+            let rows = runs.iter().map(|run| (&run.planned_point.point, run.variant_name()));
             check_selector(threshold, threshold.selector(), rows).map_err(Error::bad_input)?;
         }
         self.thresholds = thresholds;
@@ -110,21 +110,27 @@ impl<'a> Plan<'a> {
 
     /// The scenario of the first point.
     pub fn scenario(&self) -> &Scenario {
-        self.cells[0].scenario()
+        self.points[0].scenario()
     }
 
     /// The variants of all points. Epidemics have none.
     pub fn variants(&self) -> impl Iterator<Item = &Variant> {
-        self.cells.iter().filter_map(Cell::experiment).flat_map(|experiment| &experiment.variants)
+        self.points.iter().filter_map(PlannedPoint::experiment).flat_map(|experiment| &experiment.variants)
     }
 
     /// All points with the first seed, then all with the next, so that a drifting machine affects them alike.
     pub(crate) fn runs(&self) -> Vec<Run<'_>> {
         let mut runs = Vec::new();
-        for repetition in 0..self.cells.iter().map(|cell| cell.repetitions).max().unwrap_or(0) {
-            for cell in self.cells.iter().filter(|cell| repetition < cell.repetitions) {
-                for variant_index in 0..cell.experiment().map_or(1, |experiment| experiment.variants.len()) {
-                    runs.push(Run { index: runs.len(), cell, variant_index, repetition });
+        for repetition in
+            0..self.points.iter().map(|planned_point| planned_point.repetitions).max().unwrap_or(0)
+        {
+            for planned_point in
+                self.points.iter().filter(|planned_point| repetition < planned_point.repetitions)
+            {
+                for variant_index in
+                    0..planned_point.experiment().map_or(1, |experiment| experiment.variants.len())
+                {
+                    runs.push(Run { index: runs.len(), planned_point, variant_index, repetition });
                 }
             }
         }
@@ -135,9 +141,9 @@ impl<'a> Plan<'a> {
     pub fn collector(&self) -> Collector {
         let runs = self.runs().into_iter().map(|run| {
             (
-                run.cell.point.clone(),
+                run.planned_point.point.clone(),
                 run.variant_name().to_owned(),
-                run.cell.scenario().seed_of_repetition(run.repetition),
+                run.planned_point.scenario().seed_of_repetition(run.repetition),
             )
         });
         let mut collector = Collector::new(&self.scenario().name, self.invocation.clone(), runs);
@@ -159,7 +165,7 @@ impl Subject {
     }
 }
 
-impl Cell {
+impl PlannedPoint {
     pub(crate) const fn experiment(&self) -> Option<&Experiment> {
         match &self.subject {
             Subject::Cluster(experiment) => Some(experiment),
@@ -177,7 +183,7 @@ impl Cell {
 impl<'a> Run<'a> {
     /// The variant with the first seed, or `None` for an epidemic.
     pub(crate) fn variant(&self) -> Option<&'a Variant> {
-        Some(&self.cell.experiment()?.variants[self.variant_index])
+        Some(&self.planned_point.experiment()?.variants[self.variant_index])
     }
 
     pub(crate) fn variant_name(&self) -> &'static str {
@@ -186,7 +192,7 @@ impl<'a> Run<'a> {
 
     /// The estimated wall time, which is never 0.
     pub(crate) fn wall_seconds(&self) -> f64 {
-        let scenario = self.cell.scenario();
+        let scenario = self.planned_point.scenario();
         let repetitions = scenario.epidemic.as_ref().map_or(0, |epidemic| epidemic.repetitions);
         let seconds = match self.variant() {
             Some(variant) => variant.backend.wall_time(variant).as_secs_f64(),

@@ -16,7 +16,7 @@ pub trait SweepProgress: Progress {
 
     /// The share of all work that is done, from 0 to 1, while several runs share the machine. All other
     /// reports are then about one of them.
-    fn batch_share(&mut self, _done: f64) {}
+    fn batch_progress(&mut self, _done: f64) {}
 
     /// No more progress follows for now. A terminal removes its progress bar.
     fn clear(&mut self) {}
@@ -25,7 +25,7 @@ pub trait SweepProgress: Progress {
     fn warn(&mut self, _sentence: &str) {}
 
     /// The next run ends at this fraction of all work.
-    fn plan_share(&mut self, _end: f64) {}
+    fn plan_progress(&mut self, _end: f64) {}
 
     /// The latest estimate of the time until all runs have ended.
     fn expect_end_in(&mut self, _left: Duration) {}

@@ -152,7 +152,7 @@ impl<'a> Sweep<'a> {
         }
         self.checkpoint(&self.collector.summary())?;
 
-        progress.say(&format!(
+        progress.notify(&format!(
             "resuming: {} of {} runs finished earlier",
             self.finished_runs,
             self.fingerprints.len()
@@ -207,7 +207,7 @@ impl<'a> Sweep<'a> {
     /// Computes the differences between the backends of a point as soon as all of them have run.
     fn compare_backends(&mut self, run: Run<'_>, result: &VariantResult) {
         let Some(experiment) =
-            run.cell.experiment().filter(|all| all.crosses_backends() && all.has_one_protocol())
+            run.planned_point.experiment().filter(|all| all.crosses_backends() && all.has_one_protocol())
         else {
             return;
         };
@@ -219,7 +219,8 @@ impl<'a> Sweep<'a> {
             .collect();
         if let Some(results) = results {
             let gossip_interval_us = experiment.scenario.node.traits.gossip_interval.as_micros() as u64;
-            self.collector.add_differences(&run.cell.point, &differences(&results, gossip_interval_us));
+            self.collector
+                .add_differences(&run.planned_point.point, &differences(&results, gossip_interval_us));
         }
     }
 

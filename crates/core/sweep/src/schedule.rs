@@ -72,9 +72,14 @@ pub(crate) fn execute(
 
     let queue = Queue::new(shared, queue::limits(plan.jobs));
     let tracker = Tracker::new(&tasks, &queue);
-    progress.say(&announcement(&plan.scenario().name, tasks.len(), "run", tracker.time_left().as_secs_f64()));
+    progress.notify(&announcement(
+        &plan.scenario().name,
+        tasks.len(),
+        "run",
+        tracker.time_left().as_secs_f64(),
+    ));
     progress.expect_end_in(tracker.time_left());
-    if let Some(experiment) = plan.cells[0].experiment() {
+    if let Some(experiment) = plan.points[0].experiment() {
         experiment.warn(plan.registry, progress);
     }
 
@@ -120,7 +125,7 @@ impl Batch<'_> {
         let task = &self.tasks[position];
         self.tracker.start(position, 1);
         self.tracker.advance(position, 1.0);
-        self.progress.plan_share(self.tracker.done_share());
+        self.progress.plan_progress(self.tracker.fraction_done());
         self.announce(position);
         let result = measure(self.plan, task.run, self.progress, |variant, progress| {
             progress.begin_run(variant, &task.directory);
@@ -149,7 +154,7 @@ impl Batch<'_> {
                 }
 
                 let Some(oldest) = queue.oldest() else { return };
-                self.progress.batch_share(self.tracker.done_share());
+                self.progress.batch_progress(self.tracker.fraction_done());
                 if followed.replace(oldest) != Some(oldest) {
                     self.announce(oldest);
                 }
@@ -169,14 +174,14 @@ impl Batch<'_> {
             Event::Tick(status) => {
                 self.tracker.tick(position, &status);
                 if position == followed {
-                    self.progress.batch_share(self.tracker.done_share());
+                    self.progress.batch_progress(self.tracker.fraction_done());
                     self.progress.tick(&status);
                 }
             }
-            Event::Phase(phase, lasts) if position == followed => self.progress.phase(phase, lasts),
+            Event::Phase(phase, duration) if position == followed => self.progress.phase(phase, duration),
             Event::Clock(elapsed) if position == followed => self.progress.clock(elapsed),
             Event::Notice(text) if !self.said.contains(&text) => {
-                self.progress.say(&text);
+                self.progress.notify(&text);
                 self.said.insert(text);
             }
             Event::Phase(..) | Event::Clock(_) | Event::Notice(_) => {}
@@ -206,7 +211,7 @@ impl Batch<'_> {
 
         if let Ok(measurement) = &result {
             let name = task.directory.file_name().unwrap_or_default().display();
-            self.progress.say(&format!(
+            self.progress.notify(&format!(
                 "[{}/{}] {name}: {} after {:.1} s",
                 self.tracker.ended(),
                 self.tasks.len(),
@@ -255,7 +260,7 @@ fn measure(
     debug!(run = run.index + 1, variant = run.variant_name(), "the run begins");
     let commit = &plan.invocation.machine.commit;
 
-    match &run.cell.subject {
+    match &run.planned_point.subject {
         Subject::Cluster(experiment) => {
             let mut experiment = experiment.repetition(run.repetition)?;
             prepare(&mut experiment.variants[run.variant_index], progress);

@@ -47,7 +47,7 @@ choices! {
         /// Join: only the seed nodes add a new member.
         IgnoresNewcomers = "ignores-newcomers",
         /// Crash: a node also declares the next member dead.
-        BlamesNeighbour = "blames-neighbour",
+        BlamesNeighbor = "blames-neighbour",
         /// Partition: nodes pass on missing writes only for 10 s.
         ExpiresWrites = "expires-writes",
         /// Partition or loss: a node takes the version of a missing write, but keeps its old value of the key.

@@ -8,7 +8,7 @@ use std::{
 
 use rumormill_protocol::{
     Channel, ClusterShape, Command, Dot, Entry, Event, LinkEvent, NodeId, Output, Protocol, ProtocolSpec,
-    Refusal, Start, Status, StoredContent, Tag, Time, Transport, View,
+    RejectReason, Start, Status, StoredContent, Tag, Time, Transport, View,
 };
 
 use crate::{
@@ -114,8 +114,8 @@ impl Protocol for Heartbeats {
                 self.pass_on(&(dot, key, value));
             }
             Command::Delete { number, .. } => {
-                let refusal = Refusal::Unsupported;
-                self.outputs.push_back(Output::Event(Event::Refused { number, refusal }));
+                let rejection = RejectReason::Unsupported;
+                self.outputs.push_back(Output::Event(Event::Rejected { number, rejection }));
             }
             Command::Propose { .. } => {}
         }
@@ -137,7 +137,7 @@ impl Protocol for Heartbeats {
             HeartbeatMessage::Ask => self.send(from, self.heartbeat()),
             HeartbeatMessage::Accuse(member) => self.handle_accusation(member),
             HeartbeatMessage::Leave(generation) => {
-                if self.life(from) <= generation {
+                if self.generation_of(from) <= generation {
                     self.set_status(from, Status::Left);
                 }
             }
@@ -259,7 +259,7 @@ impl Heartbeats {
                     self.send_to_others(&HeartbeatMessage::Accuse(id));
                     let next = self.other_members().into_iter().find(|other| *other > id);
                     if let Some(next) = next
-                        && self.settings.bug == Bug::BlamesNeighbour
+                        && self.settings.bug == Bug::BlamesNeighbor
                     {
                         self.set_status(next, Status::Dead);
                     }
@@ -478,7 +478,7 @@ impl View for Heartbeats {
         self.members.get(&member).map_or(Status::Unknown, |member| member.status)
     }
 
-    fn life(&self, member: NodeId) -> u32 {
+    fn generation_of(&self, member: NodeId) -> u32 {
         self.members.get(&member).map_or(0, |member| member.generation)
     }
 

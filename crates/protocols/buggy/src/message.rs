@@ -38,7 +38,7 @@ impl HeartbeatMessage {
         match self {
             Self::Alive(..) => Cause::Heartbeat,
             Self::Ask => Cause::Probe,
-            Self::Accuse(_) => Cause::News,
+            Self::Accuse(_) => Cause::Updates,
             Self::Leave(_) => Cause::Leave,
             Self::Join(_) | Self::Members(_) => Cause::Members,
             Self::Write(_) => Cause::Delta,

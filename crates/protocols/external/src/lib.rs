@@ -105,7 +105,7 @@ impl AnySpec for Library {
 
     fn nodes(&self, setups: &Configs<NodeSetup>) -> MakeNode {
         make_nodes::<LibraryNode>(setups.map(|setup| {
-            let nodes = setup.cluster.nodes_ever;
+            let nodes = setup.cluster.total_nodes;
             LibraryConfig::new(&self.command, &self.idle, nodes, setup.texts.clone(), &self.interrupted)
         }))
     }

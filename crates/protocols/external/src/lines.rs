@@ -113,7 +113,12 @@ fn node(words: &mut SplitAsciiWhitespace<'_>, nodes: usize) -> Option<NodeId> {
 }
 
 fn send(to: NodeId, carrier: LineTransport, words: &mut SplitAsciiWhitespace<'_>) -> Option<NodeOutput> {
-    let name = words.next()?;
+    let name = match words.next()? {
+        // Existing adapters still use the former names of these causes.
+        "news" => Cause::Updates.name(),
+        "meet" => Cause::Hello.name(),
+        name => name,
+    };
     let cause = Cause::ALL.into_iter().find(|cause| cause.name() == name).unwrap_or(Cause::Other);
     let bytes = BASE64_STANDARD.decode(words.next().unwrap_or_default()).ok()?.into();
     Some(NodeOutput::Send { to, carrier, cause, bytes })

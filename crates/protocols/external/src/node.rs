@@ -8,7 +8,7 @@ use std::{
 use base64::{Engine, prelude::BASE64_STANDARD};
 use rumormill_protocol::{
     Channel, Command, DecodeError, Dot, DriverFailure, Event, ExternalDriver, LinkEvent, NodeId, Output,
-    Protocol, Refusal, Sizes, Start, Status, Time, Transport, Unreported, View, Wire,
+    Protocol, RejectReason, Sizes, Start, Status, Time, Transport, Unreported, View, Wire,
 };
 
 use crate::{
@@ -107,7 +107,7 @@ pub(crate) struct LibraryNode {
 
 impl Protocol for LibraryNode {
     type Config = LibraryConfig;
-    type Message = Parcel;
+    type Message = LibraryMessage;
 
     const TRANSPORT: Transport = Transport::Sockets;
 
@@ -155,7 +155,7 @@ impl Protocol for LibraryNode {
             }
             Command::Leave => process.send_line(format_args!("leave {}", me.0)),
             Command::Put { number, .. } if process.declared.unreported.contains(&Unreported::Writes) => {
-                self.events.push_back(Event::Refused { number, refusal: Refusal::Unsupported });
+                self.events.push_back(Event::Rejected { number, rejection: RejectReason::Unsupported });
             }
             Command::Put { number, key, value } => {
                 self.written += 1;
@@ -165,13 +165,13 @@ impl Protocol for LibraryNode {
                 self.events.push_back(Event::Wrote { number, dot: Dot { writer: me, counter } });
             }
             Command::Delete { number, .. } => {
-                self.events.push_back(Event::Refused { number, refusal: Refusal::Unsupported });
+                self.events.push_back(Event::Rejected { number, rejection: RejectReason::Unsupported });
             }
             Command::Propose { .. } => {}
         }
     }
 
-    fn handle_message(&mut self, now: Time, from: NodeId, Parcel { carrier, bytes }: Parcel) {
+    fn handle_message(&mut self, now: Time, from: NodeId, LibraryMessage { carrier, bytes }: LibraryMessage) {
         self.now = now;
         self.is_asked = true;
         let me = self.start.me.0;
@@ -209,7 +209,7 @@ impl Protocol for LibraryNode {
         self.config.process().send_line(format_args!("{word} {}", self.start.me.0));
     }
 
-    fn poll_output(&mut self) -> Option<Output<Parcel>> {
+    fn poll_output(&mut self) -> Option<Output<LibraryMessage>> {
         if let Some(event) = self.events.pop_front() {
             return Some(Output::Event(event));
         }
@@ -226,7 +226,7 @@ impl Protocol for LibraryNode {
                 }
                 let channel =
                     if carrier == LineTransport::Datagram { Channel::Datagram } else { Channel::Stream };
-                Output::Send { to, channel, cause, message: Parcel { carrier, bytes } }
+                Output::Send { to, channel, cause, message: LibraryMessage { carrier, bytes } }
             }
             NodeOutput::MemberStatus { member, reported } => {
                 Output::Event(self.apply_status(member, reported))
@@ -283,7 +283,7 @@ impl View for LibraryNode {
         self.members[member.index()].status
     }
 
-    fn life(&self, member: NodeId) -> u32 {
+    fn generation_of(&self, member: NodeId) -> u32 {
         self.members[member.index()].generation
     }
 
@@ -298,12 +298,12 @@ impl View for LibraryNode {
 
 /// Bytes on their way between two nodes.
 #[derive(Clone, Debug)]
-pub(crate) struct Parcel {
+pub(crate) struct LibraryMessage {
     carrier: LineTransport,
     bytes: Arc<[u8]>,
 }
 
-impl Wire for Parcel {
+impl Wire for LibraryMessage {
     fn encode(&self, out: &mut Vec<u8>) -> Sizes {
         out.extend_from_slice(&self.bytes);
         Sizes { payload: self.bytes.len(), compressed: self.bytes.len() }

@@ -82,9 +82,9 @@ impl LibraryProcess {
             None => match ChildProcess::start(command, interrupted) {
                 Ok(child) => Some(child),
                 Err(error) => {
-                    let sentence = format!("the library \"{command}\" cannot start: {error}");
+                    let message = format!("the library \"{command}\" cannot start: {error}");
                     failure =
-                        Some(DriverFailure { kind: DriverFailureKind::Unusable, at: Time::ZERO, sentence });
+                        Some(DriverFailure { kind: DriverFailureKind::Unusable, at: Time::ZERO, message });
                     None
                 }
             },
@@ -183,15 +183,15 @@ impl LibraryProcess {
         debug!(at = ?self.now, "the library {why}");
         let ExitReport { status, last_lines } =
             self.child.take().map(ChildProcess::finish).unwrap_or_default();
-        let mut sentence = format!("the library \"{}\" {why}", self.command);
+        let mut message = format!("the library \"{}\" {why}", self.command);
         if let (DriverFailureKind::Crash(known), Some(status)) = (&mut kind, status) {
-            sentence += &format!(" ({status})");
+            message += &format!(" ({status})");
             *known = Some(status);
         }
         if !last_lines.is_empty() {
-            sentence += &format!("; its last lines: {}", last_lines.join(" / "));
+            message += &format!("; its last lines: {}", last_lines.join(" / "));
         }
-        self.failure.get_or_insert(DriverFailure { kind, at: self.now, sentence });
+        self.failure.get_or_insert(DriverFailure { kind, at: self.now, message });
     }
 }
 
@@ -222,7 +222,7 @@ mod tests {
         process.run(Time(1));
         let failure = process.failure.clone().expect("a failure");
         assert_eq!(failure.kind, DriverFailureKind::Hang);
-        assert_eq!(failure.sentence, "the library \"sleep 1000\" did not answer within 0 s");
+        assert_eq!(failure.message, "the library \"sleep 1000\" did not answer within 0 s");
     }
 
     #[test]

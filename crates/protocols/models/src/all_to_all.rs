@@ -79,7 +79,7 @@ pub enum AllToAllBody {
         address: SocketAddr,
     },
     /// A request for the members.
-    AskMembers,
+    MembersRequest,
     /// All nodes that the sender has ever known.
     Members(Vec<(Identity, RosterEntry)>),
     /// Writes of the sender, or of a writer that cannot send them itself.
@@ -87,7 +87,7 @@ pub enum AllToAllBody {
     /// The sender leaves.
     Leave,
     /// A request for the writes of a member that is dead or has left.
-    AskWrites(Identity),
+    WritesRequest(Identity),
 }
 
 /// The maximum number of real nodes in a full mesh. More need too much memory and too many handshakes.
@@ -111,18 +111,18 @@ impl ProtocolSpec for AllToAll {
 
     fn limits(timing: &BaselineTiming, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
         let nodes_max = if cluster.has_virtual_time { SIMULATED_NODES_MAX } else { REAL_NODES_MAX };
-        if cluster.nodes_ever > nodes_max {
+        if cluster.total_nodes > nodes_max {
             return Err(Unsupported(format!(
                 "{}, but all-to-all connects all pairs of nodes, so at most {nodes_max} nodes fit in the backend {}",
-                cluster.how_many(),
+                cluster.describe_size(),
                 cluster.backend
             )));
         }
-        Ok(LinkConfig::to_all(cluster.nodes_ever, timing.protocol_period))
+        Ok(LinkConfig::to_all(cluster.total_nodes, timing.protocol_period))
     }
 
     fn footprint(_: &BaselineTiming, cluster: &ClusterShape) -> Footprint {
-        let connections = cluster.nodes_ever;
+        let connections = cluster.total_nodes;
         let quic_node_bytes = connections as f64 * Footprint::CONNECTION_BYTES;
         Footprint { connections, quic_node_bytes, ..Footprint::new(BYTES_PER_NODE, BYTES_PER_MEMBER) }
     }
@@ -144,24 +144,24 @@ impl Protocol for AllToAll {
     }
 
     fn handle_message(&mut self, _now: Time, from: NodeId, message: AllToAllMessage) {
-        let AllToAllMessage { life: generation, body } = message;
+        let AllToAllMessage { generation, body } = message;
         if !self.core.is_started() || from == self.core.start.me || self.core.is_outdated(from, generation) {
             return;
         }
-        if let Some(known) = self.core.roster.member(from).filter(|known| known.life < generation) {
-            self.learn(from, RosterEntry { life: generation, status: Status::Alive, ..known });
+        if let Some(known) = self.core.roster.member(from).filter(|known| known.generation < generation) {
+            self.learn(from, RosterEntry { generation, status: Status::Alive, ..known });
         }
         match body {
             AllToAllBody::Ping { known } => {
                 self.core.send(from, Channel::Datagram, Cause::Ack, AllToAllBody::Ack);
                 if known as usize > self.core.roster.known_count() && !self.asked_members {
                     self.asked_members = true;
-                    self.core.send(from, Channel::Stream, Cause::Members, AllToAllBody::AskMembers);
+                    self.core.send(from, Channel::Stream, Cause::Members, AllToAllBody::MembersRequest);
                 }
             }
-            AllToAllBody::Ack => self.regard_alive(from),
+            AllToAllBody::Ack => self.mark_alive(from),
             AllToAllBody::Hello { joining, has, address } => {
-                self.greet(from, RosterEntry { life: generation, status: Status::Alive, address });
+                self.send_hello(from, RosterEntry { generation, status: Status::Alive, address });
                 if self.core.stage == Stage::Running {
                     self.send_writes(from, self.core.start.me, has);
                 }
@@ -170,8 +170,8 @@ impl Protocol for AllToAll {
                     self.send_members(from);
                 }
             }
-            AllToAllBody::AskWrites(Identity(writer)) => self.send_writes(from, writer, 0),
-            AllToAllBody::AskMembers => self.send_members(from),
+            AllToAllBody::WritesRequest(Identity(writer)) => self.send_writes(from, writer, 0),
+            AllToAllBody::MembersRequest => self.send_members(from),
             AllToAllBody::Members(members) => self.handle_members(members),
             AllToAllBody::Writes { writer, writes } => {
                 let writer = writer.map_or(from, |Identity(writer)| writer);
@@ -182,7 +182,7 @@ impl Protocol for AllToAll {
             }
             AllToAllBody::Leave => {
                 if let Some(known) = self.core.roster.member(from) {
-                    self.learn(from, RosterEntry { life: generation, status: Status::Left, ..known });
+                    self.learn(from, RosterEntry { generation, status: Status::Left, ..known });
                 }
                 self.greeted.remove(from);
                 self.core.out.disconnect(from);
@@ -199,13 +199,13 @@ impl Protocol for AllToAll {
         self.greeted.remove(peer);
         if link == LinkEvent::Up {
             // The peer took part in a handshake. Earlier pings may not have reached it.
-            self.regard_alive(peer);
+            self.mark_alive(peer);
             let hello = AllToAllBody::Hello {
                 joining: self.core.stage == Stage::Joining,
                 has: self.core.writes.version(peer),
                 address: self.core.start.address,
             };
-            self.core.send(peer, Channel::Stream, Cause::Meet, hello);
+            self.core.send(peer, Channel::Stream, Cause::Hello, hello);
         }
     }
 
@@ -299,21 +299,21 @@ impl AllToAll {
                 self.core.deadlines.set(id, due);
             }
             if !member.is_up() && self.awaiting_writes.contains(id) {
-                self.ask_for_writes(id);
+                self.request_writes(id);
             }
         }
     }
 
     /// Asks the first live peer for the writes of a member that has gone.
-    fn ask_for_writes(&mut self, writer: NodeId) {
+    fn request_writes(&mut self, writer: NodeId) {
         let live = self.greeted_peers().into_iter().find(|&peer| self.core.status(peer) == Status::Alive);
         if let Some(peer) = live {
             self.awaiting_writes.remove(writer);
-            self.core.send(peer, Channel::Stream, Cause::Pull, AllToAllBody::AskWrites(Identity(writer)));
+            self.core.send(peer, Channel::Stream, Cause::Pull, AllToAllBody::WritesRequest(Identity(writer)));
         }
     }
 
-    fn regard_alive(&mut self, peer: NodeId) {
+    fn mark_alive(&mut self, peer: NodeId) {
         if let Some(known) = self.core.roster.member(peer).filter(|known| known.status != Status::Left) {
             self.learn(peer, known.with(Status::Alive));
         }
@@ -326,7 +326,7 @@ impl AllToAll {
     }
 
     /// Handles the first message on a connection.
-    fn greet(&mut self, peer: NodeId, member: RosterEntry) {
+    fn send_hello(&mut self, peer: NodeId, member: RosterEntry) {
         if self.core.roster.member(peer).is_none_or(|known| known.address != member.address) {
             self.core.out.introduce(peer, member.address);
         }
@@ -341,11 +341,11 @@ impl AllToAll {
     fn handle_members(&mut self, members: Vec<(Identity, RosterEntry)>) {
         for (Identity(id), reported) in members {
             let left = reported.status == Status::Left;
-            let is_news = self.core.roster.member(id).is_none_or(|known| {
-                reported.life > known.life
-                    || (reported.life == known.life && left && known.status != Status::Left)
+            let is_new_update = self.core.roster.member(id).is_none_or(|known| {
+                reported.generation > known.generation
+                    || (reported.generation == known.generation && left && known.status != Status::Left)
             });
-            if id == self.core.start.me || !is_news {
+            if id == self.core.start.me || !is_new_update {
                 continue;
             }
             if left {

@@ -3,8 +3,8 @@ use std::{collections::BTreeMap, time::Duration};
 use rand::{RngExt, seq::IndexedRandom};
 use rumormill_protocol::{
     ClusterShape, Command, Counter, Event, Footprint, Key, LinkConfig, LinkEvent, NodeId, Output, Protocol,
-    ProtocolSpec, Random, Refusal, Start, Status, StoredContent, Time, Transport, Unsupported, Value, View,
-    WarmBoot, generator,
+    ProtocolSpec, Random, RejectReason, Start, Status, StoredContent, Time, Transport, Unsupported, Value,
+    View, WarmBoot, generator,
 };
 
 use crate::writes::Writes;
@@ -92,7 +92,7 @@ impl ProtocolSpec for Cassandra {
             settings: settings.clone(),
             seeds: cluster.seed_nodes.clone(),
             first_nodes: cluster.nodes,
-            nodes: cluster.nodes_ever,
+            nodes: cluster.total_nodes,
         }
     }
 
@@ -100,8 +100,8 @@ impl ProtocolSpec for Cassandra {
         if let Err(problem) = cluster.require_virtual_time(Self::NAME) {
             return Err(Unsupported(format!("{problem}; --program cassandra runs real nodes")));
         }
-        if cluster.nodes_ever > NODES_MAX {
-            let size = cluster.how_many();
+        if cluster.total_nodes > NODES_MAX {
+            let size = cluster.describe_size();
             return Err(Unsupported(format!(
                 "{size}, but each message of Cassandra lists all nodes, so at most {NODES_MAX} fit"
             )));
@@ -181,7 +181,7 @@ impl Protocol for Cassandra {
             Command::Leave if is_running => self.shut_down(now),
             Command::Put { number, key, value } if is_running => self.put(number, key, value),
             Command::Delete { number, .. } if is_running => {
-                self.links.out.emit(Event::Refused { number, refusal: Refusal::Unsupported });
+                self.links.out.emit(Event::Rejected { number, rejection: RejectReason::Unsupported });
             }
             Command::Warm(_)
             | Command::Join { .. }
@@ -276,8 +276,8 @@ impl Cassandra {
             targets.extend(unreachable.choose(&mut self.random));
         }
         if !has_seed || live.len() < self.seeds.len() {
-            let share = self.seeds.len() as f64 / (live.len() + unreachable.len()) as f64;
-            if live.is_empty() || self.random.random::<f64>() <= share {
+            let fraction = self.seeds.len() as f64 / (live.len() + unreachable.len()) as f64;
+            if live.is_empty() || self.random.random::<f64>() <= fraction {
                 targets.extend(self.seeds.choose(&mut self.random));
             }
         }
@@ -296,19 +296,19 @@ impl Cassandra {
     }
 
     fn put(&mut self, number: u64, key: Key, value: Value) {
-        let written = match Refusal::check(&key, &value) {
-            Some(refusal) => Err(refusal),
+        let written = match RejectReason::check(&key, &value) {
+            Some(rejection) => Err(rejection),
             None => self
                 .writes
                 .write(self.start.me, self.start.generation, key, value)
-                .ok_or(Refusal::TooManyKeys),
+                .ok_or(RejectReason::TooManyKeys),
         };
         let event = match written {
             Ok(entry) => {
                 self.own_version().writes += 1;
                 Event::Wrote { number, dot: entry.dot }
             }
-            Err(refusal) => Event::Refused { number, refusal },
+            Err(rejection) => Event::Rejected { number, rejection },
         };
         self.links.out.emit(event);
     }
@@ -323,7 +323,7 @@ impl View for Cassandra {
         }
     }
 
-    fn life(&self, member: NodeId) -> u32 {
+    fn generation_of(&self, member: NodeId) -> u32 {
         self.members.get(member.index()).map_or(0, |known| known.version.restarts())
     }
 

@@ -164,7 +164,7 @@ impl ProtocolSpec for Central {
     }
 
     fn limits(timing: &BaselineTiming, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
-        Ok(LinkConfig::to_all(cluster.nodes_ever, timing.protocol_period))
+        Ok(LinkConfig::to_all(cluster.total_nodes, timing.protocol_period))
     }
 
     /// Each member has one connection, and the coordinator has its other end.
@@ -177,7 +177,7 @@ impl Protocol for Central {
     type Config = CentralConfig;
     type Message = CentralMessage;
 
-    const TASK_OF_FIRST: Option<&'static str> = Some("the server");
+    const FIRST_NODE_ROLE: Option<&'static str> = Some("the server");
 
     fn new(config: &CentralConfig, start: &Start, _now: Time) -> Self {
         Self {
@@ -193,14 +193,14 @@ impl Protocol for Central {
     }
 
     fn handle_message(&mut self, now: Time, from: NodeId, message: CentralMessage) {
-        let CentralMessage { life: generation, body } = message;
+        let CentralMessage { generation, body } = message;
         if !self.core.is_started() || from == self.core.start.me || self.core.is_outdated(from, generation) {
             return;
         }
         match body {
             CentralBody::WhereIs => {
                 if let Some(address) = self.address {
-                    self.core.send(from, Channel::Stream, Cause::Meet, CentralBody::Coordinator { address });
+                    self.core.send(from, Channel::Stream, Cause::Hello, CentralBody::Coordinator { address });
                 }
             }
             body if self.is_coordinator() => self.handle_member_message(now, from, generation, body),
@@ -218,7 +218,7 @@ impl Protocol for Central {
         self.is_welcome = false;
         if link == LinkEvent::Up {
             let address = self.core.start.address;
-            self.core.send(peer, Channel::Stream, Cause::Meet, CentralBody::Hello { address });
+            self.core.send(peer, Channel::Stream, Cause::Hello, CentralBody::Hello { address });
         }
     }
 
@@ -320,7 +320,7 @@ impl Central {
         if self.is_coordinator() {
             let address = self.core.start.address;
             for seed in seeds.iter().filter(|seed| seed.id != me) {
-                self.core.send(seed.id, Channel::Stream, Cause::Meet, CentralBody::Coordinator { address });
+                self.core.send(seed.id, Channel::Stream, Cause::Hello, CentralBody::Coordinator { address });
             }
             return;
         }
@@ -341,7 +341,7 @@ impl Central {
             CentralBody::Report { position } => {
                 // An unknown node gets an answer, but does not become a member.
                 if let Some(known) = known {
-                    self.welcome(now, from, RosterEntry { life: generation, status: Status::Alive, ..known });
+                    self.welcome(now, from, RosterEntry { generation, status: Status::Alive, ..known });
                 }
                 self.answer_report(from, generation, position);
             }
@@ -349,18 +349,17 @@ impl Central {
                 if known.is_none_or(|known| known.address != address) {
                     self.core.out.introduce(from, address);
                 }
-                self.welcome(now, from, RosterEntry { life: generation, status: Status::Alive, address });
+                self.welcome(now, from, RosterEntry { generation, status: Status::Alive, address });
                 self.core.out.connect(from);
                 let has = self.core.writes.version(from);
-                self.core.send(from, Channel::Stream, Cause::Meet, CentralBody::Welcome { has });
+                self.core.send(from, Channel::Stream, Cause::Hello, CentralBody::Welcome { has });
             }
             CentralBody::Writes(writes) => self.record_writes(from, writes),
             CentralBody::Returned(writes) => self.record_writes(self.coordinator, writes),
             CentralBody::Leave => {
                 self.core.deadlines.clear(from);
                 if let Some(known) = known {
-                    self.core
-                        .set_member(from, RosterEntry { life: generation, status: Status::Left, ..known });
+                    self.core.set_member(from, RosterEntry { generation, status: Status::Left, ..known });
                     self.record_member(from);
                 }
                 self.core.out.disconnect(from);
@@ -445,7 +444,7 @@ impl Central {
 impl Central {
     fn handle_coordinator_message(&mut self, generation: u32, body: CentralBody) {
         let Some(address) = self.address else { return };
-        if self.core.roster.member(self.coordinator).is_some_and(|known| known.life < generation) {
+        if self.core.roster.member(self.coordinator).is_some_and(|known| known.generation < generation) {
             self.position = 0;
             for writes in chunks(self.core.writes.writes_after(self.coordinator, 0)) {
                 self.core.send(
@@ -459,7 +458,7 @@ impl Central {
         // Any message shows that the coordinator is alive.
         let status = if matches!(body, CentralBody::Leave) { Status::Left } else { Status::Alive };
         self.core.deadlines.clear(self.coordinator);
-        self.core.set_member(self.coordinator, RosterEntry { life: generation, status, address });
+        self.core.set_member(self.coordinator, RosterEntry { generation, status, address });
         match body {
             CentralBody::Leave => self.core.out.disconnect(self.coordinator),
             CentralBody::Welcome { has } => {
@@ -540,7 +539,7 @@ impl Central {
     fn ask_seed(&mut self) {
         if let Some(&seed) = self.seeds.first() {
             self.seeds.rotate_left(1);
-            self.core.send(seed, Channel::Stream, Cause::Meet, CentralBody::WhereIs);
+            self.core.send(seed, Channel::Stream, Cause::Hello, CentralBody::WhereIs);
         }
     }
 }

@@ -16,7 +16,7 @@ const WRITE_OVERHEAD_BYTES_MAX: usize = 16;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BaselineMessage<B> {
     /// The generation of the sender.
-    pub(crate) life: u32,
+    pub(crate) generation: u32,
     pub(crate) body: B,
 }
 

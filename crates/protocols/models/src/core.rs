@@ -2,8 +2,8 @@ use std::{sync::Arc, time::Duration};
 
 use rand::RngExt;
 use rumormill_protocol::{
-    Cause, Channel, Counter, Entry, Event, Key, NodeId, Refusal, Start, Status, StoredContent, Time, Value,
-    View, WarmBoot, generator,
+    Cause, Channel, Counter, Entry, Event, Key, NodeId, RejectReason, Start, Status, StoredContent, Time,
+    Value, View, WarmBoot, generator,
 };
 
 use crate::{
@@ -68,7 +68,7 @@ impl<M> Core<M> {
         }
         self.stage = if warm.is_some() { Stage::Running } else { Stage::Joining };
         let Start { me, address, generation, .. } = self.start;
-        let myself = RosterEntry { life: generation, status: Status::Alive, address };
+        let myself = RosterEntry { generation, status: Status::Alive, address };
         if self.roster.member(me) != Some(myself) {
             self.roster.set(me, myself);
         }
@@ -87,7 +87,7 @@ impl<M> Core<M> {
     /// Whether a message is outdated, because its sender has restarted or left since.
     pub(crate) fn is_outdated(&self, from: NodeId, generation: u32) -> bool {
         self.roster.member(from).is_some_and(|known| {
-            generation < known.life || (generation == known.life && known.status == Status::Left)
+            generation < known.generation || (generation == known.generation && known.status == Status::Left)
         })
     }
 
@@ -98,7 +98,7 @@ impl<M> Core<M> {
             return;
         }
         self.roster.set(id, member);
-        let same_generation = before.is_some_and(|before| before.life == member.life);
+        let same_generation = before.is_some_and(|before| before.generation == member.generation);
         if same_generation && before.is_some_and(|before| before.status == member.status) {
             return;
         }
@@ -149,27 +149,27 @@ impl<M> Core<M> {
 
     /// Makes a write. Refuses it if it is too long, or if there is no room for its key.
     pub(crate) fn put(&mut self, number: u64, key: Key, value: Value) -> Option<Entry> {
-        if let Some(refusal) = Refusal::check(&key, &value) {
-            self.out.emit(Event::Refused { number, refusal });
+        if let Some(rejection) = RejectReason::check(&key, &value) {
+            self.out.emit(Event::Rejected { number, rejection });
             return None;
         }
         let entry = self.writes.write(self.start.me, self.start.generation, key, value);
         self.out.emit(match &entry {
             Some(entry) => Event::Wrote { number, dot: entry.dot },
-            None => Event::Refused { number, refusal: Refusal::TooManyKeys },
+            None => Event::Rejected { number, rejection: RejectReason::TooManyKeys },
         });
         entry
     }
 
     /// Refuses a delete, because this protocol does not support it.
     pub(crate) fn delete(&mut self, number: u64) {
-        self.out.emit(Event::Refused { number, refusal: Refusal::Unsupported });
+        self.out.emit(Event::Rejected { number, rejection: RejectReason::Unsupported });
     }
 
     /// Applies a received write. Returns whether it was new.
     pub(crate) fn apply(&mut self, entry: &Entry) -> bool {
         self.received += 1;
-        if Refusal::check(&entry.key, &entry.value).is_some() {
+        if RejectReason::check(&entry.key, &entry.value).is_some() {
             return false;
         }
         let new = if entry.dot.writer == self.start.me {
@@ -186,7 +186,7 @@ impl<M> Core<M> {
 
 impl<B> Core<BaselineMessage<B>> {
     pub(crate) fn send(&mut self, to: NodeId, channel: Channel, cause: Cause, body: B) {
-        self.out.send(to, channel, cause, BaselineMessage { life: self.start.generation, body });
+        self.out.send(to, channel, cause, BaselineMessage { generation: self.start.generation, body });
     }
 }
 
@@ -195,8 +195,8 @@ impl<M> View for Core<M> {
         self.roster.member(member).map_or(Status::Unknown, |known| known.status)
     }
 
-    fn life(&self, member: NodeId) -> u32 {
-        self.roster.member(member).map_or(0, |known| known.life)
+    fn generation_of(&self, member: NodeId) -> u32 {
+        self.roster.member(member).map_or(0, |known| known.generation)
     }
 
     fn alive(&self) -> usize {

@@ -11,8 +11,8 @@ use std::{
 use foca::{Codec, Member as Update, Notification, Runtime, State, Timer};
 use rumormill_protocol::{
     Cause, Channel, ClusterShape, Command, Contact, Dot, Event, Footprint, LinkConfig, LinkEvent, NodeId,
-    NodeSet, Output, Protocol, ProtocolSpec, Random, Refusal, Start, Status, Time, Transport, Unsupported,
-    Value, View, WarmBoot, connections_kept, generator,
+    NodeSet, Output, Protocol, ProtocolSpec, Random, RejectReason, Start, Status, Time, Transport,
+    Unsupported, Value, View, WarmBoot, generator, idle_connections,
 };
 
 use crate::{
@@ -21,23 +21,23 @@ use crate::{
 };
 
 mod broadcast;
+mod broadcaster;
 mod config;
-mod had_writes;
 mod message;
 mod packet;
 mod peer;
 mod plumtree;
 mod push;
 mod received_writes;
-mod spreader;
+mod seen_writes;
 
+use broadcaster::Broadcaster;
 pub use config::{AnnounceWhenAlone, BroadcastMethod, FocaConfig, FocaSettings};
-use message::SpreadMessage;
+use message::BroadcastMessage;
 use packet::Content;
 pub use packet::FocaPacket;
 use peer::{Format, Peer};
 use received_writes::{ReceivedWrites, encode_write};
-use spreader::Spreader;
 
 type Swim = foca::Foca<Peer, Format, Random, ReceivedWrites>;
 
@@ -86,7 +86,7 @@ pub struct Foca {
     introduced: NodeSet,
     write_receiver: Option<Receiver<(Dot, bool)>>,
     /// `None` if foca spreads writes itself.
-    spreader: Option<Spreader>,
+    broadcaster: Option<Broadcaster>,
     /// Members whose status has changed since the last update of the spreader.
     changed: Vec<NodeId>,
 }
@@ -112,21 +112,21 @@ impl ProtocolSpec for Foca {
     type Settings = FocaSettings;
 
     fn config(settings: &FocaSettings, cluster: &ClusterShape) -> FocaConfig {
-        FocaConfig { settings: settings.clone(), nodes: cluster.nodes_ever }
+        FocaConfig { settings: settings.clone(), nodes: cluster.total_nodes }
     }
 
     fn limits(_: &FocaSettings, cluster: &ClusterShape) -> Result<LinkConfig, Unsupported> {
-        if cluster.nodes_ever > NODES_MAX {
-            let size = cluster.how_many();
+        if cluster.total_nodes > NODES_MAX {
+            let size = cluster.describe_size();
             return Err(Unsupported(format!(
                 "{size}, but foca searches all members for each message, so at most {NODES_MAX} nodes fit"
             )));
         }
-        Ok(LinkConfig::to_anybody(cluster.nodes_ever))
+        Ok(LinkConfig::for_random_peers(cluster.total_nodes))
     }
 
     fn footprint(_: &FocaSettings, cluster: &ClusterShape) -> Footprint {
-        let connections = connections_kept(cluster.nodes_ever).min(cluster.nodes_ever);
+        let connections = idle_connections(cluster.total_nodes).min(cluster.total_nodes);
         let quic_node_bytes = connections as f64 * Footprint::CONNECTION_BYTES;
         Footprint { connections, quic_node_bytes, ..Footprint::new(BYTES_PER_NODE, BYTES_PER_MEMBER) }
     }
@@ -152,7 +152,7 @@ impl Protocol for Foca {
             suspects: BTreeSet::new(),
             introduced: NodeSet::default(),
             write_receiver: None,
-            spreader: Spreader::new(config, start),
+            broadcaster: Broadcaster::new(config, start),
             changed: Vec::new(),
         }
     }
@@ -188,8 +188,8 @@ impl Protocol for Foca {
             let timer = timer.remove();
             self.call_swim(now, |swim, runtime| swim.handle_timer(timer, runtime));
         }
-        if let Some(spreader) = &mut self.spreader {
-            spreader.handle_timeout(now);
+        if let Some(broadcaster) = &mut self.broadcaster {
+            broadcaster.handle_timeout(now);
             self.send_broadcasts();
         }
     }
@@ -230,7 +230,7 @@ impl Protocol for Foca {
         let boot_at = self.pending_boot.as_ref().map(|(at, _)| *at);
         let announce_at = (self.core.stage == Stage::Joining).then_some(self.announce_at);
         let timer = self.timers.first_key_value().map(|((at, _), _)| *at);
-        let broadcast = self.spreader.as_ref().and_then(Spreader::next);
+        let broadcast = self.broadcaster.as_ref().and_then(Broadcaster::next);
         [boot_at, announce_at, timer, broadcast].into_iter().flatten().min()
     }
 
@@ -285,29 +285,29 @@ impl Foca {
 
     fn put(&mut self, now: Time, number: u64, key: &Arc<str>, value: Value) {
         if key.len() + value.len() > WRITE_BYTES_MAX {
-            self.core.out.emit(Event::Refused { number, refusal: Refusal::ValueLength });
+            self.core.out.emit(Event::Rejected { number, rejection: RejectReason::ValueLength });
             return;
         }
         let Some(entry) = self.core.put(number, Arc::clone(key), value) else { return };
-        if self.spreader.is_some() {
+        if self.broadcaster.is_some() {
             // The spreader needs the members.
             self.begin(now);
         }
-        if let Some(spreader) = &mut self.spreader {
-            spreader.spread(now, &entry);
+        if let Some(broadcaster) = &mut self.broadcaster {
+            broadcaster.spread(now, &entry);
             self.send_broadcasts();
         } else {
             self.call_swim(now, |swim, _| swim.add_broadcast(&encode_write(&entry)).map(drop));
         }
     }
 
-    fn handle_broadcast(&mut self, now: Time, from: NodeId, message: SpreadMessage) {
+    fn handle_broadcast(&mut self, now: Time, from: NodeId, message: BroadcastMessage) {
         self.begin(now);
-        let Some(spreader) = &mut self.spreader else { return };
+        let Some(broadcaster) = &mut self.broadcaster else { return };
         if message.cause() == Cause::Delta {
             self.core.received += 1;
         }
-        if let Some(payload) = spreader.handle_message(now, from, message) {
+        if let Some(payload) = broadcaster.handle_message(now, from, message) {
             self.core.out.emit(Event::Received(payload.dot));
         }
         self.send_broadcasts();
@@ -315,9 +315,9 @@ impl Foca {
 
     /// Sends the messages of the spreader.
     fn send_broadcasts(&mut self) {
-        let Self { core, introduced, spreader, .. } = self;
-        let Some(spreader) = spreader else { return };
-        for (to, message) in spreader.sends.drain(..) {
+        let Self { core, introduced, broadcaster, .. } = self;
+        let Some(broadcaster) = broadcaster else { return };
+        for (to, message) in broadcaster.sends.drain(..) {
             if let Some(member) = core.roster.member(to) {
                 send(core, introduced, (to, member.address), FocaPacket(Content::Broadcast(message)));
             }
@@ -353,9 +353,9 @@ impl Foca {
             }
         }
         for member in changed.drain(..) {
-            if let Some(spreader) = &mut self.spreader {
+            if let Some(broadcaster) = &mut self.broadcaster {
                 let is_alive = core.roster.member(member).is_some_and(|member| member.is_up());
-                spreader.member_changed(now, member, is_alive);
+                broadcaster.member_changed(now, member, is_alive);
             }
         }
         let me = self.core.start.me;
@@ -363,12 +363,12 @@ impl Foca {
             self.handle_isolation(now);
         }
         // foca also reports this node's own writes. The first such report is no received copy.
-        for (dot, is_news) in self.write_receiver.iter().flat_map(Receiver::try_iter) {
+        for (dot, is_new_update) in self.write_receiver.iter().flat_map(Receiver::try_iter) {
             let is_own = dot.writer == me;
-            if !is_own || !is_news {
+            if !is_own || !is_new_update {
                 self.core.received += 1;
             }
-            if is_news && !is_own {
+            if is_new_update && !is_own {
                 self.core.out.emit(Event::Received(dot));
             }
         }
@@ -446,7 +446,10 @@ fn send(core: &mut Core<FocaPacket>, introduced: &mut NodeSet, to: (NodeId, Sock
 
 impl Peer {
     fn set_status(&self, core: &mut Core<FocaPacket>, status: Status) {
-        core.set_member(self.id, RosterEntry { life: self.generation(), status, address: self.address });
+        core.set_member(
+            self.id,
+            RosterEntry { generation: self.generation(), status, address: self.address },
+        );
     }
 }
 

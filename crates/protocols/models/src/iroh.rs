@@ -13,9 +13,9 @@ use iroh_gossip::proto::{
 use rand::RngExt;
 use rumormill_protocol::{
     Cause, Channel, ClusterShape, Command, DecodeError, Dot, Event, LinkEvent, MAX_KEY_BYTES,
-    MAX_VALUE_BYTES, NodeId, Output, Protocol, ProtocolSpec, ProtocolTraits, Random, Range, Reader, Refusal,
-    Settings, Sizes, Start, Status, Time, View, WarmBoot, Wire, generator, put_address, put_bytes,
-    put_varint, settings,
+    MAX_VALUE_BYTES, NodeId, Output, Protocol, ProtocolSpec, ProtocolTraits, Random, Range, Reader,
+    RejectReason, Settings, Sizes, Start, Status, Time, View, WarmBoot, Wire, generator, put_address,
+    put_bytes, put_varint, settings,
 };
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use tokio::time::Instant;
@@ -24,13 +24,13 @@ settings! {
     /// The settings of iroh-gossip that a scenario may change, with the names and defaults of its `Config`.
     pub struct IrohSettings {
         /// Number of neighbours that a node keeps connections to.
-        active_view_capacity: usize = 5, Range::whole(2, 64);
+        active_view_capacity: usize = 5, Range::integer(2, 64);
         /// Number of other members that a node remembers, in case it loses a neighbour.
-        passive_view_capacity: usize = 30, Range::whole(1, 1_024);
+        passive_view_capacity: usize = 30, Range::integer(1, 1_024);
         /// Time between two exchanges of remembered members by one node.
         shuffle_interval: Duration = Duration::from_secs(60), Range::INTERVAL;
         /// Maximum size of a message in bytes. A value must be 112 bytes shorter.
-        max_message_size: usize = 4_096, Range::whole(512, 65_536);
+        max_message_size: usize = 4_096, Range::integer(512, 65_536);
     }
 }
 
@@ -109,7 +109,7 @@ impl IrohMessage {
         let encoded = postcard::to_stdvec(&message).ok()?;
         // The library hides the types of its messages, but their numbers are on the wire.
         let cause = match encoded[..] {
-            [0, 0 | 1 | 4, ..] => Cause::Meet,
+            [0, 0 | 1 | 4, ..] => Cause::Hello,
             [0, 2 | 3, ..] => Cause::Members,
             [0, ..] => Cause::Leave,
             [1, 0, ..] => Cause::Delta,
@@ -162,7 +162,7 @@ pub struct Iroh {
     warm: Option<Arc<WarmBoot>>,
     timers: BTreeMap<(Time, u64), Timer<Peer>>,
     timers_set: u64,
-    neighbours: BTreeSet<NodeId>,
+    neighbors: BTreeSet<NodeId>,
     /// Connections that the library asked to close, with the time at which this node reports them as closed.
     closing: BTreeMap<NodeId, Time>,
     /// The counter of this node's last write.
@@ -199,7 +199,7 @@ impl Protocol for Iroh {
             warm: None,
             timers: BTreeMap::new(),
             timers_set: 0,
-            neighbours: BTreeSet::new(),
+            neighbors: BTreeSet::new(),
             closing: BTreeMap::new(),
             written: u64::from(start.generation) << COUNTER_BITS,
             outputs: VecDeque::new(),
@@ -260,8 +260,10 @@ impl Protocol for Iroh {
                 self.put(now, number, &key, &value);
             }
             Command::Delete { number, .. } if self.topic.is_some() => {
-                self.outputs
-                    .push_back(Output::Event(Event::Refused { number, refusal: Refusal::Unsupported }));
+                self.outputs.push_back(Output::Event(Event::Rejected {
+                    number,
+                    rejection: RejectReason::Unsupported,
+                }));
             }
             Command::Warm(_)
             | Command::Join { .. }
@@ -298,7 +300,8 @@ impl Iroh {
     fn put(&mut self, now: Time, number: u64, key: &str, value: &[u8]) {
         let bytes_max = self.settings.max_message_size - WRITE_OVERHEAD_BYTES_MAX;
         if key.len() + value.len() > bytes_max {
-            self.outputs.push_back(Output::Event(Event::Refused { number, refusal: Refusal::ValueLength }));
+            self.outputs
+                .push_back(Output::Event(Event::Rejected { number, rejection: RejectReason::ValueLength }));
             return;
         }
         self.written += 1;
@@ -337,11 +340,11 @@ impl Iroh {
                     }
                 }
                 OutEvent::EmitEvent(TopicEvent::NeighborUp(Peer(peer))) => {
-                    self.neighbours.insert(peer);
+                    self.neighbors.insert(peer);
                     self.outputs.push_back(Output::Connect(peer));
                 }
                 OutEvent::EmitEvent(TopicEvent::NeighborDown(Peer(peer))) => {
-                    self.neighbours.remove(&peer);
+                    self.neighbors.remove(&peer);
                 }
                 OutEvent::EmitEvent(TopicEvent::Received(gossip)) => {
                     if let Ok(dot) = read_write(&gossip.content) {
@@ -373,16 +376,16 @@ fn read_write(write: &[u8]) -> Result<Dot, DecodeError> {
 
 impl View for Iroh {
     fn status(&self, member: NodeId) -> Status {
-        let is_known = member == self.start.me || self.neighbours.contains(&member);
+        let is_known = member == self.start.me || self.neighbors.contains(&member);
         if is_known { Status::Alive } else { Status::Unknown }
     }
 
-    fn life(&self, _member: NodeId) -> u32 {
+    fn generation_of(&self, _member: NodeId) -> u32 {
         0
     }
 
     fn alive(&self) -> usize {
-        1 + self.neighbours.len()
+        1 + self.neighbors.len()
     }
 
     /// For other writers, the version at the boot. Later writes arrive in any order, so they have no version.

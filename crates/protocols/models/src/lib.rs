@@ -32,7 +32,7 @@ pub use foca::{AnnounceWhenAlone, BroadcastMethod, Foca, FocaConfig, FocaPacket,
 #[cfg(feature = "iroh")]
 pub use iroh::{Iroh, IrohMessage, IrohSettings};
 pub use memberlist::{
-    Coordinates, MemberChoice, Memberlist, MemberlistConfig, MemberlistPacket, MemberlistSettings, Switch,
+    Coordinates, MemberSelection, Memberlist, MemberlistConfig, MemberlistPacket, MemberlistSettings, Switch,
     Tags,
 };
 pub use timing::BaselineTiming;

@@ -3,7 +3,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use rand::RngExt;
 use rumormill_protocol::{
     Cause, Channel, ClusterShape, Command, Contact, Dot, Event, Footprint, LinkConfig, LinkEvent, NodeId,
-    Output, Protocol, ProtocolSpec, Random, Refusal, Start, Time, Transport, Unsupported, Value, View,
+    Output, Protocol, ProtocolSpec, Random, RejectReason, Start, Time, Transport, Unsupported, Value, View,
     WarmBoot, generator,
 };
 
@@ -34,7 +34,7 @@ mod table_size;
 mod user_message;
 mod view;
 
-pub use config::{Coordinates, MemberChoice, MemberlistConfig, MemberlistSettings, Switch, Tags};
+pub use config::{Coordinates, MemberSelection, MemberlistConfig, MemberlistSettings, Switch, Tags};
 pub use packet::MemberlistPacket;
 
 use address::Address;
@@ -42,7 +42,7 @@ use identity::Encoding;
 use leave::Leaving;
 use member::Member;
 use message::{Coordinate, MemberlistMessage};
-use packet::{Form, PacketTransport};
+use packet::{PacketFormat, PacketTransport};
 use probe::Prober;
 use push_pull::Exchanges;
 use queue::Queue;
@@ -100,7 +100,7 @@ pub struct Memberlist {
     /// Lifeguard's health score. 0 means that this node has no problems.
     health: u32,
     /// News about members.
-    news: Queue,
+    broadcasts: Queue,
     serf: Serf,
     user_messages: UserMessages,
     queue_checks: QueueChecks,
@@ -181,7 +181,7 @@ impl Protocol for Memberlist {
             suspicions_end: Deadlines::default(),
             last_ack: Time::ZERO,
             health: 0,
-            news: Queue::default(),
+            broadcasts: Queue::default(),
             serf: Serf::default(),
             user_messages: UserMessages::default(),
             queue_checks: QueueChecks::default(),
@@ -204,7 +204,7 @@ impl Protocol for Memberlist {
         for message in packet.into_messages() {
             match message {
                 MemberlistMessage::Ping { sequence, to, from } if to == self.start.me => {
-                    self.answer_ping(sequence, from, is_on_stream);
+                    self.ack_ping(sequence, from, is_on_stream);
                 }
                 MemberlistMessage::Ping { .. } => {}
                 MemberlistMessage::IndirectPing { sequence, target, from } => {
@@ -221,12 +221,13 @@ impl Protocol for Memberlist {
                 MemberlistMessage::Dead(accusation) => self.declare_dead(now, accusation),
                 MemberlistMessage::Join { time, node } => {
                     if self.handle_join(now, time, node) {
-                        self.serf.pass_on_intent(MemberlistMessage::Join { time, node }, self.encoding());
+                        self.serf.rebroadcast_intent(MemberlistMessage::Join { time, node }, self.encoding());
                     }
                 }
                 MemberlistMessage::Leave { time, node } => {
                     if self.handle_leave(now, time, node) {
-                        self.serf.pass_on_intent(MemberlistMessage::Leave { time, node }, self.encoding());
+                        self.serf
+                            .rebroadcast_intent(MemberlistMessage::Leave { time, node }, self.encoding());
                     }
                 }
                 MemberlistMessage::Event(event) => self.handle_event(event, true),
@@ -276,7 +277,7 @@ impl Protocol for Memberlist {
             }
             (Command::Join { seeds }, Stage::Idle) => {
                 self.begin(now);
-                self.introduce_myself(now);
+                self.set_alive(now);
                 let stagger = self.config.push_pull_interval.mul_f64(self.random.random());
                 self.exchanges.begin(now, now + stagger, &self.config, &mut self.random);
                 self.exchanges.skip_first_push_pull();
@@ -287,7 +288,7 @@ impl Protocol for Memberlist {
             | (Command::Warm(_) | Command::Join { .. } | Command::Leave | Command::Propose { .. }, _) => {}
             (Command::Put { number, key, value }, _) => self.put(number, &key, value),
             (Command::Delete { number, .. }, _) => {
-                self.out.emit(Event::Refused { number, refusal: Refusal::Unsupported });
+                self.out.emit(Event::Rejected { number, rejection: RejectReason::Unsupported });
             }
         }
         self.after_input(now);
@@ -334,20 +335,20 @@ impl Memberlist {
     fn put(&mut self, number: u64, key: &str, value: Value) {
         let dot = Dot { writer: self.start.me, counter: self.written + 1 };
         // The length of the value depends on the settings.
-        let refusal = Refusal::check(key, &[]).or_else(|| {
+        let rejection = RejectReason::check(key, &[]).or_else(|| {
             let is_sent = if self.config.serf {
                 self.send_event(dot, key, value)
             } else {
                 self.send_user_message(dot, key, value)
             };
-            (!is_sent).then_some(Refusal::ValueLength)
+            (!is_sent).then_some(RejectReason::ValueLength)
         });
-        if refusal.is_none() {
+        if rejection.is_none() {
             self.written += 1;
         }
-        self.out.emit(match refusal {
+        self.out.emit(match rejection {
             None => Event::Wrote { number, dot },
-            Some(refusal) => Event::Refused { number, refusal },
+            Some(rejection) => Event::Rejected { number, rejection },
         });
     }
 
@@ -396,12 +397,12 @@ impl Memberlist {
         }
         self.introduce(to);
         let MemberlistSettings { compress, encrypt, .. } = self.config;
-        let form = Form { encoding: self.encoding(), compress, is_sealed: encrypt, carrier };
+        let format = PacketFormat { encoding: self.encoding(), compress, is_sealed: encrypt, carrier };
         let channel = match carrier {
             PacketTransport::Stream => Channel::Stream,
             PacketTransport::Datagram | PacketTransport::CheckedDatagram => Channel::Datagram,
         };
-        self.out.send(to.id(), channel, cause, MemberlistPacket::new(messages, form));
+        self.out.send(to.id(), channel, cause, MemberlistPacket::new(messages, format));
     }
 
     /// Tells the backend to which address of a member the next messages go.

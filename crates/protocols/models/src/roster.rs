@@ -10,7 +10,7 @@ pub(crate) const MAX_MEMBERS: usize = 1 << 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RosterEntry {
     /// The generation: how often the node was started before.
-    pub(crate) life: u32,
+    pub(crate) generation: u32,
     /// The status. It is never `Unknown`.
     pub(crate) status: Status,
     /// The member's address.
@@ -51,7 +51,7 @@ impl Roster {
             return Some(*member);
         }
         let contact = self.base.as_ref()?.roster.get(id.index())?;
-        Some(RosterEntry { life: 0, status: Status::Alive, address: contact.address })
+        Some(RosterEntry { generation: 0, status: Status::Alive, address: contact.address })
     }
 
     /// Whether this member was part of the warm boot.
@@ -107,8 +107,8 @@ mod tests {
         let roster = (0..4).map(|id| Contact { id: NodeId(id), address: address(id) }).collect();
         let mut table = Roster::default();
         table.load(&Arc::new(WarmBoot::new(roster, Vec::new())));
-        let dead = RosterEntry { life: 0, status: Status::Dead, address: address(2) };
-        let late = RosterEntry { life: 3, status: Status::Alive, address: address(9) };
+        let dead = RosterEntry { generation: 0, status: Status::Dead, address: address(2) };
+        let late = RosterEntry { generation: 3, status: Status::Alive, address: address(9) };
         table.set(NodeId(2), dead);
         table.set(NodeId(9), late);
         assert_eq!((table.known_count(), table.alive_count()), (5, 4));

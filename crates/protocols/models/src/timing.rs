@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use rumormill_protocol::{Contradiction, ProtocolTraits, Range, SettingValue, Settings, Time, settings};
+use rumormill_protocol::{ProtocolTraits, Range, SettingConflict, SettingValue, Settings, Time, settings};
 
 settings! {
     /// The times of checks, suspicions and declarations of death. The defaults are those of rumormill's own
@@ -22,7 +22,7 @@ impl Settings for BaselineTiming {
         }
     }
 
-    fn check(&self) -> Result<(), Contradiction> {
+    fn check(&self) -> Result<(), SettingConflict> {
         if self.probe_timeout < self.protocol_period {
             return Ok(());
         }
@@ -30,7 +30,7 @@ impl Settings for BaselineTiming {
             "is {:?}, not below node.protocol_period of {:?}",
             self.probe_timeout, self.protocol_period
         );
-        Err(Contradiction { setting: "probe_timeout", problem, fix: "lower it, or lengthen the period" })
+        Err(SettingConflict { setting: "probe_timeout", problem, fix: "lower it, or lengthen the period" })
     }
 
     fn traits(&self) -> ProtocolTraits {

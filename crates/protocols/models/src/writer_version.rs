@@ -20,14 +20,14 @@ impl WriterVersion {
 
     /// Notes a write. Returns whether it is new.
     pub(crate) fn insert(&mut self, counter: u64) -> bool {
-        let is_news = counter > self.version && self.scattered.insert(counter);
+        let is_new_update = counter > self.version && self.scattered.insert(counter);
         while let Some(&first) = self.scattered.first()
             && (first - 1 == self.version || self.scattered.len() > SCATTERED_MAX)
         {
             self.version = first;
             self.scattered.remove(&first);
         }
-        is_news
+        is_new_update
     }
 }
 
@@ -38,10 +38,10 @@ mod tests {
     #[test]
     fn a_missing_write_does_not_hide_later_ones() {
         let mut heard = WriterVersion::new(5);
-        let first_of_next_life = (1 << 32) + 1;
-        let all = [7, 8, 5, 8, first_of_next_life, 6, 6, 9, first_of_next_life];
-        let news: Vec<u64> = all.into_iter().filter(|&counter| heard.insert(counter)).collect();
-        assert_eq!(news, [7, 8, first_of_next_life, 6, 9]);
+        let first_of_next_generation = (1 << 32) + 1;
+        let all = [7, 8, 5, 8, first_of_next_generation, 6, 6, 9, first_of_next_generation];
+        let broadcasts: Vec<u64> = all.into_iter().filter(|&counter| heard.insert(counter)).collect();
+        assert_eq!(broadcasts, [7, 8, first_of_next_generation, 6, 9]);
         assert_eq!((heard.version, heard.scattered.len()), (9, 1));
     }
 

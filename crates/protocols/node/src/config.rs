@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{NodeId, choices};
 
-use crate::pool::Pool;
+use crate::shared_cache::SharedCache;
 
 /// Replaces log10 n in the length of a suspicion that partners have confirmed.
 /// With the defaults, a node then survives a pause of 7 s.
@@ -33,7 +33,7 @@ pub struct Config {
     /// The number of peers in one gossip round.
     pub gossip_fanout: usize,
     /// The number of partners: two for each ring, so it is even.
-    pub partners: usize,
+    pub neighbors: usize,
     /// A node dials one new partner in this time, on average.
     pub rotate_every: Duration,
     /// The number of children that a node takes in the tree of writes. The root takes one more, because it has no parent.
@@ -60,7 +60,7 @@ pub struct Config {
     pub seed_nodes: Vec<NodeId>,
     /// Data that the nodes of one process share, to save memory and time. Nothing else depends on it.
     /// Without a pool, each node has its own copy, as a real one does.
-    pub pool: Option<Arc<Pool>>,
+    pub pool: Option<Arc<SharedCache>>,
     /// Whether one message may stand for several pages of full state. Only a simulation that never encodes them can set it.
     pub bundles_pages: bool,
 }
@@ -75,7 +75,7 @@ impl Config {
     /// The shortest time from a suspicion to a death among `members`. If the partners of a member decide, this time
     /// does not grow with the cluster: each partner has a connection over which the member can refute.
     pub fn shortest_suspicion(&self, members: usize) -> Duration {
-        if self.partners_decide() {
+        if self.neighbors_decide() {
             self.protocol_period.mul_f64(self.suspicion_mult * CONFIRMED_SCALE)
         } else {
             self.suspicion_timeout(members)
@@ -83,7 +83,7 @@ impl Config {
     }
 
     /// Whether only the partners of a member can confirm a suspicion of it.
-    pub(crate) fn partners_decide(&self) -> bool {
+    pub(crate) fn neighbors_decide(&self) -> bool {
         self.is_sticky() && self.lifeguard.suspicion
     }
 
@@ -95,7 +95,7 @@ impl Config {
 
     /// The exchanges that a node begins per round in a healthy cluster of this size.
     pub(crate) fn exchanges_per_round(&self, nodes: usize) -> usize {
-        let peers = if self.is_sticky() { self.partners } else { usize::MAX };
+        let peers = if self.is_sticky() { self.neighbors } else { usize::MAX };
         self.fanout.min(peers).min(nodes.saturating_sub(1)).max(1)
     }
 

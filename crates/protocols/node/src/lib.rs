@@ -18,10 +18,10 @@ use rumormill_protocol::AnySpec;
 mod config;
 mod membership;
 mod node;
-mod pool;
 mod quorum;
 mod replication;
 mod settings;
+mod shared_cache;
 mod sync;
 mod util;
 mod wire;
@@ -29,10 +29,10 @@ mod wire;
 pub use config::{Compression, Config, ElectionMode, Lifeguard, Peers, SyncStrategy};
 pub use membership::MemberState;
 pub use node::Node;
-pub use pool::Pool;
 pub use quorum::{Ballot, Candidacy, ElectionBody, ElectionMessage, Promises, Proposal, ProposalBody, Votes};
 pub use replication::store::{StatePage, VersionList};
 pub use settings::{Election, LifeguardMode, NodeSettings, PeersMode};
+pub use shared_cache::SharedCache;
 pub use wire::{Body, Digest, Hello, Message, Names, StateChecksum, Update, Wave};
 
 /// Lists the protocols of this crate: only [`Node`].

@@ -2,7 +2,7 @@
 
 mod addresses;
 pub(crate) mod detector;
-mod goodbyes;
+mod left_members;
 mod members;
 pub(crate) mod overlay;
 mod reconnect;
@@ -95,28 +95,28 @@ impl Membership {
     pub(crate) fn open_link(&mut self, cx: &mut Context, peer: NodeId, replaced: LinkSet) {
         self.begin_contact(cx, peer);
         self.forget_link(replaced);
-        if cx.has_partners() {
-            if cx.partners.handle_link_up(peer, cx.now) {
+        if cx.has_neighbors() {
+            if cx.neighbors.handle_link_up(peer, cx.now) {
                 cx.output(Output::Connect(peer));
             }
-            if cx.partners.concerns(peer, cx.start.me, cx.now) && cx.members.state(peer).is_member() {
-                cx.partners.recompute_soon(cx.now);
+            if cx.neighbors.concerns(peer, cx.start.me, cx.now) && cx.members.state(peer).is_member() {
+                cx.neighbors.recompute_soon(cx.now);
             }
         }
-        self.acquit(cx, peer);
-        self.answer_helped(cx, peer);
+        self.clear_local_suspicion(cx, peer);
+        self.relay_ack(cx, peer);
     }
 
     /// A connection ended.
     pub(crate) fn close_link(&mut self, cx: &mut Context, peer: NodeId, link: LinkSet) {
         self.forget_link(link);
-        self.accuse_openly(cx, peer);
+        self.broadcast_suspicion(cx, peer);
     }
 
     /// A dial failed. While no member is dead, the likely cause is a machine that is busy with handshakes. Otherwise the
     /// peer may have crashed together with all its earlier partners, and only its new partners can detect the crash.
     pub(crate) fn handle_failed_dial(&mut self, cx: &mut Context, peer: NodeId) {
-        cx.partners.record_failed_dial(peer, !cx.reconnect.is_empty());
+        cx.neighbors.record_failed_dial(peer, !cx.reconnect.is_empty());
     }
 
     /// Applies the updates that a peer sent.
@@ -131,8 +131,8 @@ impl Membership {
             let is_new_death = update.state.status() == Status::Dead
                 && update.member != cx.start.me
                 && cx.members.state(update.member).is_member();
-            if is_new_death && let Some(timeout) = self.doubt_death(cx, from, update.member) {
-                self.apply_doubted_death(cx, from, *update, timeout);
+            if is_new_death && let Some(timeout) = self.downgrade_to_suspicion(cx, from, update.member) {
+                self.apply_unverified_death(cx, from, *update, timeout);
             } else {
                 self.apply_update(cx, source, *update);
             }
@@ -152,13 +152,13 @@ impl Membership {
             return self.handle_own_state(cx, source, state);
         }
         if let Some(accuser) = accuser
-            && is_among_partners(cx, state)
+            && is_among_neighbors(cx, state)
         {
-            return self.handle_accusation(cx, member, state, accuser);
+            return self.handle_local_suspicion(cx, member, state, accuser);
         }
         let merged = cx.members.merge(member, state);
         if cx.members.status(member) == Status::Left {
-            sync_goodbye_expiry(cx, source, update, merged.is_some());
+            sync_leave_expiry(cx, source, update, merged.is_some());
         }
         let Some(before) = merged else {
             self.link_queue.record_duplicate(member, state, source.link);
@@ -174,7 +174,7 @@ impl Membership {
             self.isolation.record_accusation(member);
         }
         let restarted = before.generation() != state.generation();
-        if state.status() == Status::Suspect && !is_own_verdict && cx.partners.contains(member) {
+        if state.status() == Status::Suspect && !is_own_verdict && cx.neighbors.contains(member) {
             // The accusers may be unable to reach the member, but this node can.
             self.notify_if_connected(cx, member, state);
         }
@@ -214,12 +214,12 @@ impl Membership {
     /// Handles an update about this node itself.
     fn handle_own_state(&mut self, cx: &mut Context, source: Source, state: MemberState) {
         if let Some(from) = source.from
-            && state.is_doubtful()
+            && state.is_refutable()
         {
             // If each declares the other dead, a cut separated them.
             // Uniform peers then exchange Hellos again. Partners have a new connection and do so anyway.
             let is_mutual = state.status() == Status::Dead && cx.members.status(from) == Status::Dead;
-            if is_mutual && !cx.config.is_sticky() && cx.links.has_greeted(from) {
+            if is_mutual && !cx.config.is_sticky() && cx.links.has_exchanged_hello(from) {
                 cx.send_hello(from, false);
             }
             self.regain_contact(cx, from);
@@ -236,7 +236,7 @@ impl Membership {
             mine = MemberState::alive(reported.incarnation() + 1);
             cx.members.merge(me, mine);
             cx.members_divergence.record_change(cx.now);
-            if cx.config.lifeguard.probe && reported.is_doubtful() {
+            if cx.config.lifeguard.probe && reported.is_refutable() {
                 self.health.worsen(1);
             }
         } else if reported == mine || reported.status() == Status::Alive {
@@ -266,7 +266,7 @@ impl Membership {
     }
 
     /// Removes the members whose goodbye has expired from the table, and returns them.
-    pub(crate) fn expire_goodbyes(&self, cx: &mut Context) -> Vec<NodeId> {
+    pub(crate) fn expire_left_members(&self, cx: &mut Context) -> Vec<NodeId> {
         cx.members_divergence.record_change(cx.now);
         cx.members.expire(cx.now)
     }
@@ -278,7 +278,7 @@ impl Membership {
 }
 
 /// An update names a member that has left. This node and the sender agree on the expiry of the goodbye.
-fn sync_goodbye_expiry(cx: &mut Context, source: Source, update: Update, is_new: bool) {
+fn sync_leave_expiry(cx: &mut Context, source: Source, update: Update, is_new: bool) {
     let member = update.member;
     let remaining = cx.config.expire_after.saturating_sub(Duration::from_millis(update.age_ms.into()));
     if is_new || update.state == cx.members.state(member) && remaining.is_zero() {
@@ -286,7 +286,7 @@ fn sync_goodbye_expiry(cx: &mut Context, source: Source, update: Update, is_new:
     } else if let Some(from) = source.from
         && cx.members.has_expired(member)
     {
-        cx.repeat_goodbye(from, member);
+        cx.resend_leave(from, member);
     }
 }
 
@@ -297,16 +297,16 @@ fn handle_state_change(cx: &mut Context, member: NodeId, before: MemberState, af
         _ => cx.reconnect.remove(member),
     }
     let concerned = match (before.is_member(), after.is_member()) {
-        (false, true) => cx.partners.concerns(member, cx.start.me, cx.now),
-        (true, false) => cx.partners.contains(member),
+        (false, true) => cx.neighbors.concerns(member, cx.start.me, cx.now),
+        (true, false) => cx.neighbors.contains(member),
         _ => false,
     };
-    if concerned && cx.has_partners() {
-        cx.partners.recompute_soon(cx.now);
+    if concerned && cx.has_neighbors() {
+        cx.neighbors.recompute_soon(cx.now);
     }
 }
 
 /// Whether only the partners of the member learn about this suspicion.
-fn is_among_partners(cx: &Context, state: MemberState) -> bool {
+fn is_among_neighbors(cx: &Context, state: MemberState) -> bool {
     state.status() == Status::Suspect && cx.config.is_sticky()
 }

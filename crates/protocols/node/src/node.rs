@@ -4,7 +4,7 @@ mod comparison;
 mod context;
 mod divergence;
 mod gossip;
-mod greeting;
+mod hello;
 mod links;
 mod naming;
 mod spec;
@@ -30,7 +30,7 @@ use crate::{
     config::Config,
     membership::Membership,
     quorum::Quorum,
-    replication::{LinkChange, LocalWrite, Replication, send_receipt, store::BootState},
+    replication::{LinkChange, LocalWrite, Replication, send_flow_ack, store::BootState},
     sync,
     wire::{Body, Message},
 };
@@ -79,7 +79,7 @@ impl Protocol for Node {
         match message.body {
             Body::Ping { seq, again, checksum, updates } => {
                 self.membership.apply_updates(cx, from, &updates);
-                self.answer_ping(from, seq, again);
+                self.ack_ping(from, seq, again);
                 self.compare(from, seq, checksum);
             }
             Body::Ack { seq, updates } => {
@@ -89,7 +89,7 @@ impl Protocol for Node {
             Body::PingRequest { seq, target, updates } => {
                 self.membership.apply_updates(cx, from, &updates);
                 if target == cx.start.me {
-                    self.answer_ping(from, seq, false);
+                    self.ack_ping(from, seq, false);
                 } else {
                     self.membership.probe_for(cx, from, seq, target);
                 }
@@ -104,21 +104,21 @@ impl Protocol for Node {
                 }
             }
             Body::Names { known, ranked, answer } => self.handle_names(from, known, ranked, answer),
-            Body::AskDigest => self.replication.replica.handle_digest_request(cx, from),
+            Body::DigestRequest => self.replication.replica.handle_digest_request(cx, from),
             Body::Digest(digest) => self.replication.replica.handle_digest(cx, from, &digest),
             Body::Versions(digest) => self.replication.handle_versions(cx, from, &digest),
-            Body::Want { eager, after } => self.replication.handle_want(cx, from, eager, &after),
+            Body::IWant { eager, after } => self.replication.handle_iwant(cx, from, eager, &after),
             // This is the rest of a transfer whose start was lost with the previous connection. It would leave a gap.
             Body::Delta { .. } if cx.links.awaits_first_hello(from) => {}
             Body::Delta { complete, entries } => self.replication.handle_delta(cx, from, complete, &entries),
             Body::Rumors(entries) => self.replication.handle_rumors(cx, from, &entries),
             Body::Run { after, entries } => self.replication.handle_run(cx, from, after, &entries),
-            Body::AskReceipt => send_receipt(cx, from),
-            Body::Receipt { arrived_at_us } => {
-                self.replication.replica.handle_receipt(cx, from, arrived_at_us);
+            Body::FlowAckRequest => send_flow_ack(cx, from),
+            Body::FlowAck { arrived_at_us } => {
+                self.replication.replica.handle_flow_ack(cx, from, arrived_at_us);
             }
-            Body::Have(dots) | Body::Changes(dots) => self.replication.handle_have(cx, from, &dots),
-            Body::Closed { hash } => self.replication.replica.handle_closed_hash(cx, from, hash),
+            Body::IHave(dots) | Body::Changes(dots) => self.replication.handle_ihave(cx, from, &dots),
+            Body::PastWritesHash { hash } => self.replication.replica.handle_past_writes_hash(cx, from, hash),
             Body::Inventory { answer, dots } => {
                 self.replication.replica.handle_inventory(cx, from, answer, dots);
             }
@@ -157,7 +157,7 @@ impl Protocol for Node {
             }
             // A failed dial does not show that the peer is dead. The failure detector finds that out.
             LinkEvent::DialFailed => {
-                self.replication.replica.owe_nothing(peer);
+                self.replication.replica.clear_sync_pending(peer);
                 self.membership.handle_failed_dial(cx, peer);
             }
         }
@@ -202,8 +202,8 @@ impl Protocol for Node {
                 self.cx.members.load(Arc::clone(&boot));
                 self.replication.replica.load(&mut self.cx, boot);
                 self.begin(Stage::Running);
-                self.cx.partners.hold(now);
-                self.choose_partners();
+                self.cx.neighbors.hold(now);
+                self.choose_neighbors();
             }
             (Command::Join { seeds }, Stage::Idle) => self.join(&seeds),
             (_, Stage::Idle | Stage::Gone) | (Command::Warm(_) | Command::Join { .. }, _) => {}
@@ -239,7 +239,7 @@ impl View for Node {
         self.cx.members.status(member)
     }
 
-    fn life(&self, member: NodeId) -> u32 {
+    fn generation_of(&self, member: NodeId) -> u32 {
         self.cx.members.state(member).generation()
     }
 
@@ -307,7 +307,7 @@ impl Node {
         }
     }
 
-    fn answer_ping(&mut self, from: NodeId, seq: u16, again: bool) {
+    fn ack_ping(&mut self, from: NodeId, seq: u16, again: bool) {
         let channel = if again { Channel::Stream } else { Channel::Datagram };
         self.membership.acknowledge(&mut self.cx, from, channel, Cause::Ack, seq);
         if self.cx.config.is_sticky() {
@@ -316,16 +316,16 @@ impl Node {
     }
 
     /// Computes the partners again, and connects to the new ones.
-    fn choose_partners(&mut self) {
+    fn choose_neighbors(&mut self) {
         let cx = &mut self.cx;
-        if !cx.has_partners() {
+        if !cx.has_neighbors() {
             return;
         }
         let random = &mut cx.random[NodePart::Membership];
         let changes =
-            cx.partners.recompute(cx.start.me, &cx.members, cx.config.pool.as_deref(), cx.now, random);
+            cx.neighbors.recompute(cx.start.me, &cx.members, cx.config.pool.as_deref(), cx.now, random);
         for peer in &changes.disconnect {
-            self.membership.accuse_openly(cx, *peer);
+            self.membership.broadcast_suspicion(cx, *peer);
         }
         for peer in &changes.disconnect {
             if cx.members.status(*peer) != Status::Alive {
@@ -338,14 +338,14 @@ impl Node {
         for peer in changes.disconnect {
             cx.output(Output::Disconnect(peer));
         }
-        for peer in cx.connected_partners() {
-            if cx.partners.handle_link_up(peer, cx.now) {
+        for peer in cx.connected_neighbors() {
+            if cx.neighbors.handle_link_up(peer, cx.now) {
                 cx.output(Output::Connect(peer));
             }
         }
         // A connection that has outlasted a cut has no new Hello. Its ends have missed updates while they were no partners.
         for peer in changes.added {
-            if self.cx.links.has_greeted(peer)
+            if self.cx.links.has_exchanged_hello(peer)
                 && self.membership.is_fresh(&self.cx, peer, self.cx.refutation_timeout())
             {
                 self.send_members(peer);

@@ -4,7 +4,7 @@ mod echo;
 mod election;
 mod messages;
 mod paxos;
-mod recall;
+mod recovery;
 #[cfg(test)]
 mod tests;
 

@@ -29,13 +29,13 @@ use self::{
 pub(crate) use self::{
     batches::shared_digests,
     local_writes::LocalWrite,
-    missing::Patience,
-    outbox::{Reason, send_receipt},
-    strategy::{Greeting, LinkChange, PushOutcome, Strategy, SyncTimer},
+    missing::RepairTimeouts,
+    outbox::{Reason, send_flow_ack},
+    strategy::{HelloOutcome, LinkChange, PushOutcome, Strategy, SyncTimer},
 };
 use crate::{
     node::{Context, LinkSet},
-    pool::Pool,
+    shared_cache::SharedCache,
     util::PeerMap,
     wire::Hello,
 };
@@ -92,7 +92,11 @@ pub(crate) struct Replica {
 }
 
 impl Replica {
-    pub(crate) fn new(pool: Option<Arc<Pool>>, reconciliation: Reconciliation, is_periodic: bool) -> Self {
+    pub(crate) fn new(
+        pool: Option<Arc<SharedCache>>,
+        reconciliation: Reconciliation,
+        is_periodic: bool,
+    ) -> Self {
         Self { reconciliation, is_periodic, store: NodeStore::new(pool), ..Self::default() }
     }
 
@@ -214,7 +218,7 @@ impl Replication {
                 self.apply(cx, from, run);
             }
             if self.replica.store.version(cx.start.me) > 0 {
-                self.end_recall(cx);
+                self.end_recovery(cx);
             }
             return;
         }
@@ -230,10 +234,10 @@ impl Replication {
 
     /// Ends the wait for this node's earlier writes if a peer holds the same state.
     /// Two nodes that have just started know nothing of earlier writes.
-    pub(crate) fn end_recall_if_equal(&mut self, cx: &mut Context, theirs: &Hello) {
+    pub(crate) fn end_recovery_if_equal(&mut self, cx: &mut Context, theirs: &Hello) {
         let knows = theirs.generation == 0 && !theirs.joining || self.replica.store.logs().next().is_some();
         if knows && self.replica.keeps_log() && theirs.state == cx.summary.state {
-            self.end_recall(cx);
+            self.end_recovery(cx);
         }
     }
 
@@ -264,7 +268,7 @@ fn reject_expired<'a>(cx: &mut Context, from: NodeId, run: &'a [Entry]) -> Cow<'
     let generation = cx.members.state(first.dot.writer).generation();
     let kept: Vec<Entry> = run.iter().filter(|entry| !expires(entry, generation)).cloned().collect();
     if kept.len() < run.len() {
-        cx.repeat_goodbye(from, first.dot.writer);
+        cx.resend_leave(from, first.dot.writer);
     }
     Cow::Owned(kept)
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    Contradiction, KeyExpiry, Preset, ProtocolTraits, Range, SettingValue, Settings, SyncTraits, choices,
+    KeyExpiry, Preset, ProtocolTraits, Range, SettingConflict, SettingValue, Settings, SyncTraits, choices,
     settings,
 };
 
@@ -19,13 +19,13 @@ settings! {
         /// Time between two rounds of a periodic strategy. An exchange that is still under way delays the next one.
         sync_interval: Duration = Duration::from_secs(1), Range::INTERVAL;
         /// Number of distinct peers per round of a periodic strategy. A node with fewer neighbors syncs with all of them.
-        fanout: usize = 1, Range::whole(1, 64);
+        fanout: usize = 1, Range::integer(1, 64);
         /// Time between two probes by one node. While all partners answer, a node with partners probes in every second period.
         protocol_period: Duration = Duration::from_secs(1), Range::INTERVAL;
         /// How long a probe waits for its answer before other nodes are asked to probe too.
         probe_timeout: Duration = Duration::from_millis(500), Range::INTERVAL;
         /// Number of other nodes that are asked to probe a node that does not answer.
-        indirect_probes: usize = 3, Range::whole(0, 32);
+        indirect_probes: usize = 3, Range::integer(0, 32);
         /// Length of a suspicion: suspicion_mult × log10(nodes) × protocol_period, with log10(nodes) at least 1.
         /// If partners confirm it, 1.55 replaces log10(nodes).
         suspicion_mult: f64 = 4.0, MULTIPLIER;
@@ -37,14 +37,14 @@ settings! {
         gossip_interval: Duration = Duration::from_millis(200), Range::INTERVAL;
         /// Number of peers per gossip round. These rounds carry rumors, membership updates among uniform peers,
         /// and the announcements of a busy tree.
-        gossip_fanout: usize = 3, Range::whole(1, 64);
+        gossip_fanout: usize = 3, Range::integer(1, 64);
         /// Which members a node probes and syncs with. Only strategies that keep no state per link, such as full and
         /// digest, work with both kinds.
         peers: PeersMode = PeersMode::Auto, PeersMode::RANGE;
         /// Number of partners of a node; an even number.
-        partners: usize = 8, Range::whole(2, 64);
+        neighbors: usize = 8, Range::integer(2, 64);
         /// Number of children of a node in the tree of writes. More children make the tree faster, and the busiest uplink fuller.
-        children: usize = 3, Range::whole(2, 64);
+        children: usize = 3, Range::integer(2, 64);
         /// Under load, the time between two batches of writes over a link of the tree.
         /// The first writes after a quiet time do not wait.
         batch_interval: Duration = Duration::from_millis(20), Range::Duration {
@@ -63,7 +63,7 @@ settings! {
         /// Compression of large messages.
         compression: Compression = Compression::Zstd, Compression::RANGE;
         /// Number of times that one node sends a membership update: retransmit_mult × ⌈log10(nodes + 1)⌉.
-        retransmit_mult: usize = 4, Range::whole(1, 100);
+        retransmit_mult: usize = 4, Range::integer(1, 100);
         /// Whether nodes elect a leader.
         election: Election = Election::Off, Election::RANGE, Cluster;
         /// How long a vote for the leader lasts.
@@ -149,7 +149,7 @@ impl From<&NodeSettings> for Config {
             },
             gossip_interval: if_gossiped(SyncSetting::GossipInterval).gossip_interval,
             gossip_fanout: if_gossiped(SyncSetting::GossipFanout).gossip_fanout,
-            partners: if_sticky.partners,
+            neighbors: if_sticky.neighbors,
             rotate_every: if_sticky.rotate_every,
             expire_after: node.expire_after,
             children: if_read(SyncSetting::Children).children,
@@ -187,16 +187,16 @@ impl Default for Config {
 
 impl Settings for NodeSettings {
     const PRESETS: &'static [Preset] = &[
-        Preset { name: "lan", meaning: "The defaults.", values: &[] },
-        Preset { name: "wan", meaning: "For nodes that are far from each other.", values: WAN },
+        Preset { name: "lan", description: "The defaults.", values: &[] },
+        Preset { name: "wan", description: "For nodes that are far from each other.", values: WAN },
         Preset {
             name: "memberlist-lan",
-            meaning: "Our node with the settings of memberlist's DefaultLANConfig (Consul, Serf).",
+            description: "Our node with the settings of memberlist's DefaultLANConfig (Consul, Serf).",
             values: MEMBERLIST_LAN,
         },
         Preset {
             name: "memberlist-wan",
-            meaning: "Our node with the settings of memberlist's DefaultWANConfig.",
+            description: "Our node with the settings of memberlist's DefaultWANConfig.",
             values: MEMBERLIST_WAN,
         },
     ];
@@ -208,8 +208,8 @@ impl Settings for NodeSettings {
         }
     }
 
-    fn check(&self) -> Result<(), Contradiction> {
-        let wrong = |setting, problem, fix| Err(Contradiction { setting, problem, fix });
+    fn check(&self) -> Result<(), SettingConflict> {
+        let wrong = |setting, problem, fix| Err(SettingConflict { setting, problem, fix });
         let period = self.protocol_period;
         if self.probe_timeout >= period {
             let problem =
@@ -230,9 +230,9 @@ impl Settings for NodeSettings {
                 "leave it out, or choose --sync full or digest, which support both kinds",
             );
         }
-        if !self.partners.is_multiple_of(2) {
-            let problem = format!("is {}, an odd number", self.partners);
-            return wrong("partners", problem, "use an even number: each ring gives a node two partners");
+        if !self.neighbors.is_multiple_of(2) {
+            let problem = format!("is {}, an odd number", self.neighbors);
+            return wrong("neighbors", problem, "use an even number: each ring gives a node two partners");
         }
         Ok(())
     }
@@ -254,7 +254,7 @@ impl Settings for NodeSettings {
             shares_stores: true,
             // The clock of a node can run twice as fast, and the node rounds to whole seconds.
             key_expiry: KeyExpiry {
-                after_goodbye: Some(self.expire_after.saturating_sub(Duration::from_secs(1)) / 2),
+                after_leave: Some(self.expire_after.saturating_sub(Duration::from_secs(1)) / 2),
                 ..KeyExpiry::default()
             },
             uses_zstd: self.compression == Compression::Zstd,
@@ -277,7 +277,7 @@ const WAN: &[(&str, SettingValue)] = &[
     ("probe_timeout", seconds(3)),
     ("suspicion_mult", SettingValue::Number(6.0)),
     ("gossip_interval", millis(500)),
-    ("gossip_fanout", SettingValue::Whole(4)),
+    ("gossip_fanout", SettingValue::Integer(4)),
 ];
 
 /// `DefaultLANConfig` in config.go of hashicorp/memberlist, on random members instead of partners.
@@ -285,12 +285,12 @@ const MEMBERLIST_LAN: &[(&str, SettingValue)] = &[
     ("sync", SettingValue::Name("rumor")),
     ("protocol_period", seconds(1)),
     ("probe_timeout", millis(500)),
-    ("indirect_probes", SettingValue::Whole(3)),
+    ("indirect_probes", SettingValue::Integer(3)),
     ("suspicion_mult", SettingValue::Number(4.0)),
     ("suspicion_max_mult", SettingValue::Number(6.0)),
     ("gossip_interval", millis(200)),
-    ("gossip_fanout", SettingValue::Whole(3)),
-    ("retransmit_mult", SettingValue::Whole(4)),
+    ("gossip_fanout", SettingValue::Integer(3)),
+    ("retransmit_mult", SettingValue::Integer(4)),
 ];
 
 /// `DefaultWANConfig` in config.go of hashicorp/memberlist, on random members instead of partners.
@@ -298,10 +298,10 @@ const MEMBERLIST_WAN: &[(&str, SettingValue)] = &[
     ("sync", SettingValue::Name("rumor")),
     ("protocol_period", seconds(5)),
     ("probe_timeout", seconds(3)),
-    ("indirect_probes", SettingValue::Whole(3)),
+    ("indirect_probes", SettingValue::Integer(3)),
     ("suspicion_mult", SettingValue::Number(6.0)),
     ("suspicion_max_mult", SettingValue::Number(6.0)),
     ("gossip_interval", millis(500)),
-    ("gossip_fanout", SettingValue::Whole(4)),
-    ("retransmit_mult", SettingValue::Whole(4)),
+    ("gossip_fanout", SettingValue::Integer(4)),
+    ("retransmit_mult", SettingValue::Integer(4)),
 ];

@@ -7,7 +7,7 @@ use rumormill_protocol::generator;
 use rumormill_scenario::{BackendKind, Protocols};
 
 use super::*;
-use crate::{Comparison, Conclusion, NotValid};
+use crate::{Comparison, Conclusion, InvalidResults};
 
 /// A run of 10 nodes with this bandwidth.
 fn run(seed: u64, bandwidth: f64) -> RunResult {
@@ -35,25 +35,25 @@ fn runs(first_seed: u64, bandwidths: &[f64]) -> Vec<RunResult> {
 }
 
 fn bandwidth_finding(old: Vec<RunResult>, new: Vec<RunResult>) -> Finding {
-    find(&judge(&Sides { old, new }.map(cell), &Criteria::default()), &WIRE.path()).finding
+    find(&evaluate(&Sides { old, new }.map(compared_point), &Criteria::default()), &WIRE.path()).finding
 }
 
-fn cell(runs: Vec<RunResult>) -> Vec<ComparedCell> {
-    vec![ComparedCell { runs, ..ComparedCell::default() }]
+fn compared_point(runs: Vec<RunResult>) -> Vec<ComparedPoint> {
+    vec![ComparedPoint { runs, ..ComparedPoint::default() }]
 }
 
 fn compare(
-    old: Vec<ComparedCell>,
-    new: Vec<ComparedCell>,
+    old: Vec<ComparedPoint>,
+    new: Vec<ComparedPoint>,
     min_effect: Option<f64>,
-) -> Result<Diff, NotValid> {
+) -> Result<Diff, InvalidResults> {
     let criteria = Criteria { min_effect, ..Criteria::default() };
     Comparison::of_results(&Sides { old, new }, &criteria, &Protocols::default())
         .map(|comparison| comparison.diff)
 }
 
 fn done(old: Vec<RunResult>, new: Vec<RunResult>, min_effect: Option<f64>) -> Diff {
-    compare(cell(old), cell(new), min_effect).expect("the results are comparable")
+    compare(compared_point(old), compared_point(new), min_effect).expect("the results are comparable")
 }
 
 fn find<'a>(diff: &'a Diff, metric: &str) -> &'a ComparedMetric {
@@ -74,23 +74,23 @@ fn different_experiments_and_invalid_results_are_not_judged() {
             Comparison::of_results(&Sides { old, new }, &Criteria::default(), &Protocols::default())
                 .expect("both are valid");
         assert_eq!(compared.conclusion, Conclusion::NotComparable);
-        compared.settings.of_experiment
+        compared.settings.experiment_settings
     };
-    let lines = reasons(cell(vec![old.clone()]), cell(vec![new.clone()]));
+    let lines = reasons(compared_point(vec![old.clone()]), compared_point(vec![new.clone()]));
     assert_eq!(lines.len(), 2, "{lines:?}");
     assert!(
         lines[0].starts_with("method_version is ")
             && lines[1].contains("nodes of \"delta\" is 10 in OLD and 20")
     );
     let named = |name: &str| {
-        vec![ComparedCell { name: name.into(), runs: vec![old.clone()], ..ComparedCell::default() }]
+        vec![ComparedPoint { name: name.into(), runs: vec![old.clone()], ..ComparedPoint::default() }]
     };
     let lines =
         reasons([named("cluster.nodes=10"), named("cluster.nodes=20")].concat(), named("cluster.nodes=20"));
     assert_eq!(lines, ["only OLD has the cell cluster.nodes=10"]);
     new.variants[0].verdict.status = VerdictStatus::Saturated;
-    let compared = compare(cell(vec![old]), cell(vec![new]), None);
-    assert!(matches!(compared, Err(NotValid(lines)) if lines[0].starts_with("NEW delta is saturated")));
+    let compared = compare(compared_point(vec![old]), compared_point(vec![new]), None);
+    assert!(matches!(compared, Err(InvalidResults(lines)) if lines[0].starts_with("NEW delta is saturated")));
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn a_fault_that_does_not_heal_is_a_regression() {
 
     // "More than 60 s" is no improvement over 90 s.
     let diff = done(side(0, Some(90_000_000)), side(10, None), None);
-    assert_eq!(find(&diff, "detection.no_false_positive_us").finding, Finding::NotJudged);
+    assert_eq!(find(&diff, "detection.no_false_positive_us").finding, Finding::NotEvaluated);
 }
 
 #[test]
@@ -165,7 +165,8 @@ fn failures_in_every_run_are_a_regression_however_much_they_vary() {
 fn two_runs_pass_only_if_they_are_identical_or_meet_a_threshold() {
     let conclusion = |bandwidth, threshold: Option<&str>| {
         let thresholds = Vec::from_iter(threshold.map(|text| Threshold::parse(text, true).expect("valid")));
-        let sides = Sides { old: 100.0, new: bandwidth }.map(|bandwidth| cell(runs(1, &[bandwidth; 2])));
+        let sides =
+            Sides { old: 100.0, new: bandwidth }.map(|bandwidth| compared_point(runs(1, &[bandwidth; 2])));
         let criteria = Criteria { thresholds, ..Criteria::default() };
         Comparison::of_results(&sides, &criteria, &Protocols::default()).expect("valid").conclusion
     };
@@ -185,7 +186,7 @@ fn a_chosen_metric_that_the_new_side_lacks_fails() {
                 run.variants[0].convergence.writes = 10;
                 run.variants[0].convergence.t100_us.count = count;
             }
-            cell(side)
+            compared_point(side)
         });
         let criteria = Criteria { only: vec![convergence::T100_MEAN.metric()], ..Criteria::default() };
         Comparison::of_results(&sides, &criteria, &Protocols::default()).expect("valid").conclusion

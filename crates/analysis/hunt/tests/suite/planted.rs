@@ -4,14 +4,14 @@ use std::{sync::Arc, time::Duration};
 
 use rumormill_buggy::Bug;
 use rumormill_harness::Registry;
-use rumormill_hunt::{Find, Hunt, HuntReport, Invariant, Outcome, kinds};
+use rumormill_hunt::{Finding, Hunt, HuntReport, Invariant, Outcome, kinds};
 use rumormill_scenario::{Fault, FaultKind};
 
 /// The smallest find with these settings.
-fn hunt(settings: &[&str], nodes: Option<usize>) -> Find {
+fn hunt(settings: &[&str], nodes: Option<usize>) -> Finding {
     // The time only ends a search that finds nothing.
     let report = search(settings, nodes, kinds(), Duration::from_secs(600));
-    report.finds.into_iter().next().expect("a find")
+    report.findings.into_iter().next().expect("a find")
 }
 
 fn search(settings: &[&str], nodes: Option<usize>, kinds: Vec<FaultKind>, budget: Duration) -> HuntReport {
@@ -25,7 +25,7 @@ fn search(settings: &[&str], nodes: Option<usize>, kinds: Vec<FaultKind>, budget
         kinds,
         invariants: Invariant::defaults(),
         budget,
-        goes_on: false,
+        keep_going: false,
         interrupted: Arc::new(|| false),
     };
     let report = hunt.run(&mut |_| {}).expect("it runs");
@@ -33,58 +33,60 @@ fn search(settings: &[&str], nodes: Option<usize>, kinds: Vec<FaultKind>, budget
     report
 }
 
-fn hunt_bug(bug: Bug) -> Find {
+fn hunt_bug(bug: Bug) -> Finding {
     hunt(&["protocol=heartbeats", &format!("node.bug={bug}")], None)
 }
 
-fn faults(find: &Find) -> Vec<(FaultKind, u64)> {
-    let seconds = |fault: &Fault| (fault.kind, fault.lasts.map_or(0, |lasts| lasts.as_secs()));
-    find.scenario.faults.iter().map(seconds).collect()
+fn faults(finding: &Finding) -> Vec<(FaultKind, u64)> {
+    let seconds = |fault: &Fault| (fault.kind, fault.duration.map_or(0, |duration| duration.as_secs()));
+    finding.scenario.faults.iter().map(seconds).collect()
 }
 
 #[test]
 fn a_correct_protocol_is_not_accused() {
     let bug = format!("node.bug={}", Bug::None);
     let report = search(&["protocol=heartbeats", &bug], None, kinds(), Duration::from_secs(5));
-    assert!(report.finds.is_empty(), "{report}");
+    assert!(report.findings.is_empty(), "{report}");
 }
 
 #[test]
 fn a_bug_without_a_fault_is_found_first() {
-    let find = hunt_bug(Bug::AsksForEver);
-    assert_eq!(faults(&find), [(FaultKind::Crash, 0)], "only the later crash that others overlook");
-    assert!(find.sentence.starts_with("Without any fault, other nodes overlook a later crash: 20 of 20"));
+    let finding = hunt_bug(Bug::AsksForEver);
+    assert_eq!(faults(&finding), [(FaultKind::Crash, 0)], "only the later crash that others overlook");
+    assert!(
+        finding.description.starts_with("Without any fault, other nodes overlook a later crash: 20 of 20")
+    );
 }
 
 #[test]
 fn the_shortest_pause_that_stops_a_timer_is_found() {
-    let find = hunt_bug(Bug::LosesTimer);
+    let finding = hunt_bug(Bug::LosesTimer);
     // A heartbeat is due each second, so shorter pauses have no effect. The other nodes must overlook a crash.
-    assert_eq!(faults(&find), [(FaultKind::Pause, 2), (FaultKind::Crash, 0)]);
-    assert_eq!(find.scenario.cluster.nodes, 3);
-    assert!(find.durations.iter().all(|row| (row.hits > 0) == (row.lasts >= Duration::from_secs(2))));
+    assert_eq!(faults(&finding), [(FaultKind::Pause, 2), (FaultKind::Crash, 0)]);
+    assert_eq!(finding.scenario.cluster.nodes, 3);
+    assert!(finding.durations.iter().all(|row| (row.hits > 0) == (row.duration >= Duration::from_secs(2))));
 }
 
 #[test]
 fn a_find_has_no_write_and_no_crash_that_it_does_not_need() {
-    let find = hunt_bug(Bug::MissesQuickRestarts);
-    assert_eq!(faults(&find), [(FaultKind::Restart, 1)]);
-    assert_eq!(find.scenario.writes, []);
+    let finding = hunt_bug(Bug::MissesQuickRestarts);
+    assert_eq!(faults(&finding), [(FaultKind::Restart, 1)]);
+    assert_eq!(finding.scenario.writes, []);
 }
 
 #[test]
 fn a_node_that_restarts_after_minutes_is_ignored_for_minutes() {
-    let find = hunt_bug(Bug::IgnoresLowerNumbers);
-    assert_eq!(faults(&find), [(FaultKind::Restart, 1)]);
-    assert!(find.scenario.faults[0].at > Duration::from_secs(100), "{}", find.sentence);
+    let finding = hunt_bug(Bug::IgnoresLowerNumbers);
+    assert_eq!(faults(&finding), [(FaultKind::Restart, 1)]);
+    assert!(finding.scenario.faults[0].at > Duration::from_secs(100), "{}", finding.description);
 }
 
 #[test]
 fn a_wrong_value_breaks_only_the_invariant_of_the_content() {
     let settings = ["protocol=heartbeats", &format!("node.bug={}", Bug::KeepsOldValue)];
     let report = search(&settings, Some(4), vec![FaultKind::Partition], Duration::from_secs(600));
-    let broken: Vec<_> = report.finds.iter().map(|find| find.invariant.name()).collect();
-    assert_eq!(broken, ["content"], "{report}");
+    let violated: Vec<_> = report.findings.iter().map(|finding| finding.invariant.name()).collect();
+    assert_eq!(violated, ["content"], "{report}");
 }
 
 #[test]
@@ -92,16 +94,19 @@ fn the_bugs_of_restarted_writers_break_the_invariant_of_the_content() {
     for bug in [Bug::IgnoresRestartedWriter, Bug::ErasesEarlierKeys] {
         let settings = ["protocol=heartbeats", &format!("node.bug={bug}")];
         let report = search(&settings, Some(3), vec![FaultKind::Restart], Duration::from_secs(600));
-        assert!(report.finds.iter().any(|find| matches!(find.invariant, Invariant::Content)), "{report}");
+        assert!(
+            report.findings.iter().any(|finding| matches!(finding.invariant, Invariant::Content)),
+            "{report}"
+        );
     }
 }
 
 #[test]
 fn the_crash_of_the_server_is_found_before_those_of_others() {
-    let find = hunt(&["protocol=central"], Some(6));
-    assert_eq!(faults(&find), [(FaultKind::Crash, 0), (FaultKind::Crash, 0)]);
-    let sentence = "If the server (node 0) crashes, other nodes overlook a later crash: 20 of 20 seeds.";
-    assert_eq!(find.sentence, sentence);
+    let finding = hunt(&["protocol=central"], Some(6));
+    assert_eq!(faults(&finding), [(FaultKind::Crash, 0), (FaultKind::Crash, 0)]);
+    let description = "If the server (node 0) crashes, other nodes overlook a later crash: 20 of 20 seeds.";
+    assert_eq!(finding.description, description);
 }
 
 /// Only the server detects failures, so the other two crashes are irrelevant.
@@ -110,8 +115,12 @@ fn a_given_fault_shrinks_to_the_nodes_that_matter() {
     let crash = r#"fault=[{at = "5s", kind = "crash", nodes = [0, 1, 2]}]"#;
     let settings = ["protocol=central", "cluster.nodes=6", crash];
     let report = search(&settings, Some(6), vec![FaultKind::Crash], Duration::from_secs(600));
-    let find = report.finds.iter().find(|find| matches!(find.invariant, Invariant::Crashes)).expect("a find");
-    assert_eq!(find.scenario.faults[0].nodes.count(6), 1, "{report}");
+    let finding = report
+        .findings
+        .iter()
+        .find(|finding| matches!(finding.invariant, Invariant::Crashes))
+        .expect("a find");
+    assert_eq!(finding.scenario.faults[0].nodes.count(6), 1, "{report}");
 }
 
 #[test]

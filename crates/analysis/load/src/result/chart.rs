@@ -13,11 +13,11 @@ impl LoadResult {
     /// The sustained rate of each variant over a parameter.
     fn lines(&self, axis: &Parameter) -> Vec<Line> {
         let others: Vec<_> = self.parameters().into_iter().filter(|other| other.key != axis.key).collect();
-        Line::group(self.variants.iter().filter(|variant| variant.has_answer()).filter_map(|variant| {
+        Line::group(self.variants.iter().filter(|variant| variant.is_conclusive()).filter_map(|variant| {
             let rate = variant.sustained_writes_per_second;
             let value = Value { is_lower_bound: variant.is_lower_bound(), ..Value::exact(rate) };
             let mut mark = Mark::new(axis.position(&variant.point)?, value);
-            mark.range[1] = variant.breaks_between.map_or(rate, |[_, high]| high);
+            mark.range[1] = variant.breaking_point.map_or(rate, |[_, high]| high);
             Some((self.line_name(variant, &others), mark))
         }))
     }
@@ -86,7 +86,7 @@ impl LoadResult {
         let point = |step: &LoadStep| {
             let (x, y) = place(step)?;
             let mut point = Mark::new(x, Value::exact(y));
-            point.has_failed = !step.kept;
+            point.has_failed = !step.passed;
             Some(point)
         };
         let line = |variant| Line {

@@ -11,17 +11,17 @@ use super::{LoadResult, StepTime};
 const STEP_COLUMNS: [&str; 17] = [
     "offered_per_second",
     "delivered_per_second",
-    "kept",
+    "passed",
     "long",
     "seconds",
     "boot",
     "convergence_p50/us",
     "convergence_p99/us",
     "bandwidth_bytes_per_second",
-    "arrived_share",
-    "superseded_share",
-    "link_share",
-    "cpu_share",
+    "arrived_fraction",
+    "superseded_fraction",
+    "link_utilization",
+    "cpu_utilization",
     "deliveries_per_cpu_second",
     "backlog_grows",
     "writes",
@@ -39,9 +39,9 @@ impl LoadResult {
                 step.map(|step| step.bandwidth_bytes_per_second),
                 step.and_then(|step| seconds(step.convergence_p50)),
                 step.and_then(|step| seconds(step.convergence_p99)),
-                step.map(|step| step.superseded_share),
+                step.map(|step| step.superseded_fraction),
             ];
-            let values = if variant.has_answer() { values } else { Default::default() };
+            let values = if variant.is_conclusive() { values } else { Default::default() };
 
             lines.push(Line {
                 point: &variant.point,

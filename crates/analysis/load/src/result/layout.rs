@@ -55,10 +55,10 @@ impl LoadResult {
         };
 
         add(["sustained", "writes/s"], |row| {
-            (row.has_answer() || row.sustained_step().is_some())
-                .then(|| row.sustained() + if row.has_answer() { "" } else { " !" })
+            (row.is_conclusive() || row.sustained_step().is_some())
+                .then(|| row.sustained() + if row.is_conclusive() { "" } else { " !" })
         });
-        add(["fails", "between"], |row| Some(row.breaks_between?.map(rate).join("–")));
+        add(["fails", "between"], |row| Some(row.breaking_point?.map(rate).join("–")));
         add(["convergence", "p99"], |row| p99(row.sustained_step()?));
         add(["bandwidth", "per node"], |row| {
             Some(units::bytes_per_second(row.sustained_step()?.bandwidth_bytes_per_second))
@@ -90,12 +90,12 @@ impl VariantLoad {
         add(["convergence", "p50"], |step| Some(step.convergence_p50?.to_string()));
         add(["convergence", "p99"], p99);
         add(["bandwidth", "per node"], |step| Some(units::bytes_per_second(step.bandwidth_bytes_per_second)));
-        add(["link", "use"], |step| step.link_share.map(percent));
-        add(["CPU", "use"], |step| step.cpu_share.map(percent));
+        add(["link", "use"], |step| step.link_utilization.map(percent));
+        add(["CPU", "use"], |step| step.cpu_utilization.map(percent));
         add(["", "step"], |step| Some(step.outcome().to_owned()));
         add(["undelivered", "writes"], |step| nonzero(step.lost_writes));
-        if steps.iter().any(|step| step.superseded_share > crate::judge::SUPERSEDED_MAX) {
-            add(["superseded", "writes"], |step| Some(percent(step.superseded_share)));
+        if steps.iter().any(|step| step.superseded_fraction > crate::evaluate::SUPERSEDED_MAX) {
+            add(["superseded", "writes"], |step| Some(percent(step.superseded_fraction)));
         }
         table
     }
@@ -114,7 +114,7 @@ impl LoadStep {
     }
 
     const fn outcome(&self) -> &'static str {
-        if self.kept { "pass" } else { "fail" }
+        if self.passed { "pass" } else { "fail" }
     }
 }
 
@@ -128,7 +128,7 @@ fn headline(variant: &VariantLoad) -> String {
 fn first_failure(variant: &VariantLoad) -> Option<Fact> {
     let mut steps = variant.steps_by_rate().into_iter();
     let step =
-        steps.find(|step| !step.kept && step.offered_per_second > variant.sustained_writes_per_second)?;
+        steps.find(|step| !step.passed && step.offered_per_second > variant.sustained_writes_per_second)?;
     Some(Fact::new(
         &variant.name,
         format!("fails at {}: {}", writes_per_second(step.offered_per_second), step.problems.join("; ")),
@@ -144,6 +144,6 @@ fn nonzero(count: u64) -> Option<String> {
     (count > 0).then(|| units::count(count))
 }
 
-fn percent(share: f64) -> String {
-    format!("{:.0}%", share * 100.0)
+fn percent(fraction: f64) -> String {
+    format!("{:.0}%", fraction * 100.0)
 }

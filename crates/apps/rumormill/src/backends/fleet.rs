@@ -14,7 +14,7 @@ use rumormill_local::PortRange;
 use rumormill_scenario::{BackendKind, Scenario};
 
 use crate::{
-    backends::refuse_fleet_options,
+    backends::reject_fleet_options,
     options::{BackendOptions, values},
     terminal::{log, output},
 };
@@ -121,7 +121,7 @@ impl FleetOptions {
 
     /// Checks that the options fit the scenario. Returns the text of --dry-run, if the user asked for it.
     pub(crate) fn check_and_preview(&self, scenario: &Scenario) -> Result<Option<String>, Error> {
-        refuse_fleet_options(scenario.run.on, self)?;
+        reject_fleet_options(scenario.run.on, self)?;
         if !self.dry_run || scenario.epidemic.is_some() {
             return Ok(None);
         }
@@ -151,7 +151,7 @@ impl FleetOptions {
     }
 
     /// Returns an error if an option belongs to another engine.
-    fn refuse_stray(&self, engine: Engine) -> Result<(), Error> {
+    fn reject_stray(&self, engine: Engine) -> Result<(), Error> {
         for (given, option, owner, name) in [
             (self.hosts.is_some(), "--hosts", Engine::Ssh, "ssh"),
             (self.ssh_config.is_some(), "--ssh-config", Engine::Ssh, "ssh"),
@@ -172,7 +172,7 @@ impl FleetOptions {
     /// Creates the fleet that the options describe. With `force`, agents ignore estimates of their limits.
     pub(crate) fn fleet(&self, scenario: &str, force: bool) -> Result<Fleet, Error> {
         let engine = self.engine.unwrap_or(Engine::Ssh);
-        self.refuse_stray(engine)?;
+        self.reject_stray(engine)?;
         let wait = self.wait.unwrap_or(DEFAULT_WAIT);
         let launcher = match engine {
             Engine::Ssh => Launcher::Ssh { hosts: self.ssh_hosts()?, config: self.ssh_config.clone() },
@@ -221,13 +221,13 @@ impl FleetOptions {
 }
 
 fn port_range(text: &str) -> anyhow::Result<PortRange> {
-    const ADVICE: &str = "give the first and the last port, from 1 to 65535, such as 40000-50000";
-    let (first, last) = text.split_once(['-', ':']).context(ADVICE)?;
+    const HINT: &str = "give the first and the last port, from 1 to 65535, such as 40000-50000";
+    let (first, last) = text.split_once(['-', ':']).context(HINT)?;
     let range = PortRange {
-        first: first.trim().parse().ok().context(ADVICE)?,
-        last: last.trim().parse().ok().context(ADVICE)?,
+        first: first.trim().parse().ok().context(HINT)?,
+        last: last.trim().parse().ok().context(HINT)?,
     };
-    ensure!((1..=range.last).contains(&range.first), ADVICE);
+    ensure!((1..=range.last).contains(&range.first), HINT);
     Ok(range)
 }
 

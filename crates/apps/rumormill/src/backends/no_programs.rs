@@ -10,19 +10,19 @@ pub(crate) const fn serve_as_init() -> bool {
 }
 
 pub(crate) fn enter_sandbox() -> Result<Option<u8>, Error> {
-    Err(refusal())
+    Err(rejection())
 }
 
 pub(crate) fn variant(_: &Scenario) -> Result<Variant, Error> {
-    Err(refusal())
+    Err(rejection())
 }
 
 pub(crate) fn check(_: &str, _: bool) -> Result<(), Error> {
-    Err(refusal())
+    Err(rejection())
 }
 
 pub(crate) fn examine(_: &str, _: Option<u64>, _: bool) -> Result<(), Error> {
-    Err(refusal())
+    Err(rejection())
 }
 
 /// The programs with a built-in recipe.
@@ -39,7 +39,7 @@ pub(crate) fn protocol(program: &str) -> String {
     format!("{program}.toml")
 }
 
-fn refusal() -> Error {
+fn rejection() -> Error {
     Error::BadInput(
         "this build cannot run programs as nodes: use a build for Linux with the feature programs".into(),
     )

@@ -1,7 +1,7 @@
 //! The command line of the backend `programs`.
 
+mod capacity;
 mod check;
-mod examine;
 
 use rumormill_harness::Error;
 use rumormill_programs::{ProgramError, Recipe};
@@ -9,14 +9,14 @@ use rumormill_scenario::BackendKind;
 
 use crate::options::RunOptions;
 
+pub(crate) use capacity::examine;
 pub(crate) use check::check;
-pub(crate) use examine::examine;
 pub(crate) use rumormill_programs::{protocol, serve_as_init, variant};
 
 /// Moves this process into a sandbox. In the outer process, returns the exit code of the sandboxed one.
 pub(crate) fn enter_sandbox() -> Result<Option<u8>, Error> {
     rumormill_programs::enter().map_err(|error| match error {
-        ProgramError::Refused { .. } | ProgramError::CongestionControl { .. } => {
+        ProgramError::Rejected { .. } | ProgramError::CongestionControl { .. } => {
             Error::BadInput(error.to_string())
         }
         ProgramError::System { .. } | ProgramError::Killed(_) => Error::Failed(error.to_string()),

@@ -11,7 +11,7 @@ use crate::{
     clock::ClockRule,
     default_experiment,
     exit_code::DONE,
-    options::{RunOptions, refuse_epidemic},
+    options::{RunOptions, reject_epidemic},
     sweep,
     terminal::output,
     variants::VariantOptions,
@@ -72,7 +72,7 @@ pub(crate) fn run(mut args: CompareArgs, registry: &Registry) -> Result<u8, Erro
     if args.options.preview.print {
         return output::print(&matrix.to_toml()).map(|()| DONE);
     }
-    if let Some(commands) = args.fleet.check_and_preview(&matrix.cells[0].scenario)? {
+    if let Some(commands) = args.fleet.check_and_preview(&matrix.points[0].scenario)? {
         return output::print(&commands).map(|()| DONE);
     }
     let plan = Plan::new(&matrix, registry, rumormill_epidemic::simulate, |scenario| {
@@ -93,7 +93,7 @@ impl CompareArgs {
         default_experiment::add_crash_round(&self.options, &mut builder)?;
 
         let mut matrix = builder.into_matrix()?;
-        refuse_epidemic(&matrix.cells[0].scenario, "compare")?;
+        reject_epidemic(&matrix.points[0].scenario, "compare")?;
         let has_chosen = !self.options.sync.is_empty() || self.options.scenario.sets("node.sync");
         if self.variants.is_empty() && !has_chosen {
             self.options.sync = default_strategies(&matrix);
@@ -113,8 +113,8 @@ impl CompareArgs {
 /// The usual strategies, followed by the scenario's own if it isn't among them.
 fn default_strategies(matrix: &Matrix) -> Vec<SyncStrategy> {
     let mut strategies = SyncStrategy::COMPARED.to_vec();
-    for cell in &matrix.cells {
-        let own = cell.scenario.node.read::<NodeSettings>().sync;
+    for point in &matrix.points {
+        let own = point.scenario.node.read::<NodeSettings>().sync;
         if !strategies.contains(&own) {
             strategies.push(own);
         }
@@ -135,7 +135,7 @@ mod tests {
         let registry = crate::standard_registry();
         let CliCommand::Compare(mut args) = parse(options) else { panic!("another command") };
         let matrix = args.prepare_matrix(&registry).expect("a valid scenario");
-        args.experiment(matrix.cells[0].scenario.clone(), &registry).expect("a valid experiment")
+        args.experiment(matrix.points[0].scenario.clone(), &registry).expect("a valid experiment")
     }
 
     fn sync_interval(variant: &Variant) -> Duration {
@@ -150,10 +150,10 @@ mod tests {
     fn all_periodic_variants_get_the_interval_that_full_state_needs() {
         let experiment = experiment(&format!("compare --clock real {TOO_MUCH}"));
         let [full, digest, delta, tree] = experiment.variants.as_slice() else { panic!("four variants") };
-        let used = Duration::from_micros(full.reduction.expect("it does not fit").used_interval_us);
+        let used = Duration::from_micros(full.interval_adjustment.expect("it does not fit").used_interval_us);
         assert!(used >= Duration::from_secs(1) && used.subsec_nanos() == 0, "{used:?}");
         assert_eq!([full, digest, delta].map(sync_interval), [used; 3]);
-        assert_eq!(tree.reduction, None);
+        assert_eq!(tree.interval_adjustment, None);
         assert!(experiment.scenario_toml().contains("\"full\" was measured at a node.sync_interval of "));
     }
 
@@ -176,7 +176,11 @@ mod tests {
             let experiment = experiment(&options);
             let interval = experiment.scenario.node.read::<NodeSettings>().sync_interval;
             for variant in &experiment.variants {
-                assert_eq!((variant.reduction, sync_interval(variant)), (None, interval), "{options}");
+                assert_eq!(
+                    (variant.interval_adjustment, sync_interval(variant)),
+                    (None, interval),
+                    "{options}"
+                );
             }
         }
     }

@@ -4,12 +4,12 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use rumormill_diff::{
-    ComparedCell, Comparison, Conclusion, Criteria, LoadComparison, NotValid, SettingDifferences, Sides,
-    split,
+    ComparedPoint, Comparison, Conclusion, Criteria, InvalidResults, LoadComparison, SettingDifferences,
+    Sides, split,
 };
 use rumormill_harness::{Error, Registry};
 use rumormill_load::{LoadResult, RateThreshold, files};
-use rumormill_protocol::parse_share;
+use rumormill_protocol::parse_fraction;
 use rumormill_report::{
     Export, Layout, Report, Status, Summary, export::markdown, histogram_files, summary::check_selector,
     summary_files,
@@ -36,7 +36,7 @@ Examples:
   rumormill diff runs/matrix --across node.sync=rumor,delta-tree
   rumormill diff runs/compare --across variant=full,delta
 
-diff judges bandwidth, convergence-mean, detection-mean and recovery, and the failure counts undelivered, unnoticed,
+diff judges bandwidth, convergence-mean, detection-mean and recovery, and the failure counts undelivered, undetected,
 false-positives, diverged and lost-keys. Other metrics are listed for information.
 
 A metric regresses if its mean is more than 5% worse and a t-test, paired by seed where the seeds match, gives p <= 0.05
@@ -107,33 +107,34 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
     let mut saved = vec![read_runs("OLD", &args.old)?];
     saved.extend(args.new.as_deref().map(|path| read_runs("NEW", path)).transpose()?);
     if let Some((_, side)) = saved.iter().zip(["OLD", "NEW"]).find(|(runs, _)| !runs.is_complete) {
-        return refuse(
+        return reject(
             args,
-            &NotValid(vec![format!(
+            &InvalidResults(vec![format!(
                 "{side} is invalid, because some of its runs are missing. Finish it with --resume."
             )]),
         );
     }
 
-    let old = cells(&saved[0], &criteria);
+    let old = points(&saved[0], &criteria);
     let compared = if let Some(settings) = &args.across {
         let sides = split(&old, settings)
             .map_err(|problem| Error::BadInput(format!("--across {settings}: {problem}")))?;
         Comparison::of_settings(&sides, &criteria, registry.protocols())
     } else {
         Comparison::of_results(
-            &Sides { old, new: cells(&saved[1], &criteria) },
+            &Sides { old, new: points(&saved[1], &criteria) },
             &criteria,
             registry.protocols(),
         )
     };
     let comparison = match compared {
         Ok(comparison) => comparison,
-        Err(refusal) => return refuse(args, &refusal),
+        Err(rejection) => return reject(args, &rejection),
     };
     for threshold in &criteria.thresholds {
-        let rows =
-            comparison.sides.new.iter().flat_map(|cell| cell.variant_names().map(|name| (&cell.point, name)));
+        let rows = comparison.sides.new.iter().flat_map(|compared_point| {
+            compared_point.variant_names().map(|name| (&compared_point.point, name))
+        });
         check_selector(threshold, threshold.selector(), rows).map_err(Error::bad_input)?;
     }
 
@@ -156,12 +157,12 @@ fn compare_runs(args: &DiffArgs, min_effect: Option<f64>, registry: &Registry) -
     Ok(exit_code(comparison.conclusion))
 }
 
-fn cells(saved: &SavedRuns, criteria: &Criteria) -> Vec<ComparedCell> {
+fn points(saved: &SavedRuns, criteria: &Criteria) -> Vec<ComparedPoint> {
     // The histograms of a sweep can take gigabytes, and its charts don't use them.
     let needs_histograms =
         saved.runs.iter().all(|run| run.point == saved.runs[0].point) || !criteria.thresholds.is_empty();
 
-    ComparedCell::group(saved.runs.iter().map(|run| {
+    ComparedPoint::group(saved.runs.iter().map(|run| {
         let mut measurement = run.measurement.clone();
         if needs_histograms && let Err(error) = load_record(&mut measurement, &run.directory) {
             output::print_error(&format!("ignoring the histograms in {}: {error}", run.directory.display()));
@@ -214,11 +215,11 @@ fn compare_load_tests(args: &DiffArgs, min_effect: Option<f64>) -> Result<u8, Er
 
     let comparison = match LoadComparison::new(&old, &new, min_effect, &thresholds) {
         Ok(comparison) => comparison,
-        Err(refusal) => return refuse(args, &refusal),
+        Err(rejection) => return reject(args, &rejection),
     };
     if args.json {
         let settings = SettingDifferences {
-            of_experiment: comparison.diff.reasons.clone(),
+            experiment_settings: comparison.diff.reasons.clone(),
             ..SettingDifferences::default()
         };
         print_json(comparison.conclusion, &comparison.diff, &comparison.layout, &settings)?;
@@ -232,7 +233,7 @@ const fn exit_code(conclusion: Conclusion) -> u8 {
     match conclusion {
         Conclusion::Regression => CHECK_FAILED,
         Conclusion::NotComparable | Conclusion::TooFewRuns => NOT_COMPARABLE,
-        Conclusion::NoRegression | Conclusion::NotJudged => DONE,
+        Conclusion::NoRegression | Conclusion::NotEvaluated => DONE,
     }
 }
 
@@ -248,26 +249,26 @@ fn print_json(
         "status": layout.status,
         "thresholds": layout.thresholds,
         "warnings": layout.warnings,
-        "reasons": settings.of_experiment,
-        "different_settings": settings.of_nodes,
-        "different_defaults": settings.of_defaults,
+        "reasons": settings.experiment_settings,
+        "different_settings": settings.node_settings,
+        "different_defaults": settings.default_settings,
     }))
 }
 
 /// Prints why there is no comparison, and returns the exit code.
-fn refuse(args: &DiffArgs, refusal: &NotValid) -> Result<u8, Error> {
+fn reject(args: &DiffArgs, rejection: &InvalidResults) -> Result<u8, Error> {
     if args.json {
         output::print_json(
-            &json!({"verdict": "not_valid", "reasons": refusal.0, "status": Status::Invalid, "thresholds": [], "different_defaults": []}),
+            &json!({"verdict": "invalid", "reasons": rejection.0, "status": Status::Invalid, "thresholds": [], "different_defaults": []}),
         )?;
     } else {
-        print(args, &refusal.layout())?;
+        print(args, &rejection.layout())?;
     }
     Ok(NOT_VALID)
 }
 
 fn parse_min_effect(text: &str) -> Result<f64, Error> {
-    parse_share(text).ok().filter(|share| (0.0..=10.0).contains(share)).ok_or_else(|| {
+    parse_fraction(text).ok().filter(|fraction| (0.0..=10.0).contains(fraction)).ok_or_else(|| {
         let problem = format!("--min-effect {text}: give a share from 0 to 10, such as 0.05 or 5%");
         Error::BadInput(problem)
     })

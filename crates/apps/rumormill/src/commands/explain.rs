@@ -10,7 +10,7 @@ use std::{
 use clap::Args;
 use rumormill_explain::{Subject, chart, explain};
 use rumormill_harness::{Error, Registry};
-use rumormill_hunt::KeptFind;
+use rumormill_hunt::SavedFinding;
 use rumormill_metrics::{Anomaly, Measurement, VariantResult};
 use rumormill_protocol::{NodeId, Unreported};
 use rumormill_scenario::BackendKind;
@@ -76,19 +76,19 @@ pub(crate) struct ExplainArgs {
 pub(crate) fn run(args: &ExplainArgs, registry: &Registry) -> Result<u8, Error> {
     args.parallel.apply();
     let runs = cluster_runs(results::directory(&args.directory, "explain")?)?;
-    let recorded = runs.iter().find_map(|run| Some((run, kept_find(args, run)?)));
+    let recorded = runs.iter().find_map(|run| Some((run, saved_finding(args, run)?)));
     let Some((SavedRun { directory, variant }, subject)) = recorded.or_else(|| choose(args, &runs)) else {
         let problem = "nothing went wrong in this run: choose a node with --node, or a write with --write";
         return Err(Error::BadInput(problem.to_owned()));
     };
     if !variant.backend.is_some_and(BackendKind::has_virtual_time) {
-        return print_beliefs(directory, variant, &subject, args.json).map(|()| DONE);
+        return print_status_changes(directory, variant, &subject, args.json).map(|()| DONE);
     }
     let registry = &registry.with_values(args.values.as_deref().map(value_file::read).transpose()?);
     let scenario = replay::scenario(directory, variant, registry)?;
     let experiment = rumormill_sim::simulated(scenario, registry)?;
     let mut monitor = Monitor::open(args.quiet || args.json || !io::stderr().is_terminal())?;
-    let (story, repeated) = explain(&experiment.variants[0], &subject, registry, &mut monitor)?;
+    let (explanation, repeated) = explain(&experiment.variants[0], &subject, registry, &mut monitor)?;
     monitor.clear();
     interruption::check()?;
     if repeated.event_hash != variant.event_hash {
@@ -97,12 +97,12 @@ pub(crate) fn run(args: &ExplainArgs, registry: &Registry) -> Result<u8, Error> 
         output::print_error(&format!("{culprit} runs differently this time, so the story can differ too"));
     }
     if let Some(file) = &args.plot {
-        save_chart(file, &chart(&story))?;
+        save_chart(file, &chart(&explanation))?;
     }
     if args.json {
-        return output::print_json(&json!(story)).map(|()| DONE);
+        return output::print_json(&json!(explanation)).map(|()| DONE);
     }
-    output::print(&story.to_string()).map(|()| DONE)
+    output::print(&explanation.to_string()).map(|()| DONE)
 }
 
 /// A run that can be explained.
@@ -114,7 +114,7 @@ struct SavedRun {
 /// The runs of a result, in the order of its summary. The result may also be the one that `hunt` saved below `home`.
 fn cluster_runs(home: &Path) -> Result<Vec<SavedRun>, Error> {
     let below = fs::read_dir(home).into_iter().flatten().flatten().map(|entry| entry.path());
-    let find = below.filter(|path| !path.is_symlink() && path.join(KeptFind::NAME).exists()).min();
+    let find = below.filter(|path| !path.is_symlink() && path.join(SavedFinding::NAME).exists()).min();
 
     let mut runs = Vec::new();
     for run in results::read_runs(find.as_deref().unwrap_or(home))?.runs {
@@ -129,12 +129,12 @@ fn cluster_runs(home: &Path) -> Result<Vec<SavedRun>, Error> {
 }
 
 /// The anomaly that `hunt` has recorded beside the result, unless the user chooses something.
-fn kept_find(args: &ExplainArgs, SavedRun { directory, variant }: &SavedRun) -> Option<Subject> {
+fn saved_finding(args: &ExplainArgs, SavedRun { directory, variant }: &SavedRun) -> Option<Subject> {
     if args.node.is_some() || args.write.is_some() || args.at.is_some() {
         return None;
     }
-    let text = read_text_inside(directory, KeptFind::NAME).ok()?;
-    let anomaly = serde_json::from_str::<KeptFind>(&text).ok()?.anomaly?;
+    let text = read_text_inside(directory, SavedFinding::NAME).ok()?;
+    let anomaly = serde_json::from_str::<SavedFinding>(&text).ok()?.anomaly?;
     // Another run can have replaced the result.
     variant.anomalies.contains(&anomaly).then_some(Subject::Anomaly(anomaly))
 }
@@ -165,13 +165,13 @@ fn choose<'a>(args: &ExplainArgs, runs: &'a [SavedRun]) -> Option<(&'a SavedRun,
 
 /// A row of `events.csv`: a node changed the status of a member.
 #[derive(Serialize)]
-struct Belief<'a> {
+struct StatusChangeRow<'a> {
     seconds: f64,
     node: u32,
     status: &'a str,
 }
 
-impl<'a> Belief<'a> {
+impl<'a> StatusChangeRow<'a> {
     /// Parses a row, if it belongs to this variant and is about this member.
     fn parse(row: &'a str, variant: &str, member: u32) -> Option<Self> {
         let mut fields = row.strip_prefix(variant)?.strip_prefix(',')?.split(',');
@@ -185,7 +185,7 @@ impl<'a> Belief<'a> {
 }
 
 /// Prints what real nodes believed about a node. Nobody knows their messages.
-fn print_beliefs(
+fn print_status_changes(
     directory: &Path,
     variant: &VariantResult,
     subject: &Subject,
@@ -202,17 +202,20 @@ fn print_beliefs(
     };
     let events =
         read_text_inside(directory, "events.csv").map_err(|error| Error::BadInput(error.to_string()))?;
-    let beliefs: Vec<_> =
-        events.lines().skip(1).filter_map(|row| Belief::parse(row, &variant.name, about)).collect();
+    let status_changes: Vec<_> =
+        events.lines().skip(1).filter_map(|row| StatusChangeRow::parse(row, &variant.name, about)).collect();
     if json {
-        return output::print_json(&json!({"headline": headline, "node": about, "beliefs": beliefs}));
+        return output::print_json(
+            &json!({"headline": headline, "node": about, "status_changes": status_changes}),
+        );
     }
     let mut text = format!("{headline}. The nodes believed:\n\n");
-    for Belief { seconds, node, status } in beliefs.iter().take(LINES_MAX) {
+    for StatusChangeRow { seconds, node, status } in status_changes.iter().take(LINES_MAX) {
         text += &format!("{seconds:>12.6} s  n{node} considers n{about} {status}\n");
     }
-    if beliefs.len() > LINES_MAX {
-        text += &format!("{:>12}  {} later changes are in events.csv\n", "…", beliefs.len() - LINES_MAX);
+    if status_changes.len() > LINES_MAX {
+        text +=
+            &format!("{:>12}  {} later changes are in events.csv\n", "…", status_changes.len() - LINES_MAX);
     }
     output::print(&text)
 }

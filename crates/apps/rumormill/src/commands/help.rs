@@ -24,7 +24,7 @@ fn list_choices(option: Arg, registry: &Registry) -> Arg {
         "topology" => topologies().collect(),
         "sync" => SyncStrategy::all().map(SyncStrategy::name).collect(),
         "faults" => rumormill_hunt::kinds().iter().map(|kind| kind.name()).collect(),
-        "invariants" => Invariant::USUAL.map(|(name, _)| name).to_vec(),
+        "invariants" => Invariant::DEFAULTS.map(|(name, _)| name).to_vec(),
         "chart" => Distribution::ALL.map(Distribution::name).to_vec(),
         _ => return option,
     };

@@ -4,7 +4,7 @@ use std::{path::Path, time::Duration};
 
 use clap::Args;
 use rumormill_harness::{Error, Progress, Registry};
-use rumormill_hunt::{Find, Hunt, HuntReport, Invariant, KeptFind, News, Outcome, kinds};
+use rumormill_hunt::{Finding, Hunt, HuntReport, Invariant, Outcome, SavedFinding, SearchEvent, kinds};
 use rumormill_metrics::{ContentResult, Measurement, VariantResult};
 use rumormill_protocol::{LIBRARY, text::paragraph};
 use rumormill_report::{Detail, HTML, Layout, Report, html};
@@ -19,8 +19,8 @@ use crate::{
     exit_code::{CHECK_FAILED, DONE, NOT_VALID},
     monitor::Monitor,
     options::{
-        JobsOption, OutputOptions, PrintOption, ScenarioOptions, Source, new_builder, refuse_epidemic,
-        refuse_option, set_if_given, thresholds, values,
+        JobsOption, OutputOptions, PrintOption, ScenarioOptions, Source, new_builder, reject_epidemic,
+        reject_option, set_if_given, thresholds, values,
     },
     terminal::{interruption, output},
 };
@@ -29,7 +29,7 @@ use crate::{
 const SMALLEST_NAME: &str = "smallest";
 
 /// The name of the broken run that an undecided search keeps.
-const BROKEN_NAME: &str = "broken";
+const FAILING_NAME: &str = "failing";
 
 /// The default of --budget.
 const BUDGET: Duration = Duration::from_secs(60);
@@ -88,7 +88,7 @@ pub(crate) struct HuntArgs {
 pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
     let conditions = conditions(args, registry)?;
     let scenario = conditions.clone().finish()?;
-    refuse_epidemic(&scenario, "hunt")?;
+    reject_epidemic(&scenario, "hunt")?;
     if args.preview.print {
         // Defaults are left out, because the search chooses the keys that the user did not set.
         return output::print(&conditions.to_toml()).map(|()| DONE);
@@ -97,7 +97,7 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
     let mut monitor = Monitor::open(args.output.quiet)?;
     let nodes = conditions.nodes();
     let is_slow = Hunt::is_slow(&scenario, nodes);
-    let leaves_out = scenario.node.traits.leaves_out;
+    let limitations = scenario.node.traits.limitations;
     let hunt = Hunt {
         registry,
         conditions,
@@ -105,32 +105,32 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
         kinds: fault_kinds(&args.faults)?,
         invariants: invariants(args, &scenario.thresholds)?,
         budget: args.budget.unwrap_or(if is_slow { LONG_BUDGET } else { BUDGET }),
-        goes_on: args.budget.is_some(),
+        keep_going: args.budget.is_some(),
         interrupted: monitor.interruption(),
     };
     let directory = NewDirectory::claim(args.output.out.as_deref(), "hunt")?;
-    let report = hunt.run(&mut |news| match news {
-        News::Progress(share, elapsed) => monitor.share(share, elapsed),
-        News::Found(sentence) => monitor.say(sentence),
+    let report = hunt.run(&mut |event| match event {
+        SearchEvent::Progress(fraction, elapsed) => monitor.set_progress(fraction, elapsed),
+        SearchEvent::Found(description) => monitor.notify(description),
     });
     monitor.clear();
     // A library can fail, but the interruption is the reason.
     let report = report.map_err(|failure| interruption::check().err().unwrap_or(failure))?;
-    if report.finds.is_empty() {
+    if report.findings.is_empty() {
         interruption::check()?;
     }
     if !args.output.json {
         output::print(&report.to_string())?;
-        if let Some(sentence) = leaves_out {
-            output::print(&paragraph("", sentence))?;
+        if let Some(description) = limitations {
+            output::print(&paragraph("", description))?;
         }
     }
     let mut next = String::new();
-    if let Some(first) = report.finds.first().or(report.broken_run.as_ref()) {
-        let name = if report.finds.is_empty() { BROKEN_NAME } else { SMALLEST_NAME };
+    if let Some(first) = report.findings.first().or(report.failing_run.as_ref()) {
+        let name = if report.findings.is_empty() { FAILING_NAME } else { SMALLEST_NAME };
         directory.staging.write(&format!("{name}.toml"), first.file.as_bytes())?;
-        for (index, find) in report.finds.iter().enumerate().skip(1) {
-            directory.staging.write(&file_name(index), find.file.as_bytes())?;
+        for (index, finding) in report.findings.iter().enumerate().skip(1) {
+            directory.staging.write(&file_name(index), finding.file.as_bytes())?;
         }
         let kept = keep(first, name, &directory, registry, &mut monitor);
         // The scenarios stay, even if the run of the first one fails.
@@ -144,7 +144,7 @@ pub(crate) fn run(args: &HuntArgs, registry: &Registry) -> Result<u8, Error> {
         Outcome::Undecided => ("undecided", NOT_VALID),
     };
     if args.output.json {
-        output::print_json(&to_json(&report, verdict, leaves_out, &directory))?;
+        output::print_json(&to_json(&report, verdict, limitations, &directory))?;
     } else {
         output::print(&next)?;
     }
@@ -158,7 +158,7 @@ fn file_name(index: usize) -> String {
 
 /// Tells what happened in the run that is kept at `path`, and names the commands that repeat and explain it.
 /// `result` is `None` after an interruption, and if the library fails.
-fn next_steps(args: &HuntArgs, smallest: &Find, result: Option<&VariantResult>, path: &Path) -> String {
+fn next_steps(args: &HuntArgs, smallest: &Finding, result: Option<&VariantResult>, path: &Path) -> String {
     let path = path.display();
     let library = args.library.as_ref().map_or_else(String::new, |library| format!(" --library {library:?}"));
     let repeat = format!("\nRepeat: rumormill run {path}.toml{library}\n");
@@ -174,7 +174,7 @@ fn next_steps(args: &HuntArgs, smallest: &Find, result: Option<&VariantResult>, 
     }
 
     let anomaly = smallest
-        .kept(result)
+        .to_saved(result)
         .anomaly
         .or_else(|| result.anomalies.iter().find(|anomaly| anomaly.is_bad()).cloned());
     let text =
@@ -183,29 +183,29 @@ fn next_steps(args: &HuntArgs, smallest: &Find, result: Option<&VariantResult>, 
 }
 
 /// The output of --json.
-fn to_json(report: &HuntReport, verdict: &str, leaves_out: Option<&str>, directory: &NewDirectory) -> Value {
-    let mut finds = Vec::new();
-    for (index, find) in report.finds.iter().enumerate() {
-        finds.push(json!({
-            "invariant": find.invariant.name(),
-            "description": find.sentence,
-            "nodes": find.scenario.cluster.nodes,
-            "other_faults": find.others,
+fn to_json(report: &HuntReport, verdict: &str, limitations: Option<&str>, directory: &NewDirectory) -> Value {
+    let mut findings = Vec::new();
+    for (index, finding) in report.findings.iter().enumerate() {
+        findings.push(json!({
+            "invariant": finding.invariant.name(),
+            "description": finding.description,
+            "nodes": finding.scenario.cluster.nodes,
+            "other_faults": finding.others,
             "scenario": directory.path().join(file_name(index)).to_string_lossy(),
         }));
     }
-    let rarely_broken = report
-        .rarely_broken
+    let rarely_violated = report
+        .rarely_violated
         .iter()
         .map(|(invariant, runs)| json!({"invariant": invariant.name(), "runs": runs}));
-    let broken_path = directory.path().join(format!("{BROKEN_NAME}.toml"));
+    let failing_path = directory.path().join(format!("{FAILING_NAME}.toml"));
     json!({
         "verdict": verdict,
-        "leaves_out": leaves_out,
-        "finds": finds,
-        "kept_invariants": report.kept.iter().map(Invariant::name).collect::<Value>(),
-        "rarely_broken": rarely_broken.collect::<Value>(),
-        "broken_run": report.broken_run.as_ref().map(|_| broken_path.to_string_lossy().into_owned()),
+        "limitations": limitations,
+        "findings": findings,
+        "held_invariants": report.held.iter().map(Invariant::name).collect::<Value>(),
+        "rarely_violated": rarely_violated.collect::<Value>(),
+        "failing_run": report.failing_run.as_ref().map(|_| failing_path.to_string_lossy().into_owned()),
         "untried": report.unfinished.as_ref().map(|unfinished| &unfinished.untried),
         "needed_seconds": report.unfinished.as_ref().map(|unfinished| unfinished.needs.as_secs_f64().ceil()),
         "tested": {"runs": report.tested.runs, "faults": report.tested.faults, "kinds": report.tested.kinds},
@@ -214,16 +214,16 @@ fn to_json(report: &HuntReport, verdict: &str, leaves_out: Option<&str>, directo
 
 /// Simulates a find again, and keeps its result under this name. Returns `None` after an interruption, and if the library fails.
 fn keep(
-    find: &Find,
+    finding: &Finding,
     name: &str,
     directory: &NewDirectory,
     registry: &Registry,
     monitor: &mut Monitor,
 ) -> Result<Option<VariantResult>, Error> {
-    if interruption::is_requested() || find.failure.is_some() {
+    if interruption::is_requested() || finding.failure.is_some() {
         return Ok(None);
     }
-    let experiment = rumormill_sim::simulated(find.scenario.clone(), registry)?;
+    let experiment = rumormill_sim::simulated(finding.scenario.clone(), registry)?;
     let outcome = experiment.measure(0, registry, monitor);
     monitor.clear();
     if interruption::is_requested() {
@@ -235,7 +235,7 @@ fn keep(
 
     let home = directory.staging.within(name)?;
     save::run_files(&home, &run)?;
-    home.write(KeptFind::NAME, find.kept(&variant).json().as_bytes())?;
+    home.write(SavedFinding::NAME, finding.to_saved(&variant).json().as_bytes())?;
     let report = Report::from(run);
     home.write(HTML, html::report(&report, &Layout::new(&report, Detail::Summary)).as_bytes())?;
     Ok(Some(variant))
@@ -244,9 +244,9 @@ fn keep(
 /// The invariants that the user named, or all, and the thresholds.
 fn invariants(args: &HuntArgs, of_scenario: &[String]) -> Result<Vec<Invariant>, Error> {
     if let Some(name) =
-        args.invariants.iter().find(|name| Invariant::USUAL.iter().all(|(known, _)| known != name))
+        args.invariants.iter().find(|name| Invariant::DEFAULTS.iter().all(|(known, _)| known != name))
     {
-        let known = Invariant::USUAL.map(|(known, _)| known).join(", ");
+        let known = Invariant::DEFAULTS.map(|(known, _)| known).join(", ");
         return Err(Error::BadInput(format!("--invariants {name}: use some of {known}")));
     }
     let mut invariants = Invariant::defaults();
@@ -281,8 +281,8 @@ fn fault_kinds(names: &[String]) -> Result<Vec<FaultKind>, Error> {
 
 /// The conditions of the cluster.
 fn conditions(args: &HuntArgs, registry: &Registry) -> Result<ScenarioBuilder, Error> {
-    let advice = "hunt chooses the length of each run: limit the whole search with --budget";
-    refuse_option("--duration", args.scenario.duration, advice)?;
+    let hint = "hunt chooses the length of each run: limit the whole search with --budget";
+    reject_option("--duration", args.scenario.duration, hint)?;
     let mut builder = new_builder(registry);
     builder.set("name=smallest-fault")?;
     args.source.apply(&mut builder)?;

@@ -76,7 +76,8 @@ fn metric_list() -> String {
 }
 
 fn metrics_json() -> String {
-    let row = |metric: &Metric| json!({ "name": metric.name, "path": metric.path, "meaning": metric.label });
+    let row =
+        |metric: &Metric| json!({ "name": metric.name, "path": metric.path, "description": metric.label });
     format!("{:#}\n", metrics().iter().map(row).collect::<Value>())
 }
 
@@ -87,13 +88,13 @@ fn lines(key: &ScenarioKey) -> String {
         protocols => format!(" ({})", protocols.join(", ")),
     };
     let mut text = format!("{}{default}{protocols}\n", key.path);
-    text += &paragraph("    ", &key.meaning);
+    text += &paragraph("    ", &key.description);
     match key.values.as_slice() {
         [] => text += &paragraph("    ", &format!("Takes {}.", key.takes)),
         values => {
             let width = values.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
-            for (name, meaning) in values {
-                text += &paragraph(&format!("      {name:width$}  "), meaning);
+            for (name, description) in values {
+                text += &paragraph(&format!("      {name:width$}  "), description);
             }
         }
     }
@@ -169,10 +170,10 @@ fn row(key: &ScenarioKey) -> String {
     let name = key.path.rsplit('.').next().unwrap_or(&key.path);
     let default = key.default.as_ref().map(|default| format!("`{default}`")).unwrap_or_default();
     let values: Vec<_> =
-        key.values.iter().map(|(name, meaning)| format!("`\"{name}\"`: {meaning}")).collect();
+        key.values.iter().map(|(name, description)| format!("`\"{name}\"`: {description}")).collect();
     let takes = if values.is_empty() { key.takes.clone() } else { values.join("<br>") };
     let kinds = if key.kinds.is_empty() { String::new() } else { format!(" For {}.", kinds(key)) };
-    format!("| `{name}` | {default} | {takes} | {}{kinds} |\n", key.meaning)
+    format!("| `{name}` | {default} | {takes} | {}{kinds} |\n", key.description)
 }
 
 #[cfg(test)]

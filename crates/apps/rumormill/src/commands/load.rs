@@ -6,7 +6,7 @@ use rumormill_load::{LoadOutcome, LoadTest, LoadThresholds, add_defaults, files:
 use rumormill_node::NodeSettings;
 use rumormill_protocol::{ParseNumberError, parse_number};
 use rumormill_report::summary::Point;
-use rumormill_scenario::{MatrixCell, Scenario, ScenarioBuilder};
+use rumormill_scenario::{MatrixPoint, Scenario, ScenarioBuilder};
 use rumormill_sweep::{SweepProgress, announcement};
 
 use crate::{
@@ -15,7 +15,7 @@ use crate::{
     exit_code::{self, DONE},
     invocation,
     monitor::Monitor,
-    options::{RunOptions, refuse_epidemic},
+    options::{RunOptions, reject_epidemic},
     sweep,
     terminal::output,
     variants::VariantOptions,
@@ -85,7 +85,7 @@ pub(crate) struct LoadArgs {
 
 /// Carries out the command and returns its exit code. Checks all input before anything starts or is written.
 pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> {
-    args.refuse_unsupported()?;
+    args.reject_unsupported()?;
     args.options.junit.check()?;
     args.fleet.imply_backend(&mut args.options.backend);
     let mut builder = args.variants.builder(&mut args.options, ClockRule::Real("load"), registry)?;
@@ -104,10 +104,11 @@ pub(crate) fn run(mut args: LoadArgs, registry: &Registry) -> Result<u8, Error> 
     let lists = matrix.lists_toml();
     let matrix_toml = (!lists.is_empty()).then(|| builder.to_toml() + &lists);
     let mut tests = Vec::new();
-    for (cell, point) in matrix.cells.iter().zip(Point::all(&matrix)) {
-        let builder = args.with_defaults(builder.clone(), cell)?;
+    for (matrix_point, point) in matrix.points.iter().zip(Point::all(&matrix)) {
+        let builder = args.with_defaults(builder.clone(), matrix_point)?;
         // The default warm-up of a load test is only a minimum.
-        let scenario = Scenario { has_fixed_warm_up: cell.scenario.has_fixed_warm_up, ..builder.finish()? };
+        let scenario =
+            Scenario { has_fixed_warm_up: matrix_point.scenario.has_fixed_warm_up, ..builder.finish()? };
         if args.options.preview.print {
             return output::print(&matrix_toml.unwrap_or(scenario.to_toml())).map(|()| DONE);
         }
@@ -144,7 +145,7 @@ fn measure(tests: &[LoadTest], registry: &Registry, monitor: &mut Monitor) -> Lo
     let first = &tests[0];
     let mut outcome = LoadOutcome::new(first, invocation::current(), registry);
     let total_seconds = tests.iter().map(LoadTest::wall_seconds).sum();
-    monitor.say(&announcement(
+    monitor.notify(&announcement(
         &outcome.result.scenario,
         tests.len() * first.experiment.variants.len(),
         "load test",
@@ -154,9 +155,9 @@ fn measure(tests: &[LoadTest], registry: &Registry, monitor: &mut Monitor) -> Lo
     let mut done_seconds = 0.0;
     for test in tests {
         done_seconds += test.wall_seconds();
-        monitor.plan_share(done_seconds / total_seconds);
+        monitor.plan_progress(done_seconds / total_seconds);
         if tests.len() > 1 && !monitor.interrupted() {
-            monitor.say(&test.point.to_string());
+            monitor.notify(&test.point.to_string());
         }
         test.run(&mut outcome, registry, monitor);
     }
@@ -184,7 +185,7 @@ fn measure_and_print(
     let location = sweep::location(saved.as_deref().ok());
     if options.output.json {
         output::print(&result.json())?;
-        monitor.say(&format!("{}  {location}", layout.status));
+        monitor.notify(&format!("{}  {location}", layout.status));
     } else {
         output::print_summary(&layout, Vec::new(), location)?;
     }
@@ -198,20 +199,20 @@ impl LoadArgs {
     fn with_defaults(
         &self,
         mut builder: ScenarioBuilder,
-        cell: &MatrixCell,
+        matrix_point: &MatrixPoint,
     ) -> Result<ScenarioBuilder, Error> {
-        refuse_epidemic(&cell.scenario, "load")?;
-        for (key, value) in &cell.values {
+        reject_epidemic(&matrix_point.scenario, "load")?;
+        for (key, value) in &matrix_point.values {
             builder.set(&format!("{key}={value}"))?;
         }
-        let own = cell.scenario.node.read::<NodeSettings>().sync;
+        let own = matrix_point.scenario.node.read::<NodeSettings>().sync;
         let has_full_state = self.options.sync.iter().chain([&own]).any(|sync| sync.sends_full_state());
         add_defaults(&mut builder, has_full_state)?;
         Ok(builder)
     }
 
     /// Refuses the shared options that a load test cannot use.
-    fn refuse_unsupported(&self) -> Result<(), Error> {
+    fn reject_unsupported(&self) -> Result<(), Error> {
         let options = &self.options;
         let problem = if options.resume {
             "--resume: a load test cannot be continued. Give its highest kept rate to --rate, with --overwrite"

@@ -10,7 +10,7 @@ use rumormill_harness::Error;
 use rumormill_report::{
     Detail, Distribution, Export, HTML, Layout, Report, Summary, chart::Plot, html, is_export, summary_files,
 };
-use rumormill_sweep::files::{RunDirectory, inside};
+use rumormill_sweep::files::{RunDirectory, confined};
 
 use crate::{exit_code::DONE, options::metrics, plot::save_chart, results, sweep, terminal::output};
 
@@ -105,7 +105,7 @@ fn print(report: &Report, directory: &Path) -> Result<(), Error> {
 fn restore(directory: &Path, files: Vec<Export>) -> Result<(), Error> {
     let mut outdated = Vec::new();
     for file in files {
-        match inside::read_if_present(directory, &file.name).map_err(Error::bad_input)? {
+        match confined::read_if_present(directory, &file.name).map_err(Error::bad_input)? {
             Some(saved) if saved == file.content => {}
             Some(saved) if !is_export(&file.name, &saved) => {
                 let path = directory.join(&file.name);

@@ -60,7 +60,7 @@ pub(crate) fn run(args: &ReproduceArgs, registry: &Registry) -> Result<u8, Error
         output::print(&list()?)?;
         return Ok(DONE);
     }
-    let store = Store { out: args.out.clone(), overwrite: args.overwrite, kept: args.kept.clone() };
+    let store = Store { out: args.out.clone(), overwrite: args.overwrite, saved: args.kept.clone() };
     let mut monitor = Monitor::open(args.quiet)?;
     let results = papers::reproduce(&args.names, &store, registry, &mut monitor, |result| {
         if args.markdown { Ok(()) } else { output::print(&format!("{}\n", result.text())) }

@@ -89,14 +89,14 @@ pub(crate) fn run(mut args: RunArgs, registry: &Registry) -> Result<u8, Error> {
     if args.options.preview.print {
         return output::print(&matrix.to_toml()).map(|()| DONE);
     }
-    let first = &matrix.cells[0].scenario;
+    let first = &matrix.points[0].scenario;
     if let Some(commands) = args.fleet.check_and_preview(first)? {
         return output::print(&commands).map(|()| DONE);
     }
     args.options.backend.force |=
-        matrix.cells.iter().all(|cell| was_sustained(&args.options, &cell.scenario));
+        matrix.points.iter().all(|point| was_sustained(&args.options, &point.scenario));
     if first.epidemic.is_some() {
-        refuse_cluster_options(&args.options)?;
+        reject_cluster_options(&args.options)?;
     }
     let plan = Plan::new(&matrix, registry, rumormill_epidemic::simulate, |scenario| {
         args.experiment(scenario, registry)
@@ -137,7 +137,7 @@ impl RunArgs {
 }
 
 /// Returns an error if an option only makes sense for clusters. An epidemic has none.
-fn refuse_cluster_options(options: &RunOptions) -> Result<(), Error> {
+fn reject_cluster_options(options: &RunOptions) -> Result<(), Error> {
     let problem = if let Some(backend) = options.backend.on.as_ref().filter(|backend| *backend != "sim") {
         format!("--on {backend}: epidemic scenarios only run in the backend sim")
     } else if let Some(option) = options.backend.first_sim_option() {
@@ -173,7 +173,7 @@ mod tests {
         let registry = crate::standard_registry();
         let CliCommand::Run(mut args) = parse(options) else { panic!("another command") };
         let matrix = args.prepare_matrix(&registry)?;
-        args.experiment(matrix.cells[0].scenario.clone(), &registry)
+        args.experiment(matrix.points[0].scenario.clone(), &registry)
     }
 
     #[test]
@@ -182,8 +182,8 @@ mod tests {
                     --set node.sync_interval=1ms";
         let full = format!("{much} --set node.sync=full");
         assert_eq!(experiment(&full).expect("it fits").scenario.clock(), Some(Clock::Stepped));
-        let refused = experiment(&format!("{full} --clock real")).err();
-        assert!(matches!(&refused, Some(Error::BadInput(why)) if why.contains("--force")), "{refused:?}");
+        let rejected = experiment(&format!("{full} --clock real")).err();
+        assert!(matches!(&rejected, Some(Error::BadInput(why)) if why.contains("--force")), "{rejected:?}");
         assert!(experiment(&format!("{full} --clock real --force")).is_ok());
         assert!(experiment(&format!("{much} --clock real")).is_ok(), "deltas are not estimated");
     }

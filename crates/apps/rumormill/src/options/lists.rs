@@ -28,12 +28,12 @@ pub(super) fn set(
     key: &str,
     items: &[&str],
 ) -> Result<(), Error> {
-    let refuse = |problem: String| Error::BadInput(format!("{option}: {problem}"));
-    if let Some(meant) = meant_number(items) {
-        return Err(refuse(format!("a comma makes a list: write {meant}")));
+    let reject = |problem: String| Error::BadInput(format!("{option}: {problem}"));
+    if let Some(meant) = suggest_number(items) {
+        return Err(reject(format!("a comma makes a list: write {meant}")));
     }
     if items.contains(&"") {
-        return Err(refuse(
+        return Err(reject(
             "the list has an empty value: put one comma between two values, without a space".to_owned(),
         ));
     }
@@ -41,7 +41,7 @@ pub(super) fn set(
         let problem = error.to_string();
         let has_thousands =
             items.concat().parse::<u64>().is_ok() && items[1..].iter().all(|group| group.len() == 3);
-        refuse(if has_thousands {
+        reject(if has_thousands {
             format!("{problem}; a comma makes a list, and one number is {}", items.concat())
         } else {
             problem
@@ -51,7 +51,7 @@ pub(super) fn set(
 
 /// The number that the user probably meant, if a comma was a thousands separator or a decimal comma.
 /// An item with a leading zero reveals this: `1,000` gives `1k`, and `0,05` gives `0.05`.
-fn meant_number(items: &[&str]) -> Option<String> {
+fn suggest_number(items: &[&str]) -> Option<String> {
     let digits = |item: &str| item.bytes().take_while(u8::is_ascii_digit).count();
     let continues = |item: &&str| item.starts_with('0') && digits(item) > 1;
     let start = items.windows(2).position(|pair| digits(pair[0]) == pair[0].len() && continues(&pair[1]))?;
@@ -88,10 +88,10 @@ mod tests {
             ("0,05", "0.05"),
             ("0,001", "0.001"),
         ] {
-            assert_eq!(meant_number(&items(value)).as_deref(), Some(meant));
+            assert_eq!(suggest_number(&items(value)).as_deref(), Some(meant));
         }
         for list in ["100,200", "1,0", "1,0.5", "0,1%,5%"] {
-            assert_eq!(meant_number(&items(list)), None);
+            assert_eq!(suggest_number(&items(list)), None);
         }
     }
 }

@@ -228,12 +228,12 @@ pub(crate) fn new_builder(registry: &Registry) -> ScenarioBuilder {
 /// Applies a scenario file.
 fn apply_file(builder: &mut ScenarioBuilder, path: &Path) -> Result<(), Error> {
     let name = path.display();
-    if let Some(advice) = advice_for_other_file(path) {
-        return Err(Error::BadInput(format!("{name} is not a scenario file, which is TOML: {advice}")));
+    if let Some(hint) = hint_for_other_file(path) {
+        return Err(Error::BadInput(format!("{name} is not a scenario file, which is TOML: {hint}")));
     }
     let directory = path.parent().unwrap_or(Path::new(""));
     let text = read_scenario(path).map_err(|problem| {
-        Error::BadInput(format!("{name}: {problem}; {}", advice_for_unreadable_file(path, builder)))
+        Error::BadInput(format!("{name}: {problem}; {}", hint_for_unreadable_file(path, builder)))
     })?;
     builder.read_files(directory, read_text_inside);
     let applied = builder.overlay(&text).map_err(|error| Error::BadInput(format!("{name}: {error}")));
@@ -243,7 +243,7 @@ fn apply_file(builder: &mut ScenarioBuilder, path: &Path) -> Result<(), Error> {
 }
 
 /// The advice if the name of a file shows that it has no scenario.
-fn advice_for_other_file(path: &Path) -> Option<String> {
+fn hint_for_other_file(path: &Path) -> Option<String> {
     let scenario = path.with_file_name(SCENARIO);
     match path.extension()?.to_str()? {
         "html" | "json" | "csv" | "md" if scenario.exists() => Some(format!("give {}", scenario.display())),
@@ -255,7 +255,7 @@ fn advice_for_other_file(path: &Path) -> Option<String> {
 }
 
 /// The advice if a scenario file cannot be read. Its name is often the value of an option.
-fn advice_for_unreadable_file(path: &Path, builder: &ScenarioBuilder) -> String {
+fn hint_for_unreadable_file(path: &Path, builder: &ScenarioBuilder) -> String {
     let word = path.to_string_lossy();
     let option = if path.join(SCENARIO).exists() {
         return format!("give {}", path.join(SCENARIO).display());

@@ -82,13 +82,13 @@ fn read_up_to(path: &Path, bytes_max: usize) -> Result<Vec<u8>, ValuesError> {
 }
 
 fn finish(hash: Context, values: Vec<Value>) -> Result<ValueFile, ValuesError> {
-    let refusal = match values.len() {
+    let rejection = match values.len() {
         0 => ValuesError::Empty,
         count if count > ValueFile::COUNT_MAX => ValuesError::TooMany,
         _ => ValuesError::LongValue,
     };
     let digits = hash.finish().as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
-    ValueFile::new(digits, values).ok_or(refusal)
+    ValueFile::new(digits, values).ok_or(rejection)
 }
 
 fn is_hidden(path: &Path) -> bool {

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use rumormill_harness::{Light, LiveStatus, LiveWrites, Strain};
+use rumormill_harness::{LiveStatus, LiveWrites, LoadLevel, MachineLoad};
 use rumormill_load::rate;
 use rumormill_protocol::units;
 
@@ -40,7 +40,7 @@ impl LiveView {
             ),
             ("bandwidth", Some(format!("{:<20}{}", bandwidth(status), self.sparkline()))),
             ("cluster", Some(nodes(status))),
-            ("machine", status.strain.as_ref().map(|strain| machine(status, strain))),
+            ("machine", status.machine_load.as_ref().map(|machine_load| machine(status, machine_load))),
         ];
         rows.into_iter().filter_map(|(label, text)| Some(format!("\n  {label:<13}{}", text?))).collect()
     }
@@ -63,7 +63,7 @@ pub(super) fn one_line(status: &LiveStatus) -> String {
         writes.and_then(convergence),
         Some(nodes(status)),
         Some(bandwidth(status)),
-        status.strain.as_ref().map(|strain| machine(status, strain)),
+        status.machine_load.as_ref().map(|machine_load| machine(status, machine_load)),
     ];
     parts.into_iter().flatten().map(|part| format!(", {part}")).collect()
 }
@@ -106,16 +106,24 @@ fn nodes(status: &LiveStatus) -> String {
 }
 
 /// The usage of the machine in the last second, with its worst rating.
-fn machine(status: &LiveStatus, strain: &Strain) -> String {
-    let all = [("lag", strain.lag), ("CPU", strain.cpu), ("drops", strain.drops), ("memory", strain.memory)];
-    let worst = all.iter().map(|(_, light)| *light).max().unwrap_or(Light::Good);
+fn machine(status: &LiveStatus, machine_load: &MachineLoad) -> String {
+    let all = [
+        ("lag", machine_load.lag),
+        ("CPU", machine_load.cpu),
+        ("drops", machine_load.drops),
+        ("memory", machine_load.memory),
+    ];
+    let worst = all.iter().map(|(_, light)| *light).max().unwrap_or(LoadLevel::Good);
     let names: Vec<_> = all.iter().filter(|(_, light)| *light == worst).map(|(name, _)| *name).collect();
     let rating = match worst {
-        Light::Good => "ok".to_owned(),
-        Light::Warning => format!("strained: {}", names.join(", ")),
-        Light::Saturated => format!("saturated: {}", names.join(", ")),
+        LoadLevel::Good => "ok".to_owned(),
+        LoadLevel::Warning => format!("strained: {}", names.join(", ")),
+        LoadLevel::Saturated => format!("saturated: {}", names.join(", ")),
     };
-    let busy = strain.busy_share.map(|share| format!("CPU {:.0}%, ", share * 100.0)).unwrap_or_default();
+    let busy = machine_load
+        .busy_fraction
+        .map(|fraction| format!("CPU {:.0}%, ", fraction * 100.0))
+        .unwrap_or_default();
     let host = status.busiest_host.as_ref().map(|host| format!("busiest host {host}: ")).unwrap_or_default();
     format!("{host}{busy}lag p99 {}, {rating}", units::duration_us(status.lag_p99_us))
 }

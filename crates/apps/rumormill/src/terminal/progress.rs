@@ -13,10 +13,10 @@ use rumormill_protocol::{printable, printable_lines, units};
 use super::live::{self, LiveView};
 
 /// The shortest time between two lines of progress if standard error is not a terminal.
-const LINE_EVERY: Duration = Duration::from_secs(10);
+const LINE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The time between two updates of the clock in the progress bar.
-const CLOCK_EVERY: Duration = Duration::from_millis(500);
+const CLOCK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// After this time without a status, the line shows the time by itself.
 const STATUS_AGE_MAX: Duration = Duration::from_secs(2);
@@ -89,7 +89,7 @@ impl<W: Write> Display<W> {
     }
 
     /// Prints a sentence above the progress bar.
-    pub(crate) fn say(&mut self, sentence: &str) {
+    pub(crate) fn notify(&mut self, sentence: &str) {
         match self.style {
             Style::Silent => {}
             Style::Lines => self.put(sentence),
@@ -98,7 +98,7 @@ impl<W: Write> Display<W> {
     }
 
     /// Gives the next run the part of the bar that ends at this fraction.
-    pub(crate) fn plan_share(&mut self, end: f64) {
+    pub(crate) fn plan_progress(&mut self, end: f64) {
         self.part = if self.part.end < end { self.part.end } else { 0.0 }..end;
     }
 
@@ -109,8 +109,8 @@ impl<W: Write> Display<W> {
 
     /// Moves the bar to this share of the present variant.
     fn advance(&self, done: f64) {
-        let share = self.part.start + done * (self.part.end - self.part.start);
-        self.bar.set_position((share * STEPS as f64) as u64);
+        let fraction = self.part.start + done * (self.part.end - self.part.start);
+        self.bar.set_position((fraction * STEPS as f64) as u64);
     }
 
     /// Begins the progress of a variant.
@@ -125,7 +125,7 @@ impl<W: Write> Display<W> {
         self.advance(0.0);
         if self.style == Style::Bar {
             // The clock runs while the nodes start, before the first status.
-            self.bar.enable_steady_tick(CLOCK_EVERY);
+            self.bar.enable_steady_tick(CLOCK_INTERVAL);
         }
     }
 
@@ -149,7 +149,7 @@ impl<W: Write> Display<W> {
     }
 
     /// Shows which fraction of all work is done.
-    pub(crate) fn share(&mut self, done: f64, elapsed: Duration) {
+    pub(crate) fn set_progress(&mut self, done: f64, elapsed: Duration) {
         self.hold(done);
         self.show(&format!("{:.0}% done after {} s", done * 100.0, elapsed.as_secs()));
     }
@@ -162,7 +162,7 @@ impl<W: Write> Display<W> {
     /// Updates the bar, or prints a line if one is due.
     fn show(&mut self, line: &str) {
         self.bar.set_message(printable_lines(line));
-        if self.style == Style::Lines && self.printed_at.elapsed() >= LINE_EVERY {
+        if self.style == Style::Lines && self.printed_at.elapsed() >= LINE_INTERVAL {
             self.put(line);
         }
     }
@@ -175,9 +175,9 @@ impl<W: Write> Display<W> {
 
     fn line(&self, status: &LiveStatus) -> String {
         let mut line = format!("{}: {} {} s", self.variant, status.phase, status.elapsed.as_secs());
-        if let Some(lasts) = status.lasts {
+        if let Some(duration) = status.duration {
             // Writing to a string cannot fail.
-            let _ = write!(line, " of {} s", lasts.as_secs_f64().ceil());
+            let _ = write!(line, " of {} s", duration.as_secs_f64().ceil());
         }
         line += &self.time_left();
         match self.style {
@@ -187,11 +187,11 @@ impl<W: Write> Display<W> {
     }
 
     /// The share of the variant's phases that is done.
-    fn done_share(&self, status: &LiveStatus) -> Option<f64> {
+    fn fraction_done(&self, status: &LiveStatus) -> Option<f64> {
         let total = self.total?;
         let left = status.left?;
-        let share = 1.0 - left.as_secs_f64() / total.as_secs_f64();
-        if share.is_finite() { Some(share) } else { None }
+        let fraction = 1.0 - left.as_secs_f64() / total.as_secs_f64();
+        if fraction.is_finite() { Some(fraction) } else { None }
     }
 
     /// The estimate as the end of a line. It is empty once the estimate has run out.
@@ -203,13 +203,13 @@ impl<W: Write> Display<W> {
     }
 
     /// Shows the start of a phase.
-    pub(crate) fn phase(&mut self, phase: Phase, lasts: Option<Duration>) {
+    pub(crate) fn phase(&mut self, phase: Phase, duration: Option<Duration>) {
         self.phase = phase;
         let previous = self.status.take();
         let mut line = format!("{}: {phase}", self.variant);
-        if let Some(lasts) = lasts {
+        if let Some(duration) = duration {
             // Writing to a string cannot fail.
-            let _ = write!(line, ", {}", format_duration(lasts));
+            let _ = write!(line, ", {}", format_duration(duration));
         }
         // The live view stays until the next status, so that it does not flicker.
         let live = previous.map(|status| self.live.lines(&status)).unwrap_or_default();
@@ -219,7 +219,7 @@ impl<W: Write> Display<W> {
     /// Shows the state of the run.
     pub(crate) fn tick(&mut self, status: &LiveStatus) {
         self.total = self.total.or(status.left);
-        if let Some(done) = self.done_share(status) {
+        if let Some(done) = self.fraction_done(status) {
             self.advance(done);
         }
         self.phase = status.phase;
@@ -244,7 +244,7 @@ impl<W: Write> Display<W> {
 
 #[cfg(test)]
 mod tests {
-    use rumormill_harness::{Light, LiveWrites, Strain};
+    use rumormill_harness::{LiveWrites, LoadLevel, MachineLoad};
     use rumormill_protocol::Time;
 
     use super::*;
@@ -254,25 +254,28 @@ mod tests {
         let mut display = Display::new(&mut out, style);
         display.begin("delta (1 of 2)".into());
         for phase in [Phase::WarmUp, Phase::Measure] {
-            let lasts = Duration::from_secs(12);
-            display.phase(phase, Some(lasts));
+            let duration = Duration::from_secs(12);
+            display.phase(phase, Some(duration));
             for quarter in 0..48 {
                 // Pretend that 10 s have passed once, and no time otherwise.
                 let is_due = phase == Phase::Measure && quarter == 20;
-                display.printed_at =
-                    if is_due { Instant::now() - LINE_EVERY } else { Instant::now() + 100 * LINE_EVERY };
+                display.printed_at = if is_due {
+                    Instant::now() - LINE_INTERVAL
+                } else {
+                    Instant::now() + 100 * LINE_INTERVAL
+                };
                 let elapsed = Duration::from_millis(250 * quarter);
                 display.tick(&LiveStatus {
                     at: Time::ZERO + elapsed,
                     phase,
                     elapsed,
-                    lasts: Some(lasts),
+                    duration: Some(duration),
                     nodes_up: 1000,
                     links_up: 8000,
                     wire_bytes_per_node_per_second: 1234.0,
                     lag_p99_us: 2500,
                     nodes_agreed: 999,
-                    left: Some(lasts - elapsed),
+                    left: Some(duration - elapsed),
                     writes: Some(LiveWrites {
                         offered_per_second: 200.0,
                         delivered_per_second: 195.0,
@@ -280,12 +283,12 @@ mod tests {
                         convergence_p99_us: Some(45_000),
                     }),
                     busiest_host: None,
-                    strain: Some(Strain {
-                        busy_share: Some(0.95),
-                        lag: Light::Warning,
-                        cpu: Light::Saturated,
-                        drops: Light::Good,
-                        memory: Light::Good,
+                    machine_load: Some(MachineLoad {
+                        busy_fraction: Some(0.95),
+                        lag: LoadLevel::Warning,
+                        cpu: LoadLevel::Saturated,
+                        drops: LoadLevel::Good,
+                        memory: LoadLevel::Good,
                     }),
                 });
             }
@@ -319,7 +322,7 @@ mod tests {
         let mut display = Display::new(&mut out, Style::Lines);
         display.begin("full".into());
         display.phase(Phase::Boot, None);
-        display.printed_at -= LINE_EVERY;
+        display.printed_at -= LINE_INTERVAL;
         display.clock(Duration::from_secs(10));
         assert_eq!(String::from_utf8(out).expect("text"), "full: boot 10 s\n");
     }

@@ -36,20 +36,24 @@ pub(super) fn variants(
     let mut reductions = Vec::new();
     for &strategy in strategies {
         let scenario = with_strategy(scenario, strategy, requested_interval, registry)?;
-        reductions.extend(backend.reduction(&Variant::new(scenario, factory, Arc::clone(backend))));
+        reductions.extend(backend.interval_adjustment(&Variant::new(scenario, factory, Arc::clone(backend))));
     }
     // Without a possible interval, the check of the backend refuses the cluster and says why.
-    reductions.retain(|reduction| Duration::from_micros(reduction.used_interval_us) <= INTERVAL_MAX);
-    let reduction = reductions.into_iter().max_by_key(|reduction| reduction.used_interval_us);
+    reductions.retain(|interval_adjustment| {
+        Duration::from_micros(interval_adjustment.used_interval_us) <= INTERVAL_MAX
+    });
+    let interval_adjustment =
+        reductions.into_iter().max_by_key(|interval_adjustment| interval_adjustment.used_interval_us);
     let mut variants = Vec::new();
     for &strategy in strategies {
-        let reduction = if strategy.is_periodic() { reduction } else { None };
-        let interval = reduction
-            .map_or(requested_interval, |reduction| Duration::from_micros(reduction.used_interval_us));
+        let interval_adjustment = if strategy.is_periodic() { interval_adjustment } else { None };
+        let interval = interval_adjustment.map_or(requested_interval, |interval_adjustment| {
+            Duration::from_micros(interval_adjustment.used_interval_us)
+        });
         let scenario = with_strategy(scenario, strategy, interval, registry)?;
         variants.push(Variant {
-            reduction,
-            warnings: reduction.into_iter().map(Problem::LongerInterval).collect(),
+            interval_adjustment,
+            warnings: interval_adjustment.into_iter().map(Problem::SyncIntervalRaised).collect(),
             ..Variant::new(scenario, factory, Arc::clone(backend))
         });
     }

@@ -28,7 +28,7 @@ fn entries(path: &Path) -> Vec<String> {
 }
 
 /// The error message for these arguments.
-fn refusal(home: &Path, arguments: &[&str]) -> String {
+fn rejection(home: &Path, arguments: &[&str]) -> String {
     let before = entries(home);
     let output = rumormill(home, arguments);
     let sentence = String::from_utf8(output.stderr).expect("text");
@@ -40,9 +40,9 @@ fn refusal(home: &Path, arguments: &[&str]) -> String {
     sentence
 }
 
-fn refused(arguments: &[&str], parts: &[&str]) {
+fn rejected(arguments: &[&str], parts: &[&str]) {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let sentence = refusal(home.path(), arguments);
+    let sentence = rejection(home.path(), arguments);
     for part in parts {
         assert!(sentence.contains(part), "{arguments:?}: {sentence} lacks {part}");
     }
@@ -52,7 +52,7 @@ fn refused(arguments: &[&str], parts: &[&str]) {
 fn hunt_replaces_nothing() {
     let home = tempfile::tempdir().expect("a temporary directory");
     fs::write(home.path().join("notes"), "mine").expect("writable");
-    let sentence = refusal(home.path(), &["hunt", "--out", "."]);
+    let sentence = rejection(home.path(), &["hunt", "--out", "."]);
     assert!(sentence.ends_with("--out . is not empty: choose another directory\n"), "{sentence}");
 }
 
@@ -62,12 +62,12 @@ fn a_pod_template_is_read_as_yaml() {
     let run = ["run", "--engine", "kubernetes", "--agents", "2", "--pod-template", "pod.yaml"];
     for (text, part) in [("kind: Deployment", "must be Pod"), ("spec: [", "not valid YAML or JSON: line")] {
         fs::write(home.path().join("pod.yaml"), text).expect("writable");
-        let sentence = refusal(home.path(), &run);
+        let sentence = rejection(home.path(), &run);
         assert!(sentence.contains(part), "{sentence}");
     }
 }
 
-/// `refusal` fails if the command has created its file.
+/// `rejection` fails if the command has created its file.
 #[test]
 fn no_scenario_starts_a_command() {
     let home = tempfile::tempdir().expect("a temporary directory");
@@ -81,11 +81,11 @@ fn no_scenario_starts_a_command() {
     ] {
         fs::write(home.path().join("foreign.toml"), format!("on = \"sim\"\n{text}")).expect("writable");
         for name in ["run", "hunt", "compare", "load"] {
-            let sentence = refusal(home.path(), &[name, "foreign.toml"]);
+            let sentence = rejection(home.path(), &[name, "foreign.toml"]);
             assert!(sentence.contains(part), "{name} {text}: {sentence}");
         }
     }
-    refused(&["run", "--on", "sim", "--set", "library.command=touch RAN"], &["--library"]);
+    rejected(&["run", "--on", "sim", "--set", "library.command=touch RAN"], &["--library"]);
 }
 
 #[test]
@@ -96,42 +96,42 @@ fn a_scenario_cannot_choose_a_file_as_its_recipe() {
     for text in ["protocol = 'recipe.toml'", "matrix.protocol = ['./recipe.toml']"] {
         fs::write(home.path().join("foreign.toml"), format!("on = 'programs'\n{text}")).expect("writable");
         for name in ["run", "compare", "load", "check"] {
-            refusal(home.path(), &[name, "foreign.toml"]);
+            rejection(home.path(), &[name, "foreign.toml"]);
             assert!(!home.path().join("RAN").exists(), "{name} {text}");
         }
-        assert!(refusal(home.path(), &["run", "foreign.toml"]).contains("--program"), "{text}");
+        assert!(rejection(home.path(), &["run", "foreign.toml"]).contains("--program"), "{text}");
     }
 }
 
 #[test]
 fn invalid_numbers() {
-    refused(&["compare", "--nodes", "-3"], &["--nodes -3", "cluster.nodes", "a whole number from 2"]);
-    refused(&["compare", "--nodes", "0"], &["--nodes 0", "a whole number from 2"]);
-    refused(&["compare", "--nodes", "abc"], &["--nodes abc", "a whole number from 2"]);
-    refused(&["compare", "--nodes", ""], &["--nodes", "a whole number from 2"]);
-    refused(&["compare", "--nodes"], &["--nodes", "value is required"]);
-    refused(&["compare", "--duration", "0"], &["--duration 0s", "phases.measure"]);
-    refused(&["compare", "--duration", "-1"], &["'-1'", "--duration", "a time such as 30s"]);
-    refused(&["compare", "--seconds", "NaN"], &["'NaN'", "--duration", "a time such as 30s"]);
-    refused(&["run", "--preset", "idle", "--seed", "1.5"], &["--seed 1.5", "a whole number from 0"]);
+    rejected(&["compare", "--nodes", "-3"], &["--nodes -3", "cluster.nodes", "a whole number from 2"]);
+    rejected(&["compare", "--nodes", "0"], &["--nodes 0", "a whole number from 2"]);
+    rejected(&["compare", "--nodes", "abc"], &["--nodes abc", "a whole number from 2"]);
+    rejected(&["compare", "--nodes", ""], &["--nodes", "a whole number from 2"]);
+    rejected(&["compare", "--nodes"], &["--nodes", "value is required"]);
+    rejected(&["compare", "--duration", "0"], &["--duration 0s", "phases.measure"]);
+    rejected(&["compare", "--duration", "-1"], &["'-1'", "--duration", "a time such as 30s"]);
+    rejected(&["compare", "--seconds", "NaN"], &["'NaN'", "--duration", "a time such as 30s"]);
+    rejected(&["run", "--preset", "idle", "--seed", "1.5"], &["--seed 1.5", "a whole number from 0"]);
 }
 
 #[test]
 fn unknown_backends() {
-    refused(&["compare", "--on", "mars"], &["mars", "--on", "local"]);
-    refused(&["run", "--preset", "idle", "--on", "fleet"], &["--hosts is missing"]);
+    rejected(&["compare", "--on", "mars"], &["mars", "--on", "local"]);
+    rejected(&["run", "--preset", "idle", "--on", "fleet"], &["--hosts is missing"]);
 }
 
 #[test]
 fn unknown_or_missing_arguments() {
-    refused(&["compare", "--nodse", "3"], &["--nodse", "--nodes"]);
-    refused(&["comapre"], &["comapre", "compare"]);
-    refused(&["--nodes", "3"], &["a command is missing", "run or compare"]);
-    refused(&["compare", "surplus.toml"], &["surplus.toml", "cannot read"]);
-    refused(&["run", "a.toml", "--preset", "idle"], &["cannot be used with"]);
-    refused(&["run", "--list", "--preset", "idle"], &["cannot be used with"]);
-    refused(&["run", "--preset", "idle", "--forec"], &["--forec", "--force"]);
-    refused(&["compare", "--list"], &["--list"]);
+    rejected(&["compare", "--nodse", "3"], &["--nodse", "--nodes"]);
+    rejected(&["comapre"], &["comapre", "compare"]);
+    rejected(&["--nodes", "3"], &["a command is missing", "run or compare"]);
+    rejected(&["compare", "surplus.toml"], &["surplus.toml", "cannot read"]);
+    rejected(&["run", "a.toml", "--preset", "idle"], &["cannot be used with"]);
+    rejected(&["run", "--list", "--preset", "idle"], &["cannot be used with"]);
+    rejected(&["run", "--preset", "idle", "--forec"], &["--forec", "--force"]);
+    rejected(&["compare", "--list"], &["--list"]);
 }
 
 #[test]
@@ -175,7 +175,7 @@ fn typical_mistakes_name_the_way_out() {
         ("explain nowhere", "the directory of a run"),
         ("check mine --nodes 10", "--program mine"),
     ] {
-        refused(&line.split(' ').collect::<Vec<_>>(), &[way_out]);
+        rejected(&line.split(' ').collect::<Vec<_>>(), &[way_out]);
     }
 }
 
@@ -187,39 +187,39 @@ fn a_wrong_file_of_a_result_gets_the_right_one() {
         fs::write(home.path().join("kept").join(name), "<html>").expect("writable");
     }
     for command in ["explain", "report"] {
-        let sentence = refusal(home.path(), &[command, "kept/report.html"]);
+        let sentence = rejection(home.path(), &[command, "kept/report.html"]);
         assert!(
             sentence.contains(&format!("{command} expects the directory of a run: give kept,")),
             "{sentence}"
         );
     }
     for path in ["kept", "kept/report.html"] {
-        let sentence = refusal(home.path(), &["run", path]);
+        let sentence = rejection(home.path(), &["run", path]);
         assert!(sentence.contains("give kept/scenario.toml"), "{sentence}");
     }
 }
 
 #[test]
 fn recipes_are_no_protocols() {
-    refused(&["run", "--preset", "idle", "--protocol", "mine.toml"], &["mine.toml", "run --program"]);
-    refused(&["compare", "--protocols", "mine.toml,rumormill"], &["mine.toml", "compare --programs"]);
+    rejected(&["run", "--preset", "idle", "--protocol", "mine.toml"], &["mine.toml", "run --program"]);
+    rejected(&["compare", "--protocols", "mine.toml,rumormill"], &["mine.toml", "compare --programs"]);
 }
 
 #[cfg(all(feature = "programs", target_os = "linux"))]
 #[test]
 fn the_name_of_a_program_is_no_protocol() {
-    refused(
+    rejected(
         &["run", "--preset", "idle", "--protocol", "redis-cluster"],
         &["\"redis-cluster\"", "use --program redis-cluster"],
     );
-    refused(&["compare", "--protocols", "libp2p,foca"], &["--program libp2p-gossipsub"]);
+    rejected(&["compare", "--protocols", "libp2p,foca"], &["--program libp2p-gossipsub"]);
 }
 
 #[test]
 fn an_unknown_protocol_points_to_programs_and_libraries() {
     for name in ["consul", "serf", "loki", "valkey", "chitchat", "gossipsub", "swim", "Foca", "xyzzy"] {
         for command in ["run", "load", "hunt", "check"] {
-            refused(&[command, "--protocol", name], &[name, "--program", "--library"]);
+            rejected(&[command, "--protocol", name], &[name, "--program", "--library"]);
         }
     }
 }
@@ -227,7 +227,7 @@ fn an_unknown_protocol_points_to_programs_and_libraries() {
 #[cfg(not(feature = "iroh"))]
 #[test]
 fn the_name_of_an_optional_protocol_names_its_feature() {
-    refused(&["run", "--preset", "idle", "--protocol", "iroh"], &["built with --features iroh"]);
+    rejected(&["run", "--preset", "idle", "--protocol", "iroh"], &["built with --features iroh"]);
 }
 
 #[test]
@@ -246,32 +246,35 @@ fn the_examples_with_a_printed_scenario_are_valid() {
 
 #[test]
 fn invalid_scenarios() {
-    refused(&["run", "missing.toml"], &["missing.toml", "cannot read"]);
-    refused(&["run", "."], &["cannot read"]);
-    refused(&["run", "crash"], &["crash: cannot read", "did you mean --preset crash?"]);
-    refused(&["run", "--preset", "idel"], &["idel", "idle"]);
-    refused(&["run", "--preset", "idle", "--set", "node.fanuot=4"], &["node.fanuot", "node.fanout"]);
-    refused(&["run", "--preset", "idle", "--set", "node.fanout"], &["key=value"]);
-    refused(&["run", "--preset", "join-strom"], &["join-strom", "join-storm"]);
-    refused(
+    rejected(&["run", "missing.toml"], &["missing.toml", "cannot read"]);
+    rejected(&["run", "."], &["cannot read"]);
+    rejected(&["run", "crash"], &["crash: cannot read", "did you mean --preset crash?"]);
+    rejected(&["run", "--preset", "idel"], &["idel", "idle"]);
+    rejected(&["run", "--preset", "idle", "--set", "node.fanuot=4"], &["node.fanuot", "node.fanout"]);
+    rejected(&["run", "--preset", "idle", "--set", "node.fanout"], &["key=value"]);
+    rejected(&["run", "--preset", "join-strom"], &["join-strom", "join-storm"]);
+    rejected(
         &["run", "--preset", "idle", "--repetitions", "0"],
         &["--repetitions 0", "a whole number from 1"],
     );
-    refused(
+    rejected(
         &["run", "--preset", "idle", "--set", "matrix.node.fanuot=[1]"],
         &["matrix.node.fanuot", "node.fanout"],
     );
-    refused(&["run", "--preset", "idle", "--resume"], &["--out"]);
-    refused(&["run", "--preset", "crash", "--seconds", "3"], &["fault.at is 5s", "phases.measure"]);
-    refused(&["compare", "--set", "node.peers=uniform"], &["node.peers", "delta"]);
-    refused(&["run", "--sync", "rumor", "--set", "node.peers=sticky"], &["node.peers", "rumor"]);
-    refused(&["run", "--sync", "merkle"], &["merkle", "delta-tree"]);
-    refused(&["run", "--preset", "idle", "--print", "--set", "node.partners=3"], &["node.partners", "even"]);
-    refused(&["compare", "--set", "name=two\nlines"], &["name is"]);
-    refused(&["run", "--preset", "idle", "--on", "sim", "--clock", "real"], &["--on local"]);
+    rejected(&["run", "--preset", "idle", "--resume"], &["--out"]);
+    rejected(&["run", "--preset", "crash", "--seconds", "3"], &["fault.at is 5s", "phases.measure"]);
+    rejected(&["compare", "--set", "node.peers=uniform"], &["node.peers", "delta"]);
+    rejected(&["run", "--sync", "rumor", "--set", "node.peers=sticky"], &["node.peers", "rumor"]);
+    rejected(&["run", "--sync", "merkle"], &["merkle", "delta-tree"]);
+    rejected(
+        &["run", "--preset", "idle", "--print", "--set", "node.neighbors=3"],
+        &["node.neighbors", "even"],
+    );
+    rejected(&["compare", "--set", "name=two\nlines"], &["name is"]);
+    rejected(&["run", "--preset", "idle", "--on", "sim", "--clock", "real"], &["--on local"]);
     let fleet = ["run", "--preset", "idle", "--on", "fleet", "--engine", "ssh", "--hosts", "a,b"];
-    refused(&[&fleet[..], &["--srun=-p"]].concat(), &["--srun is an option of --engine slurm"]);
-    refused(&["compare", "--set", "x\ny=1"], &["unknown key"]);
+    rejected(&[&fleet[..], &["--srun=-p"]].concat(), &["--srun is an option of --engine slurm"]);
+    rejected(&["compare", "--set", "x\ny=1"], &["unknown key"]);
 }
 
 #[test]
@@ -297,14 +300,14 @@ fn errors_in_scenario_files_name_the_file_and_line() {
         ("[[fault]]\nat = \"1s\"\nkind = \"crash\"\nnodes = 1\nfor = \"2s\"\n", &["fault.for", "crash"]),
     ] {
         fs::write(home.path().join("mine.toml"), text).expect("writable");
-        let sentence = refusal(home.path(), &["run", "mine.toml"]);
+        let sentence = rejection(home.path(), &["run", "mine.toml"]);
         assert!(sentence.contains("mine.toml: "), "{sentence}");
         for part in parts {
             assert!(sentence.contains(part), "{sentence} lacks {part}");
         }
     }
     fs::write(home.path().join("mine.toml"), [0xff, 0xfe]).expect("writable");
-    assert!(refusal(home.path(), &["run", "mine.toml"]).contains("cannot read"));
+    assert!(rejection(home.path(), &["run", "mine.toml"]).contains("cannot read"));
 }
 
 #[test]
@@ -313,16 +316,17 @@ fn unusable_result_directories() {
     fs::create_dir(home.path().join("full")).expect("writable");
     fs::write(home.path().join("full/result.json"), "{}").expect("writable");
     fs::write(home.path().join("file"), "").expect("writable");
-    let refusal = |out| refusal(home.path(), &["compare", "--nodes", "3", "--seconds", "3", "--out", out]);
-    assert!(refusal("full").contains("--overwrite"));
-    assert!(refusal("file").contains("--out file"));
-    assert!(refusal("file/below").contains("--out file/below"));
-    assert!(refusal("").contains("--out"));
+    let rejection =
+        |out| rejection(home.path(), &["compare", "--nodes", "3", "--seconds", "3", "--out", out]);
+    assert!(rejection("full").contains("--overwrite"));
+    assert!(rejection("file").contains("--out file"));
+    assert!(rejection("file/below").contains("--out file/below"));
+    assert!(rejection("").contains("--out"));
 }
 
 #[test]
 fn a_million_real_nodes_are_refused_with_a_calculation() {
-    refused(
+    rejected(
         &["compare", "--nodes", "1000000"],
         &["cluster.nodes is 1000000", "1,000,064 file descriptors", "nodes fit", "--on sim"],
     );
@@ -332,7 +336,7 @@ fn a_million_real_nodes_are_refused_with_a_calculation() {
 #[test]
 fn a_million_simulated_nodes_are_refused_with_a_calculation() {
     let run = ["run", "--preset", "idle", "--on", "sim", "--protocol", "memberlist", "--nodes", "1000000"];
-    refused(&run, &["cluster.nodes is 1000000", "13.0 TB of memory", "nodes fit", "--force"]);
+    rejected(&run, &["cluster.nodes is 1000000", "13.0 TB of memory", "nodes fit", "--force"]);
 }
 
 /// 6.7 GB per millisecond are too much for any machine.
@@ -342,7 +346,7 @@ fn too_much_full_state_is_refused_with_a_calculation() {
     let mut arguments =
         vec!["run", "--preset", "idle", "--nodes", "10", "--clock", "real", "--set", "node.sync=full"];
     arguments.extend(asked.iter().flat_map(|setting| ["--set", setting]));
-    refused(&arguments, &["10 × 67133440 bytes", "every 1ms", "node.sync_interval=", "--force"]);
+    rejected(&arguments, &["10 × 67133440 bytes", "every 1ms", "node.sync_interval=", "--force"]);
 }
 
 #[test]

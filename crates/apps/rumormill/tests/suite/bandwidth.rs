@@ -83,7 +83,7 @@ fn unwrapped(text: &str) -> String {
 fn a_result_for_cassandra_says_once_what_the_model_leaves_out() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let (text, variant, _) = run(home.path(), "--preset idle --protocol cassandra");
-    let sentence = variant["leaves_out"].as_str().expect("a sentence");
+    let sentence = variant["limitations"].as_str().expect("a sentence");
     assert!(sentence.contains("version 5.0") && unwrapped(&text).contains(sentence), "{text}");
     let page = fs::read_to_string(home.path().join("out/report.html")).expect("the report exists");
     assert!(page.contains(sentence));
@@ -104,12 +104,12 @@ fn a_result_for_cassandra_says_once_what_the_model_leaves_out() {
         Command::new(BINARY).current_dir(home.path()).args(repeated).output().expect("the binary runs");
     assert_eq!(unwrapped(&String::from_utf8_lossy(&output.stdout)).matches(sentence).count(), 1);
     let (text, variant, _) = run(home.path(), "--preset idle --protocol memberlist");
-    assert!(variant["leaves_out"].is_null() && !text.contains("leaves out"), "{text}");
+    assert!(variant["limitations"].is_null() && !text.contains("leaves out"), "{text}");
 }
 
 #[test]
 fn handshakes_count_as_first_contacts_if_nodes_keep_all_connections() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let variant = &measure(home.path(), "run --preset idle --on sim --sync rumor")[0];
-    assert!(codes(variant).contains(&"first-contacts"), "{}", variant["verdict"]);
+    assert!(codes(variant).contains(&"short-warm-up"), "{}", variant["verdict"]);
 }

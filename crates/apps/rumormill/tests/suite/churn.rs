@@ -131,7 +131,7 @@ sync = "rumor"
 [network]
 latency = "1ms"
 loss = 0.2
-burst = 5.0
+loss_burst = 5.0
 [phases]
 warm_up = "0s"
 measure = "20s"
@@ -145,7 +145,7 @@ nodes = 1
     for (fidelity, seeds) in [("quic", &["98", "147", "271", "293"][..]), ("message", &["35", "57", "170"])] {
         for seed in seeds {
             let variant = run(home.path(), SCENARIO, &["--fidelity", fidelity, "--seed", seed]);
-            let known = &variant["churn"]["known_us"];
+            let known = &variant["churn"]["join_propagation_us"];
             assert_eq!(count(&known["count"]), 1, "{fidelity}, {seed}: nobody knows it");
             assert!(count(&known["max"]) < 30_000_000, "{fidelity}, {seed}: {known}");
         }
@@ -180,7 +180,7 @@ nodes = 3
     for seed in ["1", "2", "3"] {
         let membership = run(home.path(), SCENARIO, &["--seed", seed])["membership"].clone();
         assert_eq!(count(&membership["alive_pairs"]), 37 * 37, "{membership}");
-        assert_eq!(count(&membership["old_life_pairs"]) + count(&membership["phantom_pairs"]), 0);
+        assert_eq!(count(&membership["stale_generation_pairs"]) + count(&membership["phantom_pairs"]), 0);
     }
 }
 
@@ -201,7 +201,7 @@ fn results_do_not_depend_on_threads() {
                 count(&membership["observers"]).pow(2),
                 "{membership}"
             );
-            assert_eq!(count(&variant["convergence"]["unconverged_writes"]), 0);
+            assert_eq!(count(&variant["convergence"]["undelivered_writes"]), 0);
             assert_eq!(count(&variant["detection"]["undetected"]), 0);
         }
         assert!(
@@ -220,11 +220,14 @@ fn a_join_storm_heals_with_both_fidelities() {
     let healed = ["message", "quic"].map(|fidelity| {
         let variant = run(home.path(), storm, &["--fidelity", fidelity]);
         let churn = &variant["churn"];
-        assert_eq!((count(&churn["known_us"]["count"]), count(&churn["knows_us"]["count"])), (30, 30));
+        assert_eq!(
+            (count(&churn["join_propagation_us"]["count"]), count(&churn["join_discovery_us"]["count"])),
+            (30, 30)
+        );
         assert_eq!(count(&variant["membership"]["alive_pairs"]), 3_600);
         let healed = count(&variant["faults"][0]["healed_us"]);
         // Old and new nodes must know each other.
-        assert!(healed >= count(&churn["known_us"]["max"]).saturating_sub(1_000), "{churn}");
+        assert!(healed >= count(&churn["join_propagation_us"]["max"]).saturating_sub(1_000), "{churn}");
         healed
     });
     assert!(healed.iter().all(|&us| us < 15_000_000), "{healed:?}");
@@ -252,7 +255,7 @@ kind = "leave"
 nodes = [5]
 "#;
     let home = tempfile::tempdir().expect("a temporary directory");
-    let missed = run(home.path(), SCENARIO, &[])["churn"]["missed_us"].clone();
+    let missed = run(home.path(), SCENARIO, &[])["churn"]["leave_propagation_us"].clone();
     let last = count(&missed["max"]);
     assert!((500_000..1_000_000).contains(&last), "{missed}");
 }
@@ -406,8 +409,8 @@ direction = "in"
 "#;
     let home = tempfile::tempdir().expect("a temporary directory");
     let convergence = run(home.path(), SCENARIO, &["--seed", "1"])["convergence"].clone();
-    assert_eq!(convergence["awaited_pairs"], convergence["pairs_us"]["count"]);
-    assert_eq!(count(&convergence["unconverged_writes"]), 0, "{convergence}");
+    assert_eq!(convergence["expected_deliveries"], convergence["pairs_us"]["count"]);
+    assert_eq!(count(&convergence["undelivered_writes"]), 0, "{convergence}");
 }
 
 /// Two nodes have 1 MB. One of them restarts, and the other one sends it all data at 1 Mbit/s.

@@ -157,6 +157,6 @@ fn the_kernel_confirms_each_of_several_parallel_runs() {
     let runs = variants(&home.path().join("out"));
     assert_eq!(runs.len(), 12);
     for run in runs {
-        assert_eq!(run["bandwidth"]["kernel_wire_bytes"], run["bandwidth"]["handed_over_wire_bytes"]);
+        assert_eq!(run["bandwidth"]["kernel_wire_bytes"], run["bandwidth"]["submitted_wire_bytes"]);
     }
 }

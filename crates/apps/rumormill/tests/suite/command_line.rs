@@ -72,8 +72,8 @@ fn hunt_prints_its_find_as_json() {
         1,
     );
     assert_eq!(report["verdict"], "found");
-    assert_eq!(report["finds"][0]["scenario"], "found/smallest.toml");
-    assert_eq!(report["finds"][0]["nodes"], 5);
+    assert_eq!(report["findings"][0]["scenario"], "found/smallest.toml");
+    assert_eq!(report["findings"][0]["nodes"], 5);
 }
 
 #[test]

@@ -28,7 +28,7 @@ fn real_nodes_have_the_same_writes_and_crashes_in_all_variants() {
     let result = read_json(&out.join("delta-r1/result.json"));
     assert_eq!(
         (&result["schema_version"], &result["backend"], &result["seed"]),
-        (&3.into(), &"local".into(), &1.into())
+        (&4.into(), &"local".into(), &1.into())
     );
     let variants = variants(&out);
     let names: Vec<_> = variants.iter().map(|variant| variant["name"].as_str().expect("a name")).collect();
@@ -72,8 +72,8 @@ fn number(value: &Value) -> f64 {
     value.as_f64().unwrap_or_else(|| panic!("a number: {value}"))
 }
 
-fn is_near(value: f64, expected: f64, share: f64) -> bool {
-    (value - expected).abs() <= share * expected
+fn is_near(value: f64, expected: f64, fraction: f64) -> bool {
+    (value - expected).abs() <= fraction * expected
 }
 
 /// The variants of a simulated comparison.
@@ -91,13 +91,13 @@ fn bandwidth(variant: &Value) -> f64 {
 /// Returns the median time until all nodes have it, in seconds.
 fn push_pull_seconds(nodes: usize) -> f64 {
     let mut random = generator(1);
-    let mut neighbours = vec![Vec::new(); nodes];
+    let mut neighbors = vec![Vec::new(); nodes];
     for _ in 0..4 {
         let mut ring: Vec<usize> = (0..nodes).collect();
         ring.shuffle(&mut random);
         for (&left, &right) in ring.iter().zip(ring.iter().cycle().skip(1)) {
-            neighbours[left].push(right);
-            neighbours[right].push(left);
+            neighbors[left].push(right);
+            neighbors[right].push(left);
         }
     }
     let mut meetings_by_rumor = Vec::new();
@@ -107,7 +107,7 @@ fn push_pull_seconds(nodes: usize) -> f64 {
         let mut meetings = 0;
         while has_rumor.contains(&false) {
             let caller = meetings % nodes;
-            let called = *neighbours[caller].choose(&mut random).expect("each node has neighbours");
+            let called = *neighbors[caller].choose(&mut random).expect("each node has neighbours");
             has_rumor[caller] |= has_rumor[called];
             has_rumor[called] = has_rumor[caller];
             meetings += 1;
@@ -185,7 +185,7 @@ fn each_variant_survives_twice_the_writes_that_its_links_carry() {
         "--nodes 12 --values random --value-size 1kB --state-size 64kB --rate 250 --set network.rate=1mbit";
     let phases = "--duration 10s --set phases.cool_down=10m --set phases.crash_rounds=0";
     for variant in simulated(&format!("--sync full,digest,delta,delta-push {overload} {phases}")) {
-        assert_eq!(variant["convergence"]["unconverged_writes"], 0, "{}", variant["name"]);
+        assert_eq!(variant["convergence"]["undelivered_writes"], 0, "{}", variant["name"]);
         assert_eq!(variant["detection"]["false_positives"], 0, "{}", variant["name"]);
     }
 }
@@ -226,7 +226,7 @@ fn a_digest_after_a_warm_boot_has_the_entropy_of_an_hour_of_writes() {
     // Each version has a Poisson distribution with the mean 3.6, and so an entropy of 2.9 bits.
     // Without compression it takes a byte.
     assert!((1_000.0 * 2.9 / 8.0..500.0).contains(&bytes), "{bytes}");
-    assert!(number(&digest["bandwidth"]["zstd_saved_share"]) > 0.4);
+    assert!(number(&digest["bandwidth"]["zstd_saved_fraction"]) > 0.4);
 }
 
 #[test]

@@ -48,7 +48,7 @@ fn only_checked_and_equal_content_passes_a_threshold() {
 #[test]
 fn deleted_keys_are_not_lost() {
     let home = TempDir::new().expect("a directory");
-    let scenario = "cluster.nodes = 5\nworkload = {writes_per_second = 20, deletes = 0.5}";
+    let scenario = "cluster.nodes = 5\nworkload = {writes_per_second = 20, delete_fraction = 0.5}";
     assert_eq!(run(home.path(), scenario, &[])["content"], intact());
 }
 

@@ -282,11 +282,11 @@ fn each_exit_code_has_its_cause() {
     let mut result: Value = serde_json::from_str(&result).expect("JSON");
     result["verdict"]["status"] = "saturated".into();
     result["verdict"]["reasons"] =
-        serde_json::json!([{"code": "busy-cores", "text": "the machine was busy"}]);
+        serde_json::json!([{"code": "cpu-overload", "text": "the machine was busy"}]);
     result["variants"][0]["verdict"] = result["verdict"].clone();
     fs::write(home.join("saturated.json"), result.to_string()).expect("writable");
     let (code, text) = diff(home, "saturated.json seed-1");
-    assert!(code == 3 && text.contains("OLD") && text.contains("busy-cores"), "{text}");
+    assert!(code == 3 && text.contains("OLD") && text.contains("cpu-overload"), "{text}");
 
     for line in ["seed-1 nowhere", "seed-1 seed-1/scenario.toml", "seed-1", "seed-1 seed-2 --min-effect much"]
     {
@@ -306,7 +306,7 @@ fn two_settings_of_one_result_are_compared() {
         let bandwidths: Vec<_> = rows(&found).filter(|row| row["metric"] == BANDWIDTH).collect();
         assert_eq!(bandwidths.len(), 2, "{found}");
         for (row, point) in bandwidths.iter().zip(["gossip_fanout=2", "gossip_fanout=3"]) {
-            assert!(row["cell"].as_str().is_some_and(|cell| cell.contains(point)), "{row}");
+            assert!(row["point"].as_str().is_some_and(|cell| cell.contains(point)), "{row}");
             assert!(row["change"].as_f64().is_some_and(|change| change * sign > 0.0), "{row}");
         }
     }

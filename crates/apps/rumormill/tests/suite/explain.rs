@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::support::{command, simulate, words};
 
 /// The story of a scenario, as one line.
-fn story(scenario: &str, options: &str) -> String {
+fn explanation(scenario: &str, options: &str) -> String {
     let home = tempfile::tempdir().expect("a temporary directory");
     simulate(home.path(), scenario, options);
     words(&mut command(home.path(), "explain out --jobs 1"), 0)
@@ -15,9 +15,9 @@ fn story(scenario: &str, options: &str) -> String {
 fn steps(scenario: &str, options: &str) -> Vec<Value> {
     let home = tempfile::tempdir().expect("a temporary directory");
     simulate(home.path(), scenario, options);
-    let story = words(&mut command(home.path(), "explain out --jobs 1 --json"), 0);
-    let story: Value = serde_json::from_str(&story).expect("it is JSON");
-    story["steps"].as_array().expect("a list").clone()
+    let explanation = words(&mut command(home.path(), "explain out --jobs 1 --json"), 0);
+    let explanation: Value = serde_json::from_str(&explanation).expect("it is JSON");
+    explanation["steps"].as_array().expect("a list").clone()
 }
 
 /// foca loses some of many writes in nearly each run, with and without the skew.
@@ -29,9 +29,9 @@ fn a_fault_that_only_shifts_random_numbers_is_no_cause() {
         workload.writes_per_second = 1
         fault = [{ at = "1s", kind = "skew", nodes = [6], for = "1s", drift = 0.5 }]
     "#;
-    let story = story(scenario, "--seed 2");
-    assert!(story.contains("never reached") && !story.contains("without this"), "{story}");
-    assert!(!story.contains("another seed, it happens in 0 of"), "{story}");
+    let explanation = explanation(scenario, "--seed 2");
+    assert!(explanation.contains("never reached") && !explanation.contains("without this"), "{explanation}");
+    assert!(!explanation.contains("another seed, it happens in 0 of"), "{explanation}");
 }
 
 #[test]
@@ -45,8 +45,11 @@ fn a_pause_is_the_cause_although_a_cut_has_killed_the_same_node_before() {
             { at = "40s", kind = "pause", nodes = [0], for = "30s" },
         ]
     "#;
-    let story = story(scenario, "");
-    assert!(story.contains("n0 stands still → without this, no node in reach declares n0 dead"), "{story}");
+    let explanation = explanation(scenario, "");
+    assert!(
+        explanation.contains("n0 stands still → without this, no node in reach declares n0 dead"),
+        "{explanation}"
+    );
 }
 
 /// A node that stands still applies no write. Other seeds have other random writes.
@@ -61,8 +64,11 @@ fn a_pause_is_the_cause_of_the_slowest_of_many_writes() {
         phases = { measure = "20s", cool_down = "10s" }
         fault = [{ at = "5s", kind = "pause", nodes = [3], for = "4s" }]
     "#;
-    let story = story(scenario, "");
-    assert!(story.contains("took longest") && story.contains("n3 stands still → without this"), "{story}");
+    let explanation = explanation(scenario, "");
+    assert!(
+        explanation.contains("took longest") && explanation.contains("n3 stands still → without this"),
+        "{explanation}"
+    );
 }
 
 #[test]
@@ -76,9 +82,12 @@ fn the_first_of_two_pauses_causes_the_first_death() {
             { at = "50s", kind = "pause", nodes = [1], for = "15s" },
         ]
     "#;
-    let story = story(scenario, "");
-    assert!(story.contains("5.000 s n1 stands still → without this, nobody declares n"), "{story}");
-    assert!(story.contains(" dead before 50 s"), "{story}");
+    let explanation = explanation(scenario, "");
+    assert!(
+        explanation.contains("5.000 s n1 stands still → without this, nobody declares n"),
+        "{explanation}"
+    );
+    assert!(explanation.contains(" dead before 50 s"), "{explanation}");
 }
 
 /// memberlist gossips to a dead member for only 30 s.
@@ -90,9 +99,9 @@ fn the_story_of_a_split_tells_why_it_does_not_heal() {
         phases = { measure = "100s", cool_down = "2m" }
         fault = [{ at = "5s", kind = "partition", nodes = [2], for = "90s" }]
     "#;
-    let story = story(scenario, "");
-    assert!(story.contains("considered it dead until the end. This happened"), "{story}");
-    assert!(story.contains("send each other nothing from now on"), "{story}");
+    let explanation = explanation(scenario, "");
+    assert!(explanation.contains("considered it dead until the end. This happened"), "{explanation}");
+    assert!(explanation.contains("send each other nothing from now on"), "{explanation}");
 }
 
 #[test]
@@ -103,9 +112,9 @@ fn a_cut_of_one_direction_is_not_told_as_a_full_cut() {
         phases.measure = "40s"
         fault = [{ at = "5s", kind = "partition", nodes = [2], for = "20s", direction = "out" }]
     "#;
-    let story = story(scenario, "");
-    assert!(story.contains("n2 cannot send to the others, but still receives"), "{story}");
-    assert!(!story.contains("cut off"), "{story}");
+    let explanation = explanation(scenario, "");
+    assert!(explanation.contains("n2 cannot send to the others, but still receives"), "{explanation}");
+    assert!(!explanation.contains("cut off"), "{explanation}");
 }
 
 /// With 15 % loss, each change of an earlier message gives a write another way.

@@ -47,7 +47,7 @@ fn a_restart_that_all_nodes_knew_is_not_unknown_after_a_later_partition() {
         ]
     "#;
     let summary = summarize(scenario, "");
-    assert!(metric(&summary, "pairs-gone") > 0.0);
+    assert!(metric(&summary, "pairs-false-positive") > 0.0);
     assert_eq!(metric(&summary, "pairs-outdated"), 0.0);
     let recovery = &summary["rows"][0]["metrics"]["recovery"];
     assert!(

@@ -86,7 +86,7 @@ fn two_processes_run_one_cluster_with_faults() {
     assert_eq!(variant["detection"]["undetected"], 0);
     assert_eq!(variant["detection"]["pairs_us"]["count"], 4, "all that live throughout saw it");
     assert!(variant["convergence"]["writes"].as_u64().is_some_and(|writes| writes > 10));
-    assert_eq!(variant["convergence"]["unconverged_writes"], 0);
+    assert_eq!(variant["convergence"]["undelivered_writes"], 0);
     let kinds: Vec<_> =
         variant["faults"].as_array().expect("a list").iter().map(|fault| &fault["kind"]).collect();
     assert_eq!(kinds, ["restart", "crash", "partition"]);

@@ -42,11 +42,11 @@ fn a_lasting_split_comes_before_a_short_false_positive_and_is_explained() {
     let (first, also) = text.split_once("Also: ").expect(&text);
     assert!(first.contains("live nodes lose each other for good"), "{text}");
     assert!(also.contains("declare a healthy node dead for about "), "{text}");
-    let kept = fs::read_to_string(home.path().join("found/smallest/find.json")).expect("a record");
+    let kept = fs::read_to_string(home.path().join("found/smallest/finding.json")).expect("a record");
     let kept: Value = serde_json::from_str(&kept).expect("JSON");
     assert_eq!([&kept["invariant"], &kept["anomaly"]["kind"]], ["agreement", "split"]);
-    let story = words(&mut command(home.path(), "explain found/smallest"), 0);
-    assert!(story.starts_with(&format!("n{} was up", kept["anomaly"]["node"])), "{story}");
+    let explanation = words(&mut command(home.path(), "explain found/smallest"), 0);
+    assert!(explanation.starts_with(&format!("n{} was up", kept["anomaly"]["node"])), "{explanation}");
 }
 
 /// A library whose nodes do nothing. `on_pause` is a command of its shell.

@@ -113,7 +113,7 @@ fn the_kernel_counts_the_same_bytes_for_real_nodes() {
     let variant = variant(&home.path().join("result"));
     assert_eq!(variant["ip"], 6);
     let kernel = number(&variant, "/bandwidth/kernel_wire_bytes");
-    let own = number(&variant, "/bandwidth/handed_over_wire_bytes");
+    let own = number(&variant, "/bandwidth/submitted_wire_bytes");
     // With IPv4 headers the difference would be about 15 %. Some packets are on their way when the counters are read.
     assert!((own / kernel - 1.0).abs() < 0.05, "{own} B, and the kernel counted {kernel} B");
     let column = |name: &str| {

@@ -50,14 +50,14 @@ fn a_central_server_sustains_its_uplink_divided_by_the_bytes_of_a_write() {
     let variant = load(home().path(), &format!("{SMALL} --protocols central --set network.rate=10mbit"), 0);
     // The server sends each value to the 18 nodes that lack it. Headers add less than a tenth.
     let limit = 10e6 / 8.0 / (18.0 * 1_000.0);
-    let share = number(&variant["sustained_writes_per_second"]) / limit;
-    assert!((0.75..=1.05).contains(&share), "{share}: {variant:#}");
+    let fraction = number(&variant["sustained_writes_per_second"]) / limit;
+    assert!((0.75..=1.05).contains(&fraction), "{fraction}: {variant:#}");
     assert_eq!(variant["limited_by"], "link");
     assert!(
         variant["cause"]["resource"] == "uplink" && variant["cause"]["busiest"]["node"] == 0,
         "{variant:#}"
     );
-    let long = steps(&variant).iter().rfind(|step| step["kept"] == true).expect("a kept step");
+    let long = steps(&variant).iter().rfind(|step| step["passed"] == true).expect("a kept step");
     assert_eq!(long["long"], true);
     assert!(
         (number(&long["delivered_per_second"]) / number(&long["offered_per_second"]) - 1.0).abs() < 0.03,
@@ -76,8 +76,8 @@ fn all_to_all_sustains_the_packets_that_a_cpu_can_handle() {
     let options =
         format!("run out/scenario.toml --rate {rate} --duration 5s --set cluster.cpu_per_packet=0s");
     let sent = number(&measure(home.path(), &options)[0]["bandwidth"]["packets_per_node_per_second"]);
-    let share = 2.0 * sent * 0.002;
-    assert!((0.75..=1.05).contains(&share), "{share}: {variant:#}");
+    let fraction = 2.0 * sent * 0.002;
+    assert!((0.75..=1.05).contains(&fraction), "{fraction}: {variant:#}");
 }
 
 #[test]
@@ -106,8 +106,8 @@ fn writes_that_replace_each_other_are_no_throughput() {
     let variant = load(home().path(), options, 0);
     assert_eq!(variant["limited_by"], "none");
     assert_eq!(variant["cause"]["kind"], "superseded", "{variant:#}");
-    let mut kept = steps(&variant).iter().filter(|step| step["kept"] == true);
-    assert!(kept.all(|step| number(&step["superseded_share"]) <= 0.05), "{variant:#}");
+    let mut kept = steps(&variant).iter().filter(|step| step["passed"] == true);
+    assert!(kept.all(|step| number(&step["superseded_fraction"]) <= 0.05), "{variant:#}");
 }
 
 #[test]

@@ -1,6 +1,5 @@
 //! The integration tests of `rumormill`. They are one program, because each program takes time to link.
 
-mod away;
 mod bad_input;
 mod bandwidth;
 mod bytes;
@@ -20,21 +19,22 @@ mod interruption;
 mod ipv6;
 mod junit;
 mod layers;
-mod limits;
-mod lists;
 mod load;
 mod main_table;
+mod outages;
 mod overwrite;
 mod own_node;
 mod profiles;
 mod programs;
 mod protocols;
+mod rate_limits;
 mod report;
 mod reproduce;
 mod scenarios;
 mod summary;
 mod support;
 mod sweep;
+mod sweep_options;
 mod sync;
 mod untrusted;
 mod watch;

@@ -59,21 +59,21 @@ fn the_monthly_cost_comes_from_time_without_faults() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let zones = "--preset idle --nodes 12 --set topology=three-zones --set price_per_gb=0.02";
     let (text, variant) = run(home.path(), zones);
-    let month = |variant: &Value| variant["bandwidth"]["across_zones_cost_per_month"].as_f64();
+    let month = |variant: &Value| variant["bandwidth"]["cross_zone_cost_per_month"].as_f64();
     let quiet = month(&variant).expect("a cost");
     let idle = variant["bandwidth"]["wire_bytes_per_node_per_second"]["mean"].as_f64().expect("a rate");
     assert!(text.contains("cost/month"), "{text}");
-    assert!(variant["bandwidth"]["across_zones_cost"].is_null());
+    assert!(variant["bandwidth"]["cross_zone_cost"].is_null());
     let (text, variant) = run(home.path(), &zones.replace("idle", "crash"));
     assert!(!text.contains("cost/month"), "{text}");
     let bandwidth = &variant["bandwidth"];
-    let bytes = bandwidth["across_zones_wire_bytes"].as_f64().expect("a number");
-    let cost = bandwidth["across_zones_cost"].as_f64().expect("a cost");
+    let bytes = bandwidth["cross_zone_wire_bytes"].as_f64().expect("a number");
+    let cost = bandwidth["cross_zone_cost"].as_f64().expect("a cost");
     assert!((cost / (bytes * 0.02e-9) - 1.0).abs() < 1e-9, "{cost} for {bytes} B");
     let (_, variant) = run(home.path(), &(zones.replace("idle", "crash") + " --set fault.at=25s"));
     let before = month(&variant).expect("a cost");
     assert!((before / quiet - 1.0).abs() < 0.3, "{before} and not {quiet}");
-    let before = variant["bandwidth"]["undisturbed_wire_bytes_per_node_per_second"].as_f64().expect("a rate");
+    let before = variant["bandwidth"]["fault_free_wire_bytes_per_node_per_second"].as_f64().expect("a rate");
     assert!((before / idle - 1.0).abs() < 0.3, "{before} and not {idle}");
 }
 
@@ -81,12 +81,12 @@ fn the_monthly_cost_comes_from_time_without_faults() {
 fn the_warning_about_handshakes_has_their_measured_fraction() {
     let home = tempfile::tempdir().expect("a temporary directory");
     let (text, variant) = run(home.path(), "--preset crash --nodes 50 --sync rumor --set fault.nodes=20");
-    assert_eq!(codes(&variant), ["dials-to-dead-nodes"]);
+    assert_eq!(codes(&variant), ["handshake-overhead"]);
     let bandwidth: Bandwidth =
         serde_json::from_value(variant["bandwidth"].clone()).expect("a block of metrics");
-    let share = percent(bandwidth.handshake_share());
+    let fraction = percent(bandwidth.handshake_fraction());
     let on_one_line = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(on_one_line.contains(&share), "{text}");
+    assert!(on_one_line.contains(&fraction), "{text}");
 }
 
 /// Phi accrual learns the interval between heartbeats, so a new cluster judges differently than an old one.
@@ -104,7 +104,11 @@ fn a_fault_while_the_failure_detector_learns_gives_a_warning() {
             format!("--preset crash --nodes 20 --protocol {protocol} --set cluster.boot={boot} {options}");
         let (text, variant) = run(home.path(), options.trim_end());
         let warnings = variant["verdict"]["warnings"].as_array().expect("a list");
-        assert_eq!(warnings.iter().any(|warning| warning["code"] == "young-detector"), warns, "{text}");
+        // Other problems share this code.
+        let is_young_detector = |warning: &Value| {
+            warning["code"] == "short-warm-up" && warning["text"].to_string().contains("detector")
+        };
+        assert_eq!(warnings.iter().any(is_young_detector), warns, "{text}");
     }
 }
 
@@ -143,7 +147,7 @@ fn what_a_protocol_does_on_purpose_is_no_mistake() {
         phases = { warm_up = "2m", measure = "2m", cool_down = "10s" }
         fault = [{ at = "5s", kind = "crash", nodes = 2 }]
     "#;
-    simulate(home.path(), forgotten, "--threshold unnoticed<=0");
+    simulate(home.path(), forgotten, "--threshold undetected<=0");
     assert_eq!(warning_codes(&summary(&home.path().join("out"))), [""; 0]);
 }
 

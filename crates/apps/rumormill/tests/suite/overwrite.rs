@@ -62,9 +62,9 @@ fn only_a_finished_run_replaces_an_earlier_result() {
     let is_there = |name: &str| out.join(name).exists();
     for (signal, code, unfinished) in [("-KILL", None, false), ("-INT", Some(3), true)] {
         let run = begin(home, &format!("{LONG} --overwrite"), "phase=measure");
-        let refused = output(home, &format!("{SHORT} --overwrite"));
-        assert_eq!(refused.status.code(), Some(2));
-        let complaint = String::from_utf8_lossy(&refused.stderr).into_owned();
+        let rejected = output(home, &format!("{SHORT} --overwrite"));
+        assert_eq!(rejected.status.code(), Some(2));
+        let complaint = String::from_utf8_lossy(&rejected.stderr).into_owned();
         assert!(complaint.contains("--out out is in use by another run") && complaint.lines().count() == 1);
         assert_eq!(end(run, signal), code);
         let now = results(&out);
@@ -101,7 +101,7 @@ fn content(directory: &Path) -> BTreeMap<String, Vec<u8>> {
 }
 
 /// Expects that a command replaces nothing, and names the file of the user in one sentence.
-fn refused(home: &Path, arguments: &str, file: &str) {
+fn rejected(home: &Path, arguments: &str, file: &str) {
     let before = content(&home.join("out"));
     let output = output(home, arguments);
     let complaint = String::from_utf8_lossy(&output.stderr);
@@ -128,7 +128,7 @@ fn files_of_the_user_are_never_replaced() {
         for file in files {
             fs::create_dir(&out).expect("writable");
             fs::write(out.join(file), "mine").expect("writable");
-            refused(home, &format!("{command} --overwrite"), file);
+            rejected(home, &format!("{command} --overwrite"), file);
             fs::remove_dir_all(&out).expect("writable");
         }
     }
@@ -138,7 +138,7 @@ fn files_of_the_user_are_never_replaced() {
         fs::create_dir(out.join("delta-tree-r2")).expect("writable");
         fs::write(out.join(file), "mine").expect("writable");
         fs::write(out.join("notes"), "mine").expect("writable");
-        refused(home, &format!("{SHORT} --repetitions 2 --overwrite"), file);
+        rejected(home, &format!("{SHORT} --repetitions 2 --overwrite"), file);
         // The same kind of run replaces the earlier result, and leaves both files.
         done(home, &format!("{SHORT} --overwrite --seed 2"));
         for file in [file, "notes"] {
@@ -151,8 +151,8 @@ fn files_of_the_user_are_never_replaced() {
     for file in ["summary.md", "report.html"] {
         let made = fs::read(out.join(file)).expect("it was made");
         fs::write(out.join(file), "mine").expect("writable");
-        refused(home, "report out", file);
-        refused(home, &format!("{SHORT} --overwrite"), file);
+        rejected(home, "report out", file);
+        rejected(home, &format!("{SHORT} --overwrite"), file);
         fs::write(out.join(file), made).expect("writable");
     }
     done(home, "report out");

@@ -42,8 +42,8 @@ fn an_overloaded_cluster_suspects_nobody_and_catches_up() {
     );
     assert!(count(&variant["convergence"]["t100_us"]["p50"]) > 5_000_000, "the cluster is overloaded");
     assert_eq!(count(&variant["detection"]["false_suspicions"]), 0);
-    assert_eq!(count(&variant["transport"]["crowded_out"]), 0, "no queue overflows");
-    assert_eq!(count(&variant["convergence"]["unconverged_writes"]), 0);
+    assert_eq!(count(&variant["transport"]["uplink_drops"]), 0, "no queue overflows");
+    assert_eq!(count(&variant["convergence"]["undelivered_writes"]), 0);
 }
 
 #[test]

@@ -79,9 +79,9 @@ fn serf_reports_a_crash_and_a_write_at_each_live_node() {
     assert_eq!(detection["pairs_us"]["count"], 9);
     let convergence = &serf["convergence"];
     assert!(convergence["writes"].as_u64() > Some(0), "{convergence:#}");
-    assert_eq!(convergence["unconverged_writes"], 0, "{convergence:#}");
+    assert_eq!(convergence["undelivered_writes"], 0, "{convergence:#}");
     let bandwidth = &serf["bandwidth"];
-    let reported = bandwidth["handed_over_wire_bytes"].as_f64();
+    let reported = bandwidth["submitted_wire_bytes"].as_f64();
     let kernel = bandwidth["kernel_wire_bytes"].as_f64();
     let ratio = reported.expect("a number") / kernel.expect("the kernel counts too");
     assert!((0.99..1.01).contains(&ratio), "{bandwidth:#}");

@@ -21,10 +21,10 @@ fault = [
     { at = "2s", kind = "pause", for = "3s", nodes = 2 },
     { at = "5s", kind = "partition", for = "20s", nodes = 5, direction = "out" },
     { at = "10s", kind = "skew", for = "20s", nodes = 2, drift = 1.0 },
-    { at = "30s", kind = "block", for = "2s", every = "5s", during = "20s", nodes = 2 },
+    { at = "30s", kind = "block", for = "2s", every = "5s", repeat_for = "20s", nodes = 2 },
 ]
 network = { latency = "20ms", loss = 0.05 }
-workload = { writes_per_second = 2.0, hot_keys = 10, shared = 0.5, deletes = 0.1 }
+workload = { writes_per_second = 2.0, hot_keys = 10, hot_key_fraction = 0.5, delete_fraction = 0.1 }
 phases = { measure = "60s", cool_down = "60s" }
 "#;
 
@@ -57,7 +57,7 @@ fn only_the_central_protocol_depends_on_its_coordinator() {
         |variant: &Value, block: &str, key: &str| variant[block][key].as_u64().expect("a count");
     for variant in &variants {
         let undetected = add_traffic_to(variant, "detection", "undetected");
-        let unconverged = add_traffic_to(variant, "convergence", "unconverged_writes");
+        let unconverged = add_traffic_to(variant, "convergence", "undelivered_writes");
         if variant["name"] == "central" {
             // Each member detects the failure of the coordinator itself, but no later ones.
             assert_eq!(undetected, 3);
@@ -122,7 +122,7 @@ fn a_preset_applies_to_the_compared_protocols_that_have_it() {
 #[test]
 fn a_setting_that_no_protocol_has_is_refused() {
     let out = tempfile::tempdir().expect("a temporary directory");
-    let refused = |protocols: &str| {
+    let rejected = |protocols: &str| {
         let run = Command::new(BINARY)
             .args([
                 "compare",
@@ -141,12 +141,12 @@ fn a_setting_that_no_protocol_has_is_refused() {
             .expect("the program runs");
         (run.status.code(), String::from_utf8_lossy(&run.stderr).into_owned())
     };
-    let (code, sentence) = refused("all-to-all,central");
+    let (code, sentence) = rejected("all-to-all,central");
     assert!(
         code == Some(2) && sentence.contains("not a setting of the protocol all-to-all or central"),
         "{sentence}"
     );
-    assert_eq!(refused("all-to-all,rumormill").0, Some(0));
+    assert_eq!(rejected("all-to-all,rumormill").0, Some(0));
 }
 
 /// One ping and one answer per period. Every 30 periods, also a request for members and a full packet with
@@ -171,7 +171,7 @@ fn a_write_that_a_foca_node_missed_is_one_lost_pair() {
     let run = ["run", "--preset", "writes", "--nodes", "5", "--seconds", "60", "--protocol", "foca"];
     let convergence =
         &variants(&[&run[..], &["--set", "workload.writes_per_second=5"]].concat())[0]["convergence"];
-    let awaited = convergence["awaited_pairs"].as_f64().expect("a count");
+    let awaited = convergence["expected_deliveries"].as_f64().expect("a count");
     let had = convergence["pairs_us"]["count"].as_f64().expect("a count");
     assert!(awaited > 1_000.0 && had / awaited > 0.95, "{had} of {awaited}");
 }
@@ -234,9 +234,9 @@ fn each_preset_and_many_faults_fit_each_protocol() {
                 .output()
                 .expect("the program runs");
             let printed = String::from_utf8_lossy(&run.stderr);
-            let is_refused = run.status.code() == Some(2) && printed.lines().count() == 1;
+            let is_rejected = run.status.code() == Some(2) && printed.lines().count() == 1;
             assert!(
-                run.status.success() || is_refused,
+                run.status.success() || is_rejected,
                 "{scenario:?} with {protocol}: {} {printed}",
                 run.status
             );
@@ -315,7 +315,7 @@ fn a_result_says_if_messages_about_members_hold_up_writes() {
         let gossip = ["--set", "node.gossip_nodes=1", "--set", "node.gossip_interval=1s"];
         let load = ["--set", "workload.write_bytes=128", "--set", "workload.writes_per_second=2"];
         let variants = variants(&[&run[..], &gossip, &load, &["--set", "phases.warm_up=30s"]].concat());
-        codes(&variants[0]).contains(&"writes-behind-members")
+        codes(&variants[0]).contains(&"gossip-backlog")
     };
     assert_eq!([held_up("network.loss=0"), held_up("network.loss=0.3")], [false, true]);
 }

@@ -110,9 +110,9 @@ fn poison(json: &mut Value, text: &str) {
                     {
                         printed.push_str(text);
                     }
-                    Value::Array(remarks) if ["reasons", "warnings"].contains(&key.as_str()) => {
-                        let remark = json!({"code": text, "text": text, "rows": [text], "invalidates": false, "varies": false});
-                        remarks.push(if is_row { text.into() } else { remark });
+                    Value::Array(diagnostics) if ["reasons", "warnings"].contains(&key.as_str()) => {
+                        let diagnostic = json!({"code": text, "text": text, "rows": [text], "invalidates": false, "varies": false});
+                        diagnostics.push(if is_row { text.into() } else { diagnostic });
                     }
                     other => poison(other, text),
                 }
@@ -218,18 +218,18 @@ fn report_needs_only_the_json_file_of_a_summary_or_a_run() {
 #[test]
 fn unreadable_results_are_refused() {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let refused = |expected: &str| {
+    let rejected = |expected: &str| {
         let (code, printed) = rumormill(home.path(), &["report", "r"]);
         assert!(code == Some(2) && printed.contains(expected) && printed.lines().count() == 1, "{printed}");
     };
-    refused("r does not exist: give report the directory of a run");
+    rejected("r does not exist: give report the directory of a run");
     fs::create_dir(home.path().join("r")).expect("writable");
-    refused("r/result.json: ");
+    rejected("r/result.json: ");
     fs::write(home.path().join("r/result.json"), "{}").expect("writable");
-    refused("missing field");
+    rejected("missing field");
     fs::remove_file(home.path().join("r/result.json")).expect("it is there");
     fs::create_dir(home.path().join("r/result.json")).expect("writable");
-    refused("cannot read");
+    rejected("cannot read");
 }
 
 #[test]

@@ -40,11 +40,11 @@ fn seconds(value: &Value) -> f64 {
     humantime::parse_duration(value.as_str().expect("a duration")).expect("a duration").as_secs_f64()
 }
 
-/// The same scenario with a dozen nodes, unless a fault names groups of nodes. All durations are multiplied by `pace`.
-fn shrunk(text: &str, pace: f64) -> String {
+/// The same scenario with a dozen nodes, unless a fault names groups of nodes. All durations are multiplied by `clock_rate`.
+fn shrunk(text: &str, clock_rate: f64) -> String {
     let mut table: Table = toml::from_str(text).expect("TOML");
     let scaled =
-        |value: &Value| Value::String(format!("{}ms", (seconds(value) * pace * 1e3).max(1.0) as u64));
+        |value: &Value| Value::String(format!("{}ms", (seconds(value) * clock_rate * 1e3).max(1.0) as u64));
     let nodes = table
         .get("cluster")
         .and_then(|cluster| cluster.get("nodes"))
@@ -59,7 +59,7 @@ fn shrunk(text: &str, pace: f64) -> String {
     };
     for fault in table.get_mut("fault").and_then(Value::as_array_mut).into_iter().flatten() {
         let fault = fault.as_table_mut().expect("a fault is a table");
-        for key in ["at", "over", "for", "every", "during"] {
+        for key in ["at", "over", "for", "every", "repeat_for"] {
             if let Some(value) = fault.get_mut(key) {
                 *value = scaled(value);
             }
@@ -80,7 +80,7 @@ fn shrunk(text: &str, pace: f64) -> String {
     for rate in ["joins_per_second", "leaves_per_second"] {
         if let Some(cluster_rate) = workload.get(rate).and_then(Value::as_float) {
             // Keep the number of joins and leaves per node over the whole run.
-            workload.insert(rate.into(), (cluster_rate * NODES as f64 / nodes as f64 / pace).into());
+            workload.insert(rate.into(), (cluster_rate * NODES as f64 / nodes as f64 / clock_rate).into());
         }
     }
     table.insert("workload".into(), workload.into());
@@ -88,7 +88,7 @@ fn shrunk(text: &str, pace: f64) -> String {
     cluster.insert("nodes".into(), Value::Integer(wanted));
     table.insert("cluster".into(), cluster.into());
     let mut phases = section(&mut table, "phases");
-    let measure = phases.get("measure").map_or(30.0, seconds) * pace;
+    let measure = phases.get("measure").map_or(30.0, seconds) * clock_rate;
     phases.insert("measure".into(), format!("{}ms", (measure * 1e3) as u64).into());
     phases.insert("warm_up".into(), "500ms".into());
     phases.insert("cool_down".into(), "1s".into());
@@ -114,9 +114,9 @@ fn each_scenario_file_runs_in_its_backends() {
                 .get("phases")
                 .and_then(|phases| phases.get("measure").map(seconds))
                 .unwrap_or(30.0);
-            let pace = if backend == "local" { SECONDS_LOCAL / measure } else { 1.0 };
+            let clock_rate = if backend == "local" { SECONDS_LOCAL / measure } else { 1.0 };
             let file = format!("{name}-{backend}.toml");
-            fs::write(home.join(&file), shrunk(&text, pace)).expect("writable");
+            fs::write(home.join(&file), shrunk(&text, clock_rate)).expect("writable");
             runs.push((file, backend));
         }
     }

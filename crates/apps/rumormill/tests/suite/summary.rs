@@ -315,7 +315,7 @@ fn finished_variants_survive_the_failure_of_another() {
         let [failed, finished] = &records(&read(&home, "out/summary.csv"))[..] else { panic!("two rows") };
         assert_eq!([&finished["status"], &failed["status"]], ["OK", "INVALID"], "{text}");
         assert!(finished["bandwidth"].parse().is_ok_and(|bandwidth: f64| bandwidth > 0.0));
-        assert_eq!([&failed["bandwidth"], &failed["warnings"]], ["", "failed-variant"]);
+        assert_eq!([&failed["bandwidth"], &failed["warnings"]], ["", "run-failed"]);
         assert_eq!(json(&read(&home, "out/healthy-r1/result.json"))["verdict"]["status"], "valid");
         assert_eq!(run(&home, "report out", 0), text);
     }

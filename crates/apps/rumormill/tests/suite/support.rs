@@ -134,7 +134,7 @@ pub(crate) fn simulate(home: &Path, scenario: &str, options: &str) -> String {
 /// The codes of the reasons and warnings of a result, or of one of its variants.
 pub(crate) fn codes(result: &Value) -> Vec<&str> {
     let lists = ["reasons", "warnings"].map(|key| result["verdict"][key].as_array().expect("a list"));
-    lists.into_iter().flatten().map(|remark| remark["code"].as_str().expect("a code")).collect()
+    lists.into_iter().flatten().map(|diagnostic| diagnostic["code"].as_str().expect("a code")).collect()
 }
 
 /// The warning codes of a summary or a load test.

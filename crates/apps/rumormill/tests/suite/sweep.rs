@@ -145,9 +145,9 @@ fn a_killed_matrix_keeps_finished_runs_and_resumes() {
         assert_eq!(result["verdict"]["status"], "valid");
     }
 
-    let refused = output(home, "run many.toml --on sim --out out");
-    assert_eq!(refused.status.code(), Some(2));
-    assert!(String::from_utf8_lossy(&refused.stderr).contains("--resume"));
+    let rejected = output(home, "run many.toml --on sim --out out");
+    assert_eq!(rejected.status.code(), Some(2));
+    assert!(String::from_utf8_lossy(&rejected.stderr).contains("--resume"));
 
     let resumed = output(home, "run many.toml --on sim --out out --resume");
     assert_eq!(resumed.status.code(), Some(0), "{}", String::from_utf8_lossy(&resumed.stderr));

@@ -108,7 +108,7 @@ fn every_sync_setting_changes_the_events_or_is_reported_or_rejected() {
         "retransmit_mult=1",
         "batch_interval=70ms",
         "children=2",
-        "partners=4",
+        "neighbors=4",
         "rotate_every=3s",
         "zone_aware=true",
         "compression=none",

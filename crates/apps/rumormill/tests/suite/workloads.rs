@@ -23,7 +23,7 @@ fn result(home: &Path, arguments: &str) -> Value {
     support::result(&home.join("out"))
 }
 
-fn refusal(home: &Path, arguments: &str) -> String {
+fn rejection(home: &Path, arguments: &str) -> String {
     let printed = output(home, arguments);
     assert_eq!(printed.status.code(), Some(2), "{arguments}");
     String::from_utf8_lossy(&printed.stderr).into_owned()
@@ -57,9 +57,9 @@ fn a_run_with_a_file_keeps_no_data_and_repeats_only_with_the_same_file() {
         assert!(!text.contains("private.txt") && !text.contains("secret-"), "{}", file.display());
     }
     fs::copy(home.join("out/scenario.toml"), home.join("kept.toml")).expect("a scenario");
-    assert!(refusal(home, "run kept.toml").contains("add --values"));
-    assert!(refusal(home, "explain out --write 1").contains("add --values"));
-    assert!(refusal(home, "run kept.toml --values other.txt").contains("give the same file"));
+    assert!(rejection(home, "run kept.toml").contains("add --values"));
+    assert!(rejection(home, "explain out --write 1").contains("add --values"));
+    assert!(rejection(home, "run kept.toml --values other.txt").contains("give the same file"));
     words(&mut command(home, "explain out --write 1 --values private.txt"), 0);
     let again = result(home, "run kept.toml --values private.txt");
     assert_eq!(again["variants"][0]["packet_hash"], first["variants"][0]["packet_hash"]);
@@ -78,7 +78,7 @@ fn unusable_files_are_refused_and_short_ones_get_a_warning() {
         ("/dev/zero", "larger than 128 MiB"),
         ("empty --value-size 1kB", "keep their own sizes"),
     ] {
-        assert!(refusal(home, &format!("run --on sim --values {values}")).contains(expected), "{values}");
+        assert!(rejection(home, &format!("run --on sim --values {values}")).contains(expected), "{values}");
     }
     for number in 0..30u8 {
         fs::write(home.join(format!("directory/{number}")), [number; 200]).expect("writable");

@@ -43,10 +43,10 @@ writes_per_second = 20.0
         assert_eq!(sum, count(&bandwidth["reported_wire_bytes"]));
         let inside: u64 = rows.iter().map(|(zone, row)| count(&row[zone])).sum();
         let across = sum - inside;
-        assert_eq!(count(&bandwidth["across_zones_wire_bytes"]), across);
+        assert_eq!(count(&bandwidth["cross_zone_wire_bytes"]), across);
         let seconds = variant["measured_seconds"].as_f64().expect("a number");
         let cost = across as f64 / seconds * 730.0 * 3_600.0 / 1e9 * 0.02;
-        let shown = bandwidth["across_zones_cost_per_month"].as_f64().expect("a cost");
+        let shown = bandwidth["cross_zone_cost_per_month"].as_f64().expect("a cost");
         assert!((shown / cost - 1.0).abs() < 1e-9, "{shown} and not {cost}");
     }
 }

@@ -3,11 +3,11 @@
 use std::{cmp::Reverse, collections::BinaryHeap};
 
 use rand::{Rng, SeedableRng};
-use rumormill_epidemic::{Course, Epidemic};
+use rumormill_epidemic::{Epidemic, Trajectory};
 use rumormill_protocol::Random;
 use rumormill_scenario::{Calls, Spread, Stop};
 
-fn courses(epidemic: Epidemic, repetitions: u64) -> Vec<Course> {
+fn courses(epidemic: Epidemic, repetitions: u64) -> Vec<Trajectory> {
     (0..repetitions).map(|number| epidemic.repetition(5, number)).collect()
 }
 
@@ -30,7 +30,8 @@ fn poisson_clocks_reach_each_share_at_the_calculated_time() {
             let epidemic = never(nodes, spread, Calls::Poisson);
             let courses = courses(epidemic, repetitions);
             for (index, theory) in epidemic.theory().reached.iter().enumerate() {
-                let times: Vec<_> = courses.iter().filter_map(|course| course.reached[index]).collect();
+                let times: Vec<_> =
+                    courses.iter().filter_map(|trajectory| trajectory.reached[index]).collect();
                 assert_eq!(times.len(), courses.len());
                 let (mean, error) = mean(&times);
                 let exactly = theory.expect("there is a formula for Poisson clocks");
@@ -45,7 +46,7 @@ fn timers_with_random_phases_are_a_little_faster_than_poisson_clocks() {
     const NODES: u32 = 1_000;
     const REPETITIONS: u64 = 2_000;
     let courses = courses(never(NODES, Spread::Push, Calls::Periodic), REPETITIONS);
-    let times: Vec<_> = courses.iter().map(|course| course.last_arrival).collect();
+    let times: Vec<_> = courses.iter().map(|trajectory| trajectory.last_arrival).collect();
     let mut random = Random::seed_from_u64(99);
     let others: Vec<_> = (0..REPETITIONS).map(|_| push_by_timers(NODES as usize, &mut random)).collect();
     let ((mean, error), (other, other_error)) = (mean(&times), mean(&others));
@@ -86,8 +87,10 @@ fn push_by_timers(nodes: usize, random: &mut Random) -> f64 {
 fn feedback_with_a_coin_leaves_the_residue_of_the_differential_equation() {
     for k in [1, 2, 3] {
         let epidemic = Epidemic { stop: Stop::FeedbackCoin, k, ..never(4_000, Spread::Push, Calls::Poisson) };
-        let residues: Vec<_> =
-            courses(epidemic, 300).iter().map(|course| 1.0 - f64::from(course.knew) / 4_000.0).collect();
+        let residues: Vec<_> = courses(epidemic, 300)
+            .iter()
+            .map(|trajectory| 1.0 - f64::from(trajectory.informed_nodes) / 4_000.0)
+            .collect();
         let (mean, error) = mean(&residues);
         let limit = epidemic.theory().residue.expect("there is a formula for feedback with a coin");
         assert!((mean - limit).abs() < 4.0 * error, "k = {k}: {mean}, but the limit is {limit}");

@@ -74,8 +74,8 @@ impl Chain {
                 if *probability < 1e-15 {
                     continue;
                 }
-                for (learnt, chance) in step.iter().enumerate() {
-                    next[count + learnt] += probability * chance;
+                for (learned, chance) in step.iter().enumerate() {
+                    next[count + learned] += probability * chance;
                 }
             }
             rounds.push(next[nodes]);
@@ -96,13 +96,13 @@ impl Chain {
         self.moment(1)
     }
 
-    fn percentile(&self, share: f64) -> usize {
+    fn percentile(&self, fraction: f64) -> usize {
         let mut sum = 0.0;
         self.rounds
             .iter()
             .take_while(|chance| {
                 sum += **chance;
-                sum < share
+                sum < fraction
             })
             .count()
     }
@@ -147,13 +147,13 @@ fn step(nodes: usize, knowing: usize, spread: Spread, fanout: usize) -> Vec<f64>
     let vain: f64 = (0..fanout)
         .map(|call| (lacking as f64 - 1.0 - call as f64).max(0.0) / (nodes - 1 - call) as f64)
         .product();
-    let mut learnt = vec![0.0; lacking + 1];
+    let mut learned = vec![0.0; lacking + 1];
     for (pushed, chance) in pushed.iter().enumerate() {
-        for (pulled, share) in binomial(lacking - pushed, 1.0 - vain).into_iter().enumerate() {
-            learnt[pushed + pulled] += chance * share;
+        for (pulled, fraction) in binomial(lacking - pushed, 1.0 - vain).into_iter().enumerate() {
+            learned[pushed + pulled] += chance * fraction;
         }
     }
-    learnt
+    learned
 }
 
 /// The probabilities for the number of nodes that learn the rumor from callers that know it. The callers are

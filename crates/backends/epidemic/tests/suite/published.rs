@@ -1,7 +1,7 @@
 //! Compares the simulation with the tables of Demers et al., "Epidemic Algorithms for Replicated Database
 //! Maintenance" (PODC 1987). They use 1,000 nodes and a fanout of 1, without a connection limit.
 
-use rumormill_epidemic::{Course, Epidemic};
+use rumormill_epidemic::{Epidemic, Trajectory};
 use rumormill_scenario::{Calls, Spread, Stop};
 
 const NODES: u32 = 1_000;
@@ -70,7 +70,7 @@ fn the_residue_of_push_is_that_of_its_traffic() {
     for (stop, k) in stops.into_iter().flat_map(|stop| [(stop, 2), (stop, 3)]) {
         let residues_over_law: Vec<_> = courses(Spread::Push, stop, k, 200)
             .iter()
-            .map(|course| residue(course) / (-traffic(course)).exp())
+            .map(|trajectory| residue(trajectory) / (-traffic(trajectory)).exp())
             .collect();
         let (mean, sd) = moments(&residues_over_law);
         // The formula is a limit for many nodes. With 1,000 nodes the error is some thousandths.
@@ -95,17 +95,17 @@ fn hold(name: &str, values: impl Iterator<Item = f64>, [published, half_digit]: 
     assert!((mean - published).abs() < half_digit + 4.0 * error, "{name}: {mean}, published {published}");
 }
 
-fn courses(spread: Spread, stop: Stop, k: u32, repetitions: u64) -> Vec<Course> {
+fn courses(spread: Spread, stop: Stop, k: u32, repetitions: u64) -> Vec<Trajectory> {
     let epidemic = Epidemic { nodes: NODES, spread, fanout: 1, calls: Calls::Rounds, stop, k };
     (0..repetitions).map(|number| epidemic.repetition(1, number)).collect()
 }
 
-fn residue(course: &Course) -> f64 {
-    1.0 - f64::from(course.knew) / f64::from(NODES)
+fn residue(trajectory: &Trajectory) -> f64 {
+    1.0 - f64::from(trajectory.informed_nodes) / f64::from(NODES)
 }
 
-fn traffic(course: &Course) -> f64 {
-    course.copies as f64 / f64::from(NODES)
+fn traffic(trajectory: &Trajectory) -> f64 {
+    trajectory.copies as f64 / f64::from(NODES)
 }
 
 /// Mean and standard deviation.

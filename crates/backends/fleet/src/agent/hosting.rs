@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use anyhow::Context;
 use rumormill_harness::{Cluster, NodeFactory, Registry};
-use rumormill_local::{BoundSockets, LocalCluster, LocalSpec, Share, ShareCheck};
+use rumormill_local::{BoundSockets, HostCapacityCheck, LocalCluster, LocalSpec, NodeAssignment};
 use rumormill_protocol::NodeId;
 use rumormill_scenario::{Protocols, Scenario};
 use tracing::debug;
@@ -41,7 +41,7 @@ impl Hosting for LocalHosting<'_> {
     fn check(&self, setup: &Setup, scenario: &Scenario) -> anyhow::Result<()> {
         let Some(host) = &setup.host else { return Ok(()) };
         let footprint = self.registry.named("the coordinator", &setup.protocol)?.footprint(scenario);
-        Ok(ShareCheck { agents: setup.agents.max(1) as usize, force: host.force }
+        Ok(HostCapacityCheck { agents: setup.agents.max(1) as usize, force: host.force }
             .check(scenario, &footprint)?)
     }
 
@@ -60,13 +60,13 @@ impl Hosting for LocalHosting<'_> {
     }
 
     fn launch(&mut self, launch: Launch) -> anyhow::Result<Box<dyn Cluster>> {
-        let Launch { book, authority } = launch;
+        let Launch { address_book, authority } = launch;
         let prepared = self.prepared.take().context("nodes must be prepared before they are launched")?;
         let Prepared { factory, scenario, shards, first, sockets } = prepared;
-        let share = Share { first, sockets, authority, book };
-        let mut spec = LocalSpec::from_scenario(&scenario, factory, share.sockets.addresses().len())?;
+        let assignment = NodeAssignment { first, sockets, authority, address_book };
+        let mut spec = LocalSpec::from_scenario(&scenario, factory, assignment.sockets.addresses().len())?;
         spec.shards = shards.unwrap_or(spec.shards);
         debug!(threads = spec.shards, "starting the threads of the nodes");
-        Ok(Box::new(LocalCluster::launch_share(spec, share)?))
+        Ok(Box::new(LocalCluster::launch_assigned(spec, assignment)?))
     }
 }

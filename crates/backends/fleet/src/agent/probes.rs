@@ -18,7 +18,7 @@ use rumormill_local::SpareSockets;
 use rumormill_net::MAX_PACKET_BYTES;
 use serde::{Deserialize, Serialize};
 
-use super::{AgentClock, REPORT_EVERY_NS};
+use super::{AgentClock, REPORT_INTERVAL_NS};
 use crate::{
     clock::{OffsetEstimate, OffsetEstimator},
     cluster::lock,
@@ -33,7 +33,7 @@ const PREFIX: [u8; 4] = *b"\0rmp";
 const TICK: Duration = Duration::from_millis(25);
 
 /// The number of agents that get a greeting in one tick.
-const GREETED_PER_TICK: usize = 32;
+const HELLOS_PER_TICK: usize = 32;
 
 /// The clocks are compared in each tick until there are this many samples.
 const FIRST_CLOCK_SAMPLES: usize = 10;
@@ -56,14 +56,14 @@ struct Packet {
 #[derive(Serialize, Deserialize)]
 enum Body {
     /// It is as long as a full packet of a node, and names the position of its port in [`Listeners`].
-    Greeting(usize),
+    Hello(usize),
     Counted {
         round: u64,
     },
     ClockRequest {
         sent_ns: u64,
     },
-    ClockAnswer {
+    ClockResponse {
         sent_ns: u64,
         clock_ns: u64,
     },
@@ -137,7 +137,7 @@ impl Probes {
     }
 
     /// The agents whose greetings are missing, each with a port that it does not reach.
-    pub(super) fn unheard(&self) -> Vec<(usize, u16)> {
+    pub(super) fn unreachable_agents(&self) -> Vec<(usize, u16)> {
         let state = lock(&self.0);
         let own = state.plan.listeners[state.plan.own_index];
         let missing_port =
@@ -156,7 +156,7 @@ impl Probes {
         if state.plan.own_index == REFERENCE {
             return Some(OffsetEstimate::default());
         }
-        state.reference.estimate(state.clock.now_ns() + REPORT_EVERY_NS)
+        state.reference.estimate(state.clock.now_ns() + REPORT_INTERVAL_NS)
     }
 
     /// Ends the greetings, and begins to send counted packets.
@@ -214,7 +214,7 @@ impl ProbeState {
             self.send(self.plan.listeners[REFERENCE][0], Body::ClockRequest { sent_ns: self.clock.now_ns() });
         }
         if self.highest.is_some() {
-            self.greet();
+            self.send_hellos();
         } else {
             let receiver = self.next_receiver();
             self.sent[receiver] += 1;
@@ -222,11 +222,11 @@ impl ProbeState {
         }
     }
 
-    fn greet(&mut self) {
-        for _ in 0..GREETED_PER_TICK.min(self.sent.len() - 1) {
+    fn send_hellos(&mut self) {
+        for _ in 0..HELLOS_PER_TICK.min(self.sent.len() - 1) {
             let receiver = self.next_receiver();
             for (index, address) in self.plan.listeners[receiver].into_iter().enumerate() {
-                self.send(address, Body::Greeting(index));
+                self.send(address, Body::Hello(index));
             }
         }
         if let Some(highest) = self.highest.as_ref().map(AsRawFd::as_raw_fd) {
@@ -252,10 +252,10 @@ impl ProbeState {
     }
 
     fn send(&self, address: SocketAddr, body: Body) {
-        let is_greeting = matches!(body, Body::Greeting(_));
+        let is_sending_hellos = matches!(body, Body::Hello(_));
         let packet = Packet { token: self.plan.token, sender: self.plan.own_index, body };
         let mut bytes = postcard::to_extend(&packet, PREFIX.to_vec()).expect("a packet is plain data");
-        if is_greeting {
+        if is_sending_hellos {
             bytes.resize(MAX_PACKET_BYTES as usize, 0);
         }
         // A packet that the own firewall refuses is lost like any other.
@@ -270,7 +270,7 @@ impl ProbeState {
         }
         let now_ns = self.clock.now_ns();
         match body {
-            Body::Greeting(index) => {
+            Body::Hello(index) => {
                 if let Some(heard) = self.heard[sender].get_mut(index) {
                     *heard = true;
                 }
@@ -281,9 +281,9 @@ impl ProbeState {
                 }
             }
             Body::ClockRequest { sent_ns } => {
-                self.send(self.plan.listeners[sender][0], Body::ClockAnswer { sent_ns, clock_ns: now_ns });
+                self.send(self.plan.listeners[sender][0], Body::ClockResponse { sent_ns, clock_ns: now_ns });
             }
-            Body::ClockAnswer { sent_ns, clock_ns } => self.reference.add(sent_ns, clock_ns, now_ns),
+            Body::ClockResponse { sent_ns, clock_ns } => self.reference.add(sent_ns, clock_ns, now_ns),
         }
     }
 }

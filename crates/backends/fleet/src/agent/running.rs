@@ -15,15 +15,17 @@ use rumormill_metrics::{Histogram, MachineUsage};
 use rumormill_protocol::{NodeId, Time, WarmBoot};
 use tracing::{debug, trace};
 
-use super::{AgentClock, REPORT_EVERY_NS, probes::Probes};
+use super::{AgentClock, REPORT_INTERVAL_NS, probes::Probes};
 use crate::{
     clock::OffsetEstimate,
-    form::{ActionsForm, EVENTS_MAX, EventsForm, InspectionsForm, SnapshotForm, SnapshotWriter},
-    message::{Answer, OrderId, Question, Reply, UsageJson},
+    encoding::{
+        EVENTS_MAX, EncodedActions, EncodedEvents, EncodedInspections, EncodedSnapshot, SnapshotWriter,
+    },
+    message::{Query, QueryId, QueryResponse, Reply, UsageJson},
 };
 
-/// A `Question::Look` that is later than this is missed, because its snapshot would show the wrong time.
-const LOOK_LATE_NS_MAX: u64 = 200_000_000;
+/// A `Query::ProgressSample` that is later than this is missed, because its snapshot would show the wrong time.
+const SAMPLE_LATE_NS_MAX: u64 = 200_000_000;
 
 /// The shortest time that a usage report covers, because the kernel counts CPU time in coarse ticks.
 const GAUGE_NS_MIN: u64 = 900_000_000;
@@ -63,7 +65,7 @@ pub(super) struct Running {
 
 enum Task {
     Act(NodeId, Action),
-    Answer(OrderId, Question),
+    QueryResponse(QueryId, Query),
 }
 
 impl Running {
@@ -116,8 +118,8 @@ impl Running {
         self.clock.now_ns().saturating_add_signed(self.offset_ns())
     }
 
-    pub(super) fn take_actions(&mut self, form: ActionsForm) -> anyhow::Result<()> {
-        let actions = form.read(&self.warm).context("the actions are not valid")?;
+    pub(super) fn take_actions(&mut self, encoding: EncodedActions) -> anyhow::Result<()> {
+        let actions = encoding.read(&self.warm).context("the actions are not valid")?;
         trace!(actions = actions.len(), "received actions");
         for (due_ns, node, action) in actions {
             ensure!(self.nodes.contains(&node.0), "{node} does not belong to this agent");
@@ -126,11 +128,11 @@ impl Running {
         Ok(())
     }
 
-    pub(super) fn take_question(&mut self, id: OrderId, due_ns: u64, question: Question) {
-        if question == Question::Look && self.schedule_ns().saturating_sub(due_ns) > LOOK_LATE_NS_MAX {
-            return self.send(Reply::Answer(id, Answer::MissedLook));
+    pub(super) fn take_query(&mut self, id: QueryId, due_ns: u64, query: Query) {
+        if query == Query::ProgressSample && self.schedule_ns().saturating_sub(due_ns) > SAMPLE_LATE_NS_MAX {
+            return self.send(Reply::QueryResponse(id, QueryResponse::MissedSample));
         }
-        self.add(due_ns, Task::Answer(id, question));
+        self.add(due_ns, Task::QueryResponse(id, query));
     }
 
     fn add(&mut self, due_ns: u64, task: Task) {
@@ -146,16 +148,16 @@ impl Running {
         while let Some(entry) = self.schedule.first_entry().filter(|entry| entry.key().0 <= schedule_ns) {
             match entry.remove_entry() {
                 ((due_ns, _), Task::Act(node, action)) => self.act(due_ns, node, action)?,
-                (_, Task::Answer(id, question)) => {
-                    let answer = self.answer(question)?;
-                    self.send(Reply::Answer(id, answer));
+                (_, Task::QueryResponse(id, query)) => {
+                    let answer = self.answer(query)?;
+                    self.send(Reply::QueryResponse(id, answer));
                     // The coordinator can only use the answer together with all earlier events.
                     self.next_report_ns = 0;
                 }
             }
         }
         if now_ns >= self.next_report_ns {
-            self.next_report_ns = now_ns + REPORT_EVERY_NS;
+            self.next_report_ns = now_ns + REPORT_INTERVAL_NS;
             self.report(now_ns)?;
         }
         Ok(())
@@ -171,56 +173,56 @@ impl Running {
         Ok(self.cluster.act(node, action)?)
     }
 
-    fn answer(&mut self, question: Question) -> anyhow::Result<Answer> {
-        Ok(match question {
-            Question::Snapshot => Answer::Snapshot(self.take_snapshot()?),
-            Question::Look => {
+    fn answer(&mut self, query: Query) -> anyhow::Result<QueryResponse> {
+        Ok(match query {
+            Query::Snapshot => QueryResponse::Snapshot(self.take_snapshot()?),
+            Query::ProgressSample => {
                 let snapshot = self.take_snapshot()?;
                 if self.clock.now_ns() >= self.recent_usage_at_ns + GAUGE_NS_MIN {
                     self.recent_usage_at_ns = self.clock.now_ns();
                     self.recent_usage = self.gauge.take_report();
                 }
-                Answer::Look(snapshot, UsageJson::new(&self.recent_usage)?)
+                QueryResponse::ProgressSample(snapshot, UsageJson::new(&self.recent_usage)?)
             }
-            Question::SentBytes(ip) => Answer::SentBytes(self.cluster.sent_wire_bytes(ip)?),
-            Question::BeginUsage => {
+            Query::SentBytes(ip) => QueryResponse::SentBytes(self.cluster.sent_wire_bytes(ip)?),
+            Query::BeginUsage => {
                 debug!("the measured phase begins");
                 self.commands_late = Histogram::default();
                 self.cluster.begin_usage();
                 self.usage_meter = Some(UsageMeter::start());
-                Answer::BeginUsage
+                QueryResponse::BeginUsage
             }
-            Question::EndUsage => {
+            Query::EndUsage => {
                 // The coordinator of an interrupted run can ask twice.
                 if let Some(meter) = self.usage_meter.take() {
                     self.usage = self.cluster.end_usage(meter.stop());
                 }
-                Answer::EndUsage(UsageJson::new(&self.usage)?)
+                QueryResponse::EndUsage(UsageJson::new(&self.usage)?)
             }
-            Question::BootStamps => {
-                let mut stamps_by_node = self.cluster.boot_stamps()?;
+            Query::BootTimes => {
+                let mut stamps_by_node = self.cluster.boot_times()?;
                 for stamps in &mut stamps_by_node {
                     stamps.knew_all_at = stamps.knew_all_at.map(|at| at + self.origin);
                     stamps.up_at = stamps.up_at.map(|at| at + self.origin);
                 }
-                Answer::BootStamps(stamps_by_node)
+                QueryResponse::BootTimes(stamps_by_node)
             }
-            Question::Inspect { members, writers } => {
-                Answer::Inspect(InspectionsForm::from_inspections(&self.cluster.inspect(&members, &writers)?))
-            }
-            Question::Content(query) => Answer::Content(self.cluster.content(&query)?),
-            Question::EndRound => Answer::EndRound {
+            Query::Inspect { members, writers } => QueryResponse::Inspect(
+                EncodedInspections::from_inspections(&self.cluster.inspect(&members, &writers)?),
+            ),
+            Query::Content(query) => QueryResponse::Content(self.cluster.content(&query)?),
+            Query::EndRound => QueryResponse::EndRound {
                 commands_late_us: std::mem::take(&mut self.commands_late).entries(),
                 faults_late_us_max: std::mem::take(&mut self.faults_late_us_max),
                 probes_sent: self.probes.as_ref().map(Probes::end_round).unwrap_or_default(),
             },
-            Question::ProbesReceived => {
-                Answer::ProbesReceived(self.probes.as_ref().map(Probes::take_received).unwrap_or_default())
-            }
+            Query::ProbesReceived => QueryResponse::ProbesReceived(
+                self.probes.as_ref().map(Probes::take_received).unwrap_or_default(),
+            ),
         })
     }
 
-    fn take_snapshot(&mut self) -> anyhow::Result<SnapshotForm> {
+    fn take_snapshot(&mut self) -> anyhow::Result<EncodedSnapshot> {
         let mut snapshot = self.cluster.snapshot()?;
         // The coordinator limits the size of an answer, so only the longest stalls travel.
         snapshot.stalls.sort_by_key(|stall| Reverse(stall.lasted));
@@ -241,9 +243,9 @@ impl Running {
             std::mem::replace(&mut self.reference, self.probes.as_ref().and_then(Probes::reference));
         loop {
             let rest = events.split_off(events.len().min(EVENTS_MAX));
-            let form = postcard::to_stdvec(&EventsForm::from_events(events))?;
+            let encoding = postcard::to_stdvec(&EncodedEvents::from_events(events))?;
             self.send(Reply::Report {
-                events: form,
+                events: encoding,
                 until_ns: rest.is_empty().then_some(until_ns),
                 reference,
             });

@@ -17,20 +17,20 @@ use super::{FleetSpec, WaitPolicy, lock};
 use crate::{
     AgentPipe,
     clock::OffsetEstimator,
-    delivery::{CopyProgress, DeliveryError, OwnProgram},
     frame,
     last_input::LastInput,
     message::{AgentRequest, Reply},
     pipe::AgentProcess,
     spawn,
+    upload::{CopyProgress, OwnExecutable, UploadError},
 };
 
 /// Number of pings at the start of the run.
 pub(super) const FIRST_PINGS: usize = 30;
 /// Interval of the first pings.
-pub(super) const FIRST_PING_EVERY: Duration = Duration::from_millis(10);
+pub(super) const FIRST_PING_INTERVAL: Duration = Duration::from_millis(10);
 /// Interval of the other pings.
-const PING_EVERY: Duration = Duration::from_millis(250);
+const PING_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Interval at which a wait for a reply checks the agent.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -49,7 +49,7 @@ const REPLY_BYTES_PER_NODE: usize = 16 << 10;
 const PONG_BYTES_MAX: usize = 32;
 
 /// The longest time for one answer.
-pub(super) const ANSWER_WITHIN: Duration = OUTAGE_MAX.saturating_add(Duration::from_secs(30));
+pub(super) const RESPONSE_TIMEOUT: Duration = OUTAGE_MAX.saturating_add(Duration::from_secs(30));
 
 /// The reason why the coordinator gives up an agent.
 #[derive(Debug, Error)]
@@ -58,19 +58,19 @@ pub(super) enum ConnectionError {
     #[error("{0}")]
     AgentFailed(String),
     #[error("it does not answer")]
-    NoAnswer,
+    NoResponse,
     #[error("it has been silent for {:.0} s", .0.as_secs_f64())]
     Silent(Duration),
     #[error("its connection has ended")]
     Ended,
     #[error("its answer is not valid")]
-    InvalidAnswer,
+    InvalidResponse,
     #[error("it is {agent}, but the coordinator is {coordinator}. Both must be the same build")]
     OtherVersion { agent: String, coordinator: String },
     #[error(transparent)]
     Io(#[from] io::Error),
     #[error(transparent)]
-    Delivery(#[from] DeliveryError),
+    Delivery(#[from] UploadError),
     #[error(transparent)]
     System(#[from] ClusterError),
 }
@@ -140,12 +140,12 @@ impl Connection {
     /// Waits for the next reply. Fails if the agent is lost, with the reason.
     pub(super) fn read_reply(&self, wait_policy: &WaitPolicy) -> Result<Reply, ConnectionError> {
         let begun = Instant::now();
-        while begun.elapsed() <= wait_policy.answer_within() {
+        while begun.elapsed() <= wait_policy.response_timeout() {
             if let Some(reply) = self.next_reply(CHECK_INTERVAL, wait_policy)? {
                 return Ok(reply);
             }
         }
-        Err(ConnectionError::NoAnswer)
+        Err(ConnectionError::NoResponse)
     }
 
     /// Waits for this time. Fails if the agent is lost, with the reason.
@@ -184,7 +184,7 @@ impl Connection {
     }
 
     /// Ends the process that connects this host with the agent.
-    pub(super) fn cut(&mut self) {
+    pub(super) fn disconnect(&mut self) {
         if let Some(process) = &mut self.process {
             process.terminate();
         }
@@ -248,7 +248,7 @@ fn send(
                 pings += 1;
             }
             let is_first = (1..FIRST_PINGS).contains(&pings);
-            next_ping = Instant::now() + if is_first { FIRST_PING_EVERY } else { PING_EVERY };
+            next_ping = Instant::now() + if is_first { FIRST_PING_INTERVAL } else { PING_INTERVAL };
         }
         match requests.recv_timeout(next_ping.saturating_duration_since(Instant::now())) {
             Ok(request) => frame::write(&mut input, &request)?,
@@ -263,7 +263,7 @@ struct AgentReader {
     name: String,
     version: String,
     /// The program that the host can ask for before the agent starts.
-    program: Option<Arc<OwnProgram>>,
+    program: Option<Arc<OwnExecutable>>,
     log: fn(&str),
     reply_bytes_max: usize,
     epoch: Arc<OnceLock<Instant>>,

@@ -14,8 +14,8 @@ use rumormill_scenario::{Clock, ValueFile};
 use tracing::info;
 
 use super::{
-    FleetCluster, FleetSpec, LookTimes, WaitPolicy,
-    connection::{ANSWER_WITHIN, ConnectionError, FIRST_PING_EVERY, FIRST_PINGS},
+    FleetCluster, FleetSpec, SampleTimes, WaitPolicy,
+    connection::{ConnectionError, FIRST_PING_INTERVAL, FIRST_PINGS, RESPONSE_TIMEOUT},
     link::AgentLink,
     start::start_all,
 };
@@ -44,23 +44,23 @@ impl FleetCluster {
     pub fn launch(
         agents: Vec<AgentStart>,
         spec: &FleetSpec,
-        say: &mut dyn FnMut(&str),
+        notify: &mut dyn FnMut(&str),
     ) -> Result<Self, ClusterError> {
-        Self::assemble(agents, spec, say)
+        Self::assemble(agents, spec, notify)
             .map_err(|error| if (spec.interrupted)() { ClusterError::Interrupted } else { error })
     }
 
     fn assemble(
         starts: Vec<AgentStart>,
         spec: &FleetSpec,
-        say: &mut dyn FnMut(&str),
+        notify: &mut dyn FnMut(&str),
     ) -> Result<Self, ClusterError> {
         let epoch = Arc::new(OnceLock::new());
         let wait_policy = WaitPolicy { interrupted: spec.interrupted.clone(), is_launched: false };
-        let shares = shares(spec.nodes, starts.len());
-        let connections = start_all(starts, spec, &epoch, &wait_policy, say)?;
+        let node_ranges = node_ranges(spec.nodes, starts.len());
+        let connections = start_all(starts, spec, &epoch, &wait_policy, notify)?;
         let mut agents = Vec::new();
-        for (number, ((name, connection), nodes)) in connections.into_iter().zip(shares).enumerate() {
+        for (number, ((name, connection), nodes)) in connections.into_iter().zip(node_ranges).enumerate() {
             agents.push(AgentLink::new(number, &name, connection, nodes));
         }
         let epoch = *epoch.get_or_init(Instant::now);
@@ -69,7 +69,7 @@ impl FleetCluster {
             began_ns: (wall_clock().as_nanos() as u64).cast_signed(),
             reference_offset_ns: None,
             addresses: Vec::new(),
-            look_times: LookTimes::new(spec.nodes.div_ceil(agents.len().max(1))),
+            sample_times: SampleTimes::new(spec.nodes.div_ceil(agents.len().max(1))),
             agents,
             capabilities: Capabilities { clock: Some(Clock::Real), ..Capabilities::default() },
             latency: LATENCY_RESERVE + LATENCY_RESERVE_PER_NODE * spec.nodes as u32,
@@ -78,22 +78,24 @@ impl FleetCluster {
             planned: VecDeque::new(),
             orders: BTreeMap::new(),
             orders_sent: 0,
-            look: None,
+            sample: None,
             slept: Duration::ZERO,
             recording_began: (Time::ZERO, Duration::ZERO),
-            coordinator_busy_share: 0.0,
-            here: Location::here(),
+            coordinator_busy_fraction: 0.0,
+            here: Location::current(),
             wait_policy,
         };
         fleet.send_values(spec.values.file().and_then(ValueFile::content).unwrap_or_default())?;
         if let Some(listeners) = fleet.prepare(spec)? {
             fleet.check_reachability(&listeners, spec.host.as_ref().and_then(|host| host.ports))?;
         }
-        fleet.synchronise()?;
-        let seal = real::Authority::seal()
+        fleet.synchronize()?;
+        let seal = real::Authority::to_serialized()
             .map_err(|error| ClusterError::system("make the nodes' certificate authority", error))?;
-        let replies = fleet
-            .request(|_, _| AgentRequest::Launch { book: fleet.addresses.clone(), seal: seal.clone() })?;
+        let replies = fleet.request(|_, _| AgentRequest::Launch {
+            address_book: fleet.addresses.clone(),
+            seal: seal.clone(),
+        })?;
         for (link, reply) in fleet.agents.iter().zip(replies) {
             let Reply::Launched(capabilities) = reply else { return Err(invalid_reply(link)) };
             fleet.capabilities = capabilities;
@@ -148,7 +150,7 @@ impl FleetCluster {
                 host: spec.host.clone(),
             })
         })?;
-        let mut book = Vec::with_capacity(spec.nodes);
+        let mut address_book = Vec::with_capacity(spec.nodes);
         let mut all_listeners = Vec::new();
         for (link, reply) in self.agents.iter_mut().zip(replies) {
             match reply {
@@ -161,16 +163,16 @@ impl FleetCluster {
                     link.location = location;
                     link.result.environment = environment.map(|environment| *environment);
                     info!(host = link.result.host, address = link.result.address, nodes = ?link.nodes, "{} is ready", link.name);
-                    book.extend(addresses);
+                    address_book.extend(addresses);
                     all_listeners.push(listeners);
                 }
-                Reply::Refused(why) => {
-                    return Err(ClusterError::Refused(format!("{} refuses the run: {why}", link.name)));
+                Reply::Rejected(why) => {
+                    return Err(ClusterError::Rejected(format!("{} refuses the run: {why}", link.name)));
                 }
                 _ => return Err(invalid_reply(link)),
             }
         }
-        if let Some(cut_off) = among_others_on_loopback(&book) {
+        if let Some(cut_off) = among_others_on_loopback(&address_book) {
             let link = self.agents.iter().find(|link| link.nodes.contains(&cut_off));
             return Err(ClusterError::Fleet(format!(
                 "the nodes of {} are on the loopback interface, and agents on other hosts cannot reach them there. Give its host \
@@ -178,12 +180,12 @@ impl FleetCluster {
                 link.map_or("an agent", |link| &link.name)
             )));
         }
-        self.addresses = book;
+        self.addresses = address_book;
         Ok(all_listeners.into_iter().collect())
     }
 
     /// Waits until the offsets of all clocks are known.
-    fn synchronise(&mut self) -> Result<(), ClusterError> {
+    fn synchronize(&mut self) -> Result<(), ClusterError> {
         let begun = Instant::now();
         while self.agents.iter().any(|link| link.connection.clock().len() < FIRST_PINGS) {
             for link in &self.agents {
@@ -194,10 +196,10 @@ impl FleetCluster {
             if (self.wait_policy.interrupted)() {
                 return Err(ClusterError::Interrupted);
             }
-            if begun.elapsed() > ANSWER_WITHIN {
+            if begun.elapsed() > RESPONSE_TIMEOUT {
                 return Err(ClusterError::Fleet("the agents do not answer pings".into()));
             }
-            thread::sleep(FIRST_PING_EVERY);
+            thread::sleep(FIRST_PING_INTERVAL);
         }
         let now = self.own_clock_ns();
         if let [only] = &mut self.agents[..] {
@@ -224,17 +226,17 @@ fn cannot_start(link: &AgentLink, why: &ConnectionError) -> ClusterError {
 
 /// The error for a reply that does not fit the request.
 pub(super) fn invalid_reply(link: &AgentLink) -> ClusterError {
-    cannot_start(link, &ConnectionError::InvalidAnswer)
+    cannot_start(link, &ConnectionError::InvalidResponse)
 }
 
 /// The first node on the loopback interface, if other nodes use other interfaces.
-fn among_others_on_loopback(book: &[SocketAddr]) -> Option<usize> {
-    let first = book.iter().position(|address| address.ip().is_loopback())?;
-    (!book.iter().all(|address| address.ip().is_loopback())).then_some(first)
+fn among_others_on_loopback(address_book: &[SocketAddr]) -> Option<usize> {
+    let first = address_book.iter().position(|address| address.ip().is_loopback())?;
+    (!address_book.iter().all(|address| address.ip().is_loopback())).then_some(first)
 }
 
 /// Splits the nodes into contiguous ranges that differ by at most one node.
-fn shares(nodes: usize, agents: usize) -> Vec<Range<usize>> {
+fn node_ranges(nodes: usize, agents: usize) -> Vec<Range<usize>> {
     (0..agents).map(|agent| nodes * agent / agents..nodes * (agent + 1) / agents).collect()
 }
 
@@ -244,24 +246,24 @@ mod tests {
 
     #[test]
     fn either_all_or_no_nodes_use_the_loopback_interface() {
-        let book = |hosts: &[&str]| -> Vec<SocketAddr> {
+        let address_book = |hosts: &[&str]| -> Vec<SocketAddr> {
             hosts.iter().map(|host| SocketAddr::new(host.parse().expect("an address"), 7000)).collect()
         };
-        assert_eq!(among_others_on_loopback(&book(&["127.0.0.1", "127.0.0.2"])), None);
-        assert_eq!(among_others_on_loopback(&book(&["10.0.0.1", "10.0.0.2"])), None);
-        assert_eq!(among_others_on_loopback(&book(&["10.0.0.1", "127.0.1.1"])), Some(1));
-        assert_eq!(among_others_on_loopback(&book(&["fd00::1", "::1"])), Some(1));
+        assert_eq!(among_others_on_loopback(&address_book(&["127.0.0.1", "127.0.0.2"])), None);
+        assert_eq!(among_others_on_loopback(&address_book(&["10.0.0.1", "10.0.0.2"])), None);
+        assert_eq!(among_others_on_loopback(&address_book(&["10.0.0.1", "127.0.1.1"])), Some(1));
+        assert_eq!(among_others_on_loopback(&address_book(&["fd00::1", "::1"])), Some(1));
     }
 
     #[test]
     fn shares_contain_each_node_once_and_differ_by_at_most_one() {
         for (nodes, agents) in [(50, 4), (3, 4), (10_000, 7), (1, 1), (0, 3)] {
-            let shares = shares(nodes, agents);
+            let node_ranges = node_ranges(nodes, agents);
             assert_eq!(
-                shares.iter().flat_map(Clone::clone).collect::<Vec<_>>(),
+                node_ranges.iter().flat_map(Clone::clone).collect::<Vec<_>>(),
                 (0..nodes).collect::<Vec<_>>()
             );
-            let lengths: Vec<_> = shares.iter().map(ExactSizeIterator::len).collect();
+            let lengths: Vec<_> = node_ranges.iter().map(ExactSizeIterator::len).collect();
             let least = lengths.iter().min();
             let most = lengths.iter().max();
             assert!(most.zip(least).is_some_and(|(most, least)| most - least <= 1), "{lengths:?}");

@@ -14,9 +14,9 @@ use super::{
 };
 use crate::{
     clock::OffsetEstimate,
-    form::{Actions, EventsForm, SnapshotReader},
+    encoding::{Actions, EncodedEvents, SnapshotReader},
     location::Location,
-    message::{AgentRequest, Answer, OrderId, Question, Reply},
+    message::{AgentRequest, Query, QueryId, QueryResponse, Reply},
 };
 
 /// The most events of one agent that can wait for the recorder. Normally only the events of 200 ms wait.
@@ -39,8 +39,8 @@ pub(super) struct AgentLink {
     /// The clock of the agent's schedule minus that of the run. It never changes, so tasks keep their order.
     schedule_offset_ns: Option<i64>,
     /// The unanswered questions, each with the size limit of its answer in bytes.
-    awaited: BTreeMap<OrderId, usize>,
-    pub(super) answers: BTreeMap<OrderId, Received>,
+    awaited: BTreeMap<QueryId, usize>,
+    pub(super) answers: BTreeMap<QueryId, Received>,
     /// The events that were not drained yet.
     pub(super) events: Vec<TimedEvent>,
     /// All events until this time have arrived.
@@ -49,7 +49,7 @@ pub(super) struct AgentLink {
     waits_since: Option<Instant>,
     /// The last snapshot that the run has reached.
     pub(super) reached: CounterSnapshot,
-    /// The machine's usage in the last `Answer::Look` that the run has reached.
+    /// The machine's usage in the last `QueryResponse::ProgressSample` that the run has reached.
     pub(super) recent_usage: MachineUsage,
     snapshot: SnapshotReader,
     /// The lag in the last snapshot that the runner has read, and in that at the start of the measured phase.
@@ -67,9 +67,9 @@ pub(super) struct AgentLink {
 
 /// An answer that waits for its use.
 pub(super) enum Received {
-    /// A snapshot is delta-encoded, so it is decoded when it arrives. `Answer::Look` adds the machine's usage.
+    /// A snapshot is delta-encoded, so it is decoded when it arrives. `QueryResponse::ProgressSample` adds the machine's usage.
     Snapshot(Box<(CounterSnapshot, Option<MachineUsage>)>),
-    Other(Answer),
+    Other(QueryResponse),
 }
 
 impl AgentLink {
@@ -121,7 +121,7 @@ impl AgentLink {
     }
 
     /// Sends a question. Without a time, the agent answers when it arrives.
-    pub(super) fn ask(&mut self, id: OrderId, at: Option<Time>, question: Question) {
+    pub(super) fn ask(&mut self, id: QueryId, at: Option<Time>, query: Query) {
         let due_ns = at.map_or(0, |at| self.due_ns(at));
         self.awaited.insert(
             id,
@@ -131,7 +131,7 @@ impl AgentLink {
                 usize::MAX
             },
         );
-        self.connection.send_request(AgentRequest::Ask { id, due_ns, question });
+        self.connection.send_request(AgentRequest::Query { id, due_ns, query });
     }
 
     /// A time on the clock of the agent's schedule, which is never 0.
@@ -149,19 +149,19 @@ impl AgentLink {
         wait_policy: &WaitPolicy,
     ) -> Result<bool, ConnectionError> {
         while self.reported_until < until || self.awaited.keys().next().is_some_and(|id| id.at <= until) {
-            if self.waits_since.get_or_insert_with(Instant::now).elapsed() > wait_policy.answer_within() {
-                return Err(ConnectionError::NoAnswer);
+            if self.waits_since.get_or_insert_with(Instant::now).elapsed() > wait_policy.response_timeout() {
+                return Err(ConnectionError::NoResponse);
             }
             match self.connection.next_reply(Duration::ZERO, wait_policy)? {
                 Some(Reply::Report { events, until_ns, reference }) => {
                     self.reference = reference.or(self.reference);
                     self.update_offset(own_clock_ns, reference_offset_ns);
-                    self.take_report(&events, until_ns).ok_or(ConnectionError::InvalidAnswer)?;
+                    self.take_report(&events, until_ns).ok_or(ConnectionError::InvalidResponse)?;
                 }
-                Some(Reply::Answer(id, answer)) => {
-                    self.take_answer(id, answer).ok_or(ConnectionError::InvalidAnswer)?;
+                Some(Reply::QueryResponse(id, answer)) => {
+                    self.take_response(id, answer).ok_or(ConnectionError::InvalidResponse)?;
                 }
-                Some(_) => return Err(ConnectionError::InvalidAnswer),
+                Some(_) => return Err(ConnectionError::InvalidResponse),
                 None => return Ok(false),
             }
         }
@@ -170,8 +170,8 @@ impl AgentLink {
     }
 
     /// Returns `None` if the report is not valid.
-    fn take_report(&mut self, form: &[u8], until_ns: Option<u64>) -> Option<()> {
-        for event in postcard::from_bytes::<EventsForm>(form).ok()?.read()? {
+    fn take_report(&mut self, encoding: &[u8], until_ns: Option<u64>) -> Option<()> {
+        for event in postcard::from_bytes::<EncodedEvents>(encoding).ok()?.read()? {
             if !self.nodes.contains(&event.node.index()) || self.events.len() >= UNDRAINED_EVENTS_MAX {
                 return None;
             }
@@ -185,19 +185,19 @@ impl AgentLink {
     }
 
     /// Returns `None` if the answer is not valid.
-    fn take_answer(&mut self, id: OrderId, answer: Answer) -> Option<()> {
+    fn take_response(&mut self, id: QueryId, answer: QueryResponse) -> Option<()> {
         if postcard::to_stdvec(&answer).ok()?.len() > self.awaited.remove(&id)? {
             return None;
         }
-        let mut snapshot = |form, usage| {
-            if !self.snapshot.apply(form) {
+        let mut snapshot = |encoding, usage| {
+            if !self.snapshot.apply(encoding) {
                 return None;
             }
             Some(Received::Snapshot(Box::new((self.snapshot.last.clone(), usage))))
         };
         let received = match answer {
-            Answer::Snapshot(form) => snapshot(form, None)?,
-            Answer::Look(form, usage) => snapshot(form, Some(usage.read()?))?,
+            QueryResponse::Snapshot(encoding) => snapshot(encoding, None)?,
+            QueryResponse::ProgressSample(encoding, usage) => snapshot(encoding, Some(usage.read()?))?,
             other => Received::Other(other),
         };
         self.answers.insert(id, received);

@@ -30,21 +30,21 @@ impl FleetCluster {
 
     /// The name and the usage of the host with the busiest cores. `None` for processes of this machine.
     pub(super) fn busiest_host(&self) -> Option<(String, MachineUsage)> {
-        let busy = |link: &AgentLink| link.recent_usage.machine_busy_share.unwrap_or(0.0);
+        let busy = |link: &AgentLink| link.recent_usage.machine_busy_fraction.unwrap_or(0.0);
         let hosts = self.agents.iter().filter(|link| link.result.environment.is_some());
         hosts
             .max_by(|left, right| busy(left).total_cmp(&busy(right)))
             .map(|link| (link.result.name.clone(), link.recent_usage))
     }
 
-    /// Corrects each agent's `foreign_share`, which includes the other processes of this run on its machine.
+    /// Corrects each agent's `other_cpu_fraction`, which includes the other processes of this run on its machine.
     pub(super) fn exclude_own_usage(&mut self, reports: &[(String, MachineUsage)]) {
         for link in &mut self.agents {
-            let neighbours = reports.iter().filter(|(machine, _)| *machine == link.location.machine);
-            let machine = merge_machine_usage(&neighbours.map(|(_, report)| report).collect::<Vec<_>>());
+            let neighbors = reports.iter().filter(|(machine, _)| *machine == link.location.machine);
+            let machine = merge_machine_usage(&neighbors.map(|(_, report)| report).collect::<Vec<_>>());
             let usage = &mut link.result.load;
-            usage.foreign_share =
-                usage.foreign_share.zip(machine.foreign_share).map(|(own, all)| own.min(all));
+            usage.other_cpu_fraction =
+                usage.other_cpu_fraction.zip(machine.other_cpu_fraction).map(|(own, all)| own.min(all));
         }
     }
 }
@@ -73,10 +73,16 @@ pub(super) fn merge(reports: &[(String, MachineUsage)]) -> MachineUsage {
                 wall_seconds: others.wall_seconds.max(all.wall_seconds),
                 cpu_seconds: others.cpu_seconds + all.cpu_seconds,
                 nodes_cpu_seconds: nodes_cpu_seconds([&others, &all]),
-                machine_busy_share: max_of_options(others.machine_busy_share, all.machine_busy_share),
-                foreign_share: max_of_options(others.foreign_share, all.foreign_share),
+                machine_busy_fraction: max_of_options(
+                    others.machine_busy_fraction,
+                    all.machine_busy_fraction,
+                ),
+                other_cpu_fraction: max_of_options(others.other_cpu_fraction, all.other_cpu_fraction),
                 swapped_in_pages: others.swapped_in_pages.max(all.swapped_in_pages),
-                memory_stalled_share: max_of_options(others.memory_stalled_share, all.memory_stalled_share),
+                memory_stalled_fraction: max_of_options(
+                    others.memory_stalled_fraction,
+                    all.memory_stalled_fraction,
+                ),
                 memory_available_bytes: [others, all]
                     .iter()
                     .filter_map(|usage| usage.memory_available_bytes)
@@ -90,22 +96,22 @@ pub(super) fn merge(reports: &[(String, MachineUsage)]) -> MachineUsage {
 }
 
 fn merge_machine_usage(reports: &[&MachineUsage]) -> MachineUsage {
-    let busy = reports.iter().filter_map(|report| report.machine_busy_share).reduce(f64::max);
+    let busy = reports.iter().filter_map(|report| report.machine_busy_fraction).reduce(f64::max);
     // The usage of a process is the total minus the foreign part.
     let own: f64 = reports
         .iter()
-        .filter_map(|report| Some((report.machine_busy_share? - report.foreign_share?).max(0.0)))
+        .filter_map(|report| Some((report.machine_busy_fraction? - report.other_cpu_fraction?).max(0.0)))
         .sum();
     MachineUsage {
         wall_seconds: reports.iter().map(|report| report.wall_seconds).fold(0.0, f64::max),
         cpu_seconds: reports.iter().map(|report| report.cpu_seconds).sum(),
         nodes_cpu_seconds: nodes_cpu_seconds(reports.iter().copied()),
-        machine_busy_share: busy,
-        foreign_share: busy.map(|busy| (busy - own).max(0.0)),
+        machine_busy_fraction: busy,
+        other_cpu_fraction: busy.map(|busy| (busy - own).max(0.0)),
         swapped_in_pages: reports.iter().filter_map(|report| report.swapped_in_pages).max(),
-        memory_stalled_share: reports
+        memory_stalled_fraction: reports
             .iter()
-            .filter_map(|report| report.memory_stalled_share)
+            .filter_map(|report| report.memory_stalled_fraction)
             .reduce(f64::max),
         memory_available_bytes: reports.iter().filter_map(|report| report.memory_available_bytes).min(),
         peak_rss_bytes: reports.iter().map(|report| report.peak_rss_bytes).sum(),
@@ -119,7 +125,7 @@ fn nodes_cpu_seconds<'a>(reports: impl IntoIterator<Item = &'a MachineUsage>) ->
 
 fn most_throttled<'a>(reports: impl IntoIterator<Item = &'a MachineUsage>) -> Option<CpuQuota> {
     let quotas = reports.into_iter().filter_map(|report| report.cpu_quota);
-    quotas.max_by(|left, right| left.throttled_share.total_cmp(&right.throttled_share))
+    quotas.max_by(|left, right| left.throttled_fraction.total_cmp(&right.throttled_fraction))
 }
 
 fn max_of_options(left: Option<f64>, right: Option<f64>) -> Option<f64> {
@@ -139,8 +145,8 @@ mod tests {
     #[test]
     fn usage_is_added_per_machine_and_the_busiest_machine_counts() {
         let report = |busy, foreign, cpu_seconds| MachineUsage {
-            machine_busy_share: Some(busy),
-            foreign_share: Some(foreign),
+            machine_busy_fraction: Some(busy),
+            other_cpu_fraction: Some(foreign),
             cpu_seconds,
             peak_rss_bytes: 100,
             ..MachineUsage::default()
@@ -154,7 +160,7 @@ mod tests {
         ];
         let merged = merge(&reports);
         assert_eq!((merged.cpu_seconds, merged.peak_rss_bytes), (6.0, 300));
-        assert_eq!(merged.machine_busy_share, Some(0.6));
-        assert!(merged.foreign_share.is_some_and(|foreign| (foreign - 0.1).abs() < 1e-9));
+        assert_eq!(merged.machine_busy_fraction, Some(0.6));
+        assert!(merged.other_cpu_fraction.is_some_and(|foreign| (foreign - 0.1).abs() < 1e-9));
     }
 }

@@ -27,15 +27,19 @@ impl FleetCluster {
         let mut without_clock = None;
         let mut blocked = Vec::new();
         for ((receiver, link), reply) in self.agents.iter_mut().enumerate().zip(replies) {
-            let Reply::Probed { unheard, reference } = reply else { return Err(invalid_reply(link)) };
-            if unheard.len() >= agents || unheard.iter().any(|(sender, _)| *sender >= agents) {
+            let Reply::Probed { unreachable_agents, reference } = reply else {
+                return Err(invalid_reply(link));
+            };
+            if unreachable_agents.len() >= agents
+                || unreachable_agents.iter().any(|(sender, _)| *sender >= agents)
+            {
                 return Err(invalid_reply(link));
             }
             link.reference = reference;
-            if reference.is_none() && unheard.is_empty() {
+            if reference.is_none() && unreachable_agents.is_empty() {
                 without_clock = Some((receiver, 0, listeners[0][0].port()));
             }
-            blocked.extend(unheard.into_iter().map(|(sender, port)| (sender, receiver, port)));
+            blocked.extend(unreachable_agents.into_iter().map(|(sender, port)| (sender, receiver, port)));
         }
         if blocked.is_empty() {
             blocked.extend(without_clock);

@@ -6,10 +6,10 @@ use rumormill_harness::{Cluster, ClusterError, RemoteCluster};
 use rumormill_metrics::{FleetResult, Histogram, NetworkLoss};
 
 use super::{FleetCluster, link::AgentLink, merge::time_uncertainty_us};
-use crate::message::{Answer, Question};
+use crate::message::{Query, QueryResponse};
 
 /// A test packet is lost if it needs longer than this and two round trips to the first agent.
-const ARRIVAL_WITHIN: Duration = Duration::from_millis(100);
+const ARRIVAL_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The number of test packets from each agent to each agent, or in the other direction. A lost agent has no row.
 type PacketTable = [Option<Vec<u64>>];
@@ -28,7 +28,7 @@ impl FleetCluster {
             time_uncertainty_us: time_uncertainty_us(self.agents.iter().map(|link| link.uncertainty_ns_max)),
             negative_latencies: 0,
             actions_late_us_max: latest.unwrap_or(0),
-            coordinator_busy_share: self.coordinator_busy_share,
+            coordinator_busy_fraction: self.coordinator_busy_fraction,
             loss: FleetResult::total_loss(&agents),
             agents,
         }
@@ -36,8 +36,8 @@ impl FleetCluster {
 
     /// Notes the delays of the agents, and returns their loss.
     fn collect_round(&mut self) -> Result<Vec<Option<NetworkLoss>>, ClusterError> {
-        let sent = self.ask(Question::EndRound, |link: &mut AgentLink, answer| {
-            let Answer::EndRound { commands_late_us, faults_late_us_max, probes_sent } = answer else {
+        let sent = self.ask(Query::EndRound, |link: &mut AgentLink, answer| {
+            let QueryResponse::EndRound { commands_late_us, faults_late_us_max, probes_sent } = answer else {
                 return None;
             };
             let mut late = Histogram::default();
@@ -51,9 +51,9 @@ impl FleetCluster {
         }
         let round_trip_ns = self.agents.iter().filter_map(|link| Some(link.reference?.round_trip_ns)).max();
         let round_trip = Duration::from_nanos(round_trip_ns.unwrap_or(0)).min(Duration::from_secs(1));
-        self.advance_to(self.clock() + ARRIVAL_WITHIN + 2 * round_trip)?;
-        let received = self.ask(Question::ProbesReceived, |_, answer| match answer {
-            Answer::ProbesReceived(received) => Some(received),
+        self.advance_to(self.clock() + ARRIVAL_TIMEOUT + 2 * round_trip)?;
+        let received = self.ask(Query::ProbesReceived, |_, answer| match answer {
+            QueryResponse::ProbesReceived(received) => Some(received),
             _ => None,
         })?;
         Ok(losses(&sent, &received))
@@ -85,10 +85,10 @@ mod tests {
             [Some(vec![0, 100, 100, 100]), Some(vec![100, 0, 100, 100]), Some(vec![100, 100, 0, 100]), None];
         let received =
             [Some(vec![0, 100, 100, 3]), Some(vec![80, 0, 80, 3]), Some(vec![100, 100, 0, 3]), None];
-        let shares: Vec<_> = losses(&sent, &received)
+        let fractions: Vec<_> = losses(&sent, &received)
             .into_iter()
-            .map(|loss| loss.map(|loss| (loss.incoming.share, loss.outgoing.share)))
+            .map(|loss| loss.map(|loss| (loss.incoming.fraction, loss.outgoing.fraction)))
             .collect();
-        assert_eq!(shares, [Some((0.0, 0.1)), Some((0.2, 0.0)), Some((0.0, 0.1)), None]);
+        assert_eq!(fractions, [Some((0.0, 0.1)), Some((0.2, 0.0)), Some((0.0, 0.1)), None]);
     }
 }

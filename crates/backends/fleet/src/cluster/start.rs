@@ -23,17 +23,17 @@ const LOGIN_TURN: Duration = Duration::from_secs(8);
 const LOGIN_TRIES: u32 = 4;
 
 /// Errors of ssh after which another login does not help, and can lock the account.
-const FINAL_REFUSALS: [&str; 3] = ["Permission denied", "Host key verification failed", "Bad "];
+const FATAL_LOGIN_ERRORS: [&str; 3] = ["Permission denied", "Host key verification failed", "Bad "];
 
 /// After one agent has failed, the others get this time to fail too. One message then names all.
-const FAILURES_WITHIN: Duration = Duration::from_secs(3);
+const FAILURES_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Interval between two checks of the agents.
-const CHECK_EVERY: Duration = Duration::from_millis(10);
-/// Interval between two calls of [`FleetSpec::is_hopeless`].
-const HOPELESS_CHECK_EVERY: Duration = Duration::from_secs(2);
+const CHECK_INTERVAL: Duration = Duration::from_millis(10);
+/// Interval between two calls of [`FleetSpec::will_never_start`].
+const FATAL_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Interval between two progress lines while the program is copied.
-const COPY_PROGRESS_EVERY: Duration = Duration::from_secs(5);
+const COPY_PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 struct Host {
     agent: AgentStart,
@@ -60,7 +60,7 @@ pub(super) fn start_all(
     spec: &FleetSpec,
     epoch: &Arc<OnceLock<Instant>>,
     wait_policy: &WaitPolicy,
-    say: &mut dyn FnMut(&str),
+    notify: &mut dyn FnMut(&str),
 ) -> Result<Vec<(String, Connection)>, ClusterError> {
     let mut checked_at = Instant::now();
     let mut hosts: Vec<_> =
@@ -76,13 +76,13 @@ pub(super) fn start_all(
         hosts.iter_mut().for_each(|host| host.poll(wait_policy));
         let is_settled =
             hosts.iter().all(|host| host.is_open() || matches!(host.state, State::Failed { .. }));
-        progress.report(&hosts, say);
+        progress.report(&hosts, notify);
         if (spec.interrupted)() {
             return Err(ClusterError::Interrupted);
         }
         let has_failed = hosts
             .iter()
-            .any(|host| matches!(host.state, State::Failed { at, .. } if at.elapsed() > FAILURES_WITHIN));
+            .any(|host| matches!(host.state, State::Failed { at, .. } if at.elapsed() > FAILURES_TIMEOUT));
         if is_settled || has_failed && !hosts.iter().any(Host::awaits_login) {
             return outcome(hosts, None);
         }
@@ -90,13 +90,13 @@ pub(super) fn start_all(
         if progress.copied_at.elapsed() > spec.wait {
             return outcome(hosts, Some(spec.wait));
         }
-        if checked_at.elapsed() > HOPELESS_CHECK_EVERY {
-            if (spec.is_hopeless)() {
+        if checked_at.elapsed() > FATAL_CHECK_INTERVAL {
+            if (spec.will_never_start)() {
                 return Err(ClusterError::Fleet("the agents cannot start".to_owned()));
             }
             checked_at = Instant::now();
         }
-        thread::sleep(CHECK_EVERY);
+        thread::sleep(CHECK_INTERVAL);
     }
 }
 
@@ -174,7 +174,7 @@ impl Host {
         let last_line = connection.finish_process();
         let can_repeat = self.awaits_login()
             && self.tries < LOGIN_TRIES
-            && !FINAL_REFUSALS.iter().any(|refusal| last_line.contains(refusal));
+            && !FATAL_LOGIN_ERRORS.iter().any(|rejection| last_line.contains(rejection));
         self.state = if can_repeat {
             State::Due(Instant::now() + Duration::from_secs(1 << (self.tries - 1)))
         } else {
@@ -198,11 +198,11 @@ struct StartProgress {
 }
 
 impl StartProgress {
-    fn report(&mut self, hosts: &[Host], say: &mut dyn FnMut(&str)) {
+    fn report(&mut self, hosts: &[Host], notify: &mut dyn FnMut(&str)) {
         for (index, host) in hosts.iter().enumerate().filter(|(_, host)| host.is_open()) {
             if !std::mem::replace(&mut self.announced[index], true) {
                 let connected = self.announced.iter().filter(|is_announced| **is_announced).count();
-                say(&format!(
+                notify(&format!(
                     "agent {} ({}) has connected, {connected} of {}",
                     index + 1,
                     host.agent.name,
@@ -218,9 +218,9 @@ impl StartProgress {
         }
         self.copied_at = Instant::now();
         match self.reported_at {
-            None => say("copying this program to the hosts that lack it"),
-            Some(at) if at.elapsed() < COPY_PROGRESS_EVERY => return,
-            Some(_) => say(&format!(
+            None => notify("copying this program to the hosts that lack it"),
+            Some(at) if at.elapsed() < COPY_PROGRESS_INTERVAL => return,
+            Some(_) => notify(&format!(
                 "copied {} of {}",
                 units::bytes(sent_bytes as f64),
                 units::bytes(total_bytes as f64)

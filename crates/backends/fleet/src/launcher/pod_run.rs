@@ -16,7 +16,7 @@ use super::{Pods, cannot_start, kubernetes::RUN_LABEL};
 use crate::{pipe::kill_group, spawn};
 
 /// Reasons with which a container waits until somebody changes the cluster or the pod.
-const HOPELESS: [&str; 6] = [
+const FATAL_REASONS: [&str; 6] = [
     "ImagePullBackOff",
     "ErrImageNeverPull",
     "InvalidImageName",
@@ -30,11 +30,11 @@ const AFTER_INPUT: &str =
     r#"read -r line; (sleep 70; kill -KILL 0) 2>/dev/null & "$@"; code=$?; trap "" TERM; kill 0; exit $code"#;
 
 /// The longest wait for kubectl to list the pods.
-const LIST_WITHIN: Duration = Duration::from_secs(5);
+const LIST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The longest wait for kubectl to delete the pods.
-const DELETE_WITHIN: Duration = Duration::from_secs(30);
+const DELETE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The longest wait for kubectl after Ctrl-C.
-const INTERRUPTED_WITHIN: Duration = Duration::from_secs(4);
+const INTERRUPTED_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Limit for the output of kubectl.
 const OUTPUT_BYTES_MAX: u64 = 64 << 20;
@@ -51,7 +51,7 @@ pub(crate) struct PodRun {
 
 /// The reason why a pod does not run.
 #[derive(Debug, PartialEq, Eq)]
-struct Trouble {
+struct PodFailure {
     pod: String,
     /// A word of Kubernetes, such as `ImagePullBackOff`.
     reason: String,
@@ -78,17 +78,17 @@ impl PodRun {
     }
 
     /// Whether a pod will never start.
-    pub(crate) fn is_hopeless(&self) -> bool {
-        self.troubles().iter().any(|trouble| HOPELESS.contains(&trouble.reason.as_str()))
+    pub(crate) fn will_never_start(&self) -> bool {
+        self.pod_failures().iter().any(|pod_failure| FATAL_REASONS.contains(&pod_failure.reason.as_str()))
     }
 
     /// A sentence about the first pod that does not run.
     pub(crate) fn explanation(&self) -> Option<String> {
-        let mut troubles = self.troubles();
-        troubles.sort_by_key(|trouble| {
-            (!HOPELESS.contains(&trouble.reason.as_str()), trouble.reason == "ContainerCreating")
+        let mut pod_failures = self.pod_failures();
+        pod_failures.sort_by_key(|pod_failure| {
+            (!FATAL_REASONS.contains(&pod_failure.reason.as_str()), pod_failure.reason == "ContainerCreating")
         });
-        let Trouble { pod, reason, message } = troubles.first()?;
+        let PodFailure { pod, reason, message } = pod_failures.first()?;
         let fix = match reason.as_str() {
             "ImagePullBackOff" | "ErrImagePull" | "ErrImageNeverPull" | "InvalidImageName" => {
                 ". Check --image. A private registry needs imagePullSecrets in --pod-template"
@@ -104,17 +104,17 @@ impl PodRun {
     }
 
     /// Empty if Kubernetes does not answer. The processes of the agents report that.
-    fn troubles(&self) -> Vec<Trouble> {
+    fn pod_failures(&self) -> Vec<PodFailure> {
         let mut command = Command::new("kubectl");
         command.args(["get", "pods", "--output=json"]).args(&self.selection).process_group(0);
         let Ok(mut child) = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()
         else {
             return Vec::new();
         };
-        let output = child.stdout.take().and_then(|output| self.read_within(output, LIST_WITHIN));
+        let output = child.stdout.take().and_then(|output| self.read_within(output, LIST_TIMEOUT));
         kill_group(&mut child);
         let list: Value = serde_json::from_str(&output.unwrap_or_default()).unwrap_or_default();
-        elements(&list["items"]).iter().filter_map(trouble).collect()
+        elements(&list["items"]).iter().filter_map(pod_failure).collect()
     }
 
     /// The whole output of a child. `None` if it does not end in time.
@@ -122,7 +122,7 @@ impl PodRun {
         let begun = Instant::now();
         let reader = spawn(move || io::read_to_string(output.take(OUTPUT_BYTES_MAX))).ok()?;
         while !reader.is_finished() {
-            if begun.elapsed() > if (self.interrupted)() { INTERRUPTED_WITHIN } else { limit } {
+            if begun.elapsed() > if (self.interrupted)() { INTERRUPTED_TIMEOUT } else { limit } {
                 return None;
             }
             thread::sleep(Duration::from_millis(10));
@@ -135,7 +135,8 @@ impl Drop for PodRun {
     fn drop(&mut self) {
         info!("deleting the pods");
         drop(self.cleaner.stdin.take());
-        let complaint = self.cleaner.stderr.take().and_then(|errors| self.read_within(errors, DELETE_WITHIN));
+        let complaint =
+            self.cleaner.stderr.take().and_then(|errors| self.read_within(errors, DELETE_TIMEOUT));
         // Without kubectl there are no pods, and the shell ends with 127.
         if complaint.is_none()
             || !self.cleaner.wait().is_ok_and(|status| matches!(status.code(), Some(0 | 127)))
@@ -154,7 +155,7 @@ impl Drop for PodRun {
     }
 }
 
-fn trouble(pod: &Value) -> Option<Trouble> {
+fn pod_failure(pod: &Value) -> Option<PodFailure> {
     let status = &pod["status"];
     let mut states = vec![status];
     for container in
@@ -170,7 +171,7 @@ fn trouble(pod: &Value) -> Option<Trouble> {
         state["reason"].as_str().is_some_and(|reason| !["Completed", "Error"].contains(&reason))
     })?;
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    Some(Trouble {
+    Some(PodFailure {
         pod: text(&pod["metadata"]["name"]),
         reason: text(&state["reason"]),
         message: text(&state["message"]),
@@ -189,7 +190,7 @@ mod tests {
 
     #[test]
     fn the_reason_comes_from_the_pod_its_container_or_the_scheduler() {
-        let reason = |status| trouble(&json!({ "status": status })).map(|trouble| trouble.reason);
+        let reason = |status| pod_failure(&json!({ "status": status })).map(|pod_failure| pod_failure.reason);
         let container = |state| json!({ "containerStatuses": [{ "state": state }], "conditions": [{ "type": "PodScheduled" }] });
         for (status, expected) in [
             (container(json!({ "running": {} })), None),

@@ -110,7 +110,7 @@ impl Cluster for Still {
         let inspection = |number: u32| Inspection {
             node: NodeId(self.first + number),
             statuses: vec![Status::Alive; members.len()],
-            lives: vec![0; members.len()],
+            generations: vec![0; members.len()],
             versions: Vec::new(),
         };
         Ok((0..self.nodes).map(inspection).collect())
@@ -157,7 +157,7 @@ impl Hosting for StillHosting {
     }
 
     fn launch(&mut self, launch: Launch) -> anyhow::Result<Box<dyn Cluster>> {
-        let ports: Vec<u16> = launch.book.iter().map(SocketAddr::port).collect();
+        let ports: Vec<u16> = launch.address_book.iter().map(SocketAddr::port).collect();
         assert_eq!(ports, [1_000, 1_001, 1_002, 1_003, 1_004], "the address book has all nodes");
         let Setup { first, nodes, .. } = self.setup.take().context("prepare comes first")?;
         let crashed = vec![false; nodes as usize];
@@ -200,7 +200,7 @@ fn launch(agents: Vec<AgentPipe>) -> Result<FleetCluster, ClusterError> {
         nodes: 5,
         host: None,
         wait: PATIENCE,
-        is_hopeless: Box::new(|| false),
+        will_never_start: Box::new(|| false),
         interrupted: Arc::new(|| false),
         log: |_| {},
     };
@@ -294,7 +294,7 @@ fn actions_on_a_fleet_take_effect_on_time() {
 #[test]
 fn a_clock_offset_is_corrected_within_the_stated_uncertainty() {
     // Maximum error of the start of a cluster's time. An agent reads two clocks to find this start.
-    const LOOK: Duration = Duration::from_micros(20);
+    const SAMPLE: Duration = Duration::from_micros(20);
     let (truth, made) = mpsc::channel();
     let (pipes, agents): (Vec<_>, Vec<_>) = [0, 250]
         .map(|ahead| {
@@ -319,7 +319,7 @@ fn a_clock_offset_is_corrected_within_the_stated_uncertainty() {
         stated < Duration::from_millis(125),
         "the uncertainty must be smaller than the offset: {stated:?}"
     );
-    let allowed = stated + (after - before) + LOOK;
+    let allowed = stated + (after - before) + SAMPLE;
     let mut made: Vec<_> = made.try_iter().collect();
     for event in seen {
         let position = made.iter().position(|&(node, _)| node == event.node).expect("the write was made");

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Action, Pulse, thread_cpu_time};
+use rumormill_harness::{Action, StallMonitor, thread_cpu_time};
 use rumormill_metrics::INITIAL_WRITE;
 use rumormill_protocol::{Command, Time};
 use tokio::{
@@ -22,9 +22,9 @@ use tokio::{
 use crate::{
     node::LocalNode,
     port::Reader,
+    query::NodeQuery,
     shard_state::ShardState,
     shards::{ClusterContext, ShardCounters, ShardRequest},
-    survey::Survey,
     wakeups::Wakeups,
 };
 
@@ -77,7 +77,7 @@ struct Shard {
     nodes: Vec<LocalNode>,
     state: ShardState,
     wakeups: Wakeups,
-    surveys: VecDeque<Box<dyn Survey>>,
+    surveys: VecDeque<Box<dyn NodeQuery>>,
     /// The number of nodes that the first survey has visited.
     surveyed: usize,
     unsent: UnsentCount,
@@ -133,7 +133,7 @@ impl Shard {
                 yield_now().await;
                 continue;
             }
-            let next_beat = now + Pulse::EVERY;
+            let next_beat = now + StallMonitor::EVERY;
             let deadline = self.wakeups.next_deadline().map_or(next_beat, |timer| timer.min(next_beat));
             let wake_at = epoch + (deadline - Time::ZERO);
             if wake_at != alarm.deadline() {
@@ -167,7 +167,7 @@ impl Shard {
 
     fn turn(&mut self) {
         let began = self.now();
-        self.state.pulse.beat(began);
+        self.state.stall_monitor.beat(began);
         self.wakeups.collect(began);
         let mut now = began;
         while now < began + TURN
@@ -178,7 +178,7 @@ impl Shard {
             now = self.now();
         }
         self.dial();
-        self.continue_survey();
+        self.continue_query();
     }
 
     fn has_work(&self) -> bool {
@@ -201,8 +201,8 @@ impl Shard {
             ShardRequest::Counters(reply) => {
                 // This includes a stall that has just ended.
                 let now = self.now();
-                self.state.pulse.beat(now);
-                let stalls = self.state.pulse.stalls().to_vec();
+                self.state.stall_monitor.beat(now);
+                let stalls = self.state.stall_monitor.stalls().to_vec();
                 let lag = self.state.lag.clone().unwrap_or_default();
                 let _ = reply.send(ShardCounters {
                     lag,
@@ -211,7 +211,7 @@ impl Shard {
                     ..ShardCounters::default()
                 });
             }
-            ShardRequest::Survey(survey) => self.surveys.push_back(survey),
+            ShardRequest::NodeQuery(node_query) => self.surveys.push_back(node_query),
         }
     }
 
@@ -255,20 +255,20 @@ impl Shard {
         }
     }
 
-    fn continue_survey(&mut self) {
-        let Some(mut survey) = self.surveys.pop_front() else { return };
+    fn continue_query(&mut self) {
+        let Some(mut node_query) = self.surveys.pop_front() else { return };
         let end = self.now() + TURN;
         while let Some(node) = self.nodes.get(self.surveyed) {
             let now = self.now();
-            survey.visit(now, node);
+            node_query.visit(now, node);
             self.surveyed += 1;
             if now >= end {
-                self.surveys.push_front(survey);
+                self.surveys.push_front(node_query);
                 return;
             }
         }
         self.surveyed = 0;
-        survey.finish();
+        node_query.finish();
     }
 }
 

@@ -15,13 +15,13 @@ const SPINS: u32 = 4_000;
 /// A barrier at which the threads agree on the time of the next step.
 pub(super) struct Barrier {
     threads: usize,
-    meeting: Mutex<Meeting>,
-    /// The number of finished meetings. It changes only while `meeting` is locked.
+    state: Mutex<BarrierState>,
+    /// The number of finished meetings. It changes only while `state` is locked.
     round: AtomicU64,
     wake: Condvar,
 }
 
-struct Meeting {
+struct BarrierState {
     arrived: usize,
     /// The earliest time of the threads that have arrived.
     earliest: Time,
@@ -36,8 +36,8 @@ pub(super) struct Guard<'a>(&'a Barrier);
 
 impl Barrier {
     pub(super) const fn new(threads: usize) -> Self {
-        let meeting = Meeting { arrived: 0, earliest: NEVER, agreed: NEVER, is_closed: false };
-        Self { threads, meeting: Mutex::new(meeting), round: AtomicU64::new(0), wake: Condvar::new() }
+        let state = BarrierState { arrived: 0, earliest: NEVER, agreed: NEVER, is_closed: false };
+        Self { threads, state: Mutex::new(state), round: AtomicU64::new(0), wake: Condvar::new() }
     }
 
     pub(super) const fn guard(&self) -> Guard<'_> {
@@ -51,28 +51,28 @@ impl Barrier {
         for _ in (0..SPINS).take_while(|_| is_running()) {
             std::hint::spin_loop();
         }
-        let meeting = self.wake.wait_while(self.lock(), |meeting| is_running() && !meeting.is_closed);
-        let meeting = meeting.unwrap_or_else(PoisonError::into_inner);
-        (!meeting.is_closed).then_some(meeting.agreed)
+        let state = self.wake.wait_while(self.lock(), |state| is_running() && !state.is_closed);
+        let state = state.unwrap_or_else(PoisonError::into_inner);
+        (!state.is_closed).then_some(state.agreed)
     }
 
     /// Joins the present meeting, and returns its number. The last thread ends it.
     fn arrive(&self, time: Time) -> u64 {
-        let mut meeting = self.lock();
-        meeting.earliest = meeting.earliest.min(time);
-        meeting.arrived = (meeting.arrived + 1) % self.threads;
-        if meeting.arrived > 0 {
+        let mut state = self.lock();
+        state.earliest = state.earliest.min(time);
+        state.arrived = (state.arrived + 1) % self.threads;
+        if state.arrived > 0 {
             return self.round.load(Ordering::Acquire);
         }
-        meeting.agreed = std::mem::replace(&mut meeting.earliest, NEVER);
+        state.agreed = std::mem::replace(&mut state.earliest, NEVER);
         let round = self.round.fetch_add(1, Ordering::Release);
-        drop(meeting);
+        drop(state);
         self.wake.notify_all();
         round
     }
 
-    fn lock(&self) -> MutexGuard<'_, Meeting> {
-        self.meeting.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, BarrierState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

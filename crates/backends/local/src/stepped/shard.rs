@@ -11,10 +11,10 @@ use rumormill_protocol::{NodeId, Time};
 
 use super::{
     NEVER,
-    crossing::{Arrival, Crossing, Way},
+    kernel_transit::{Arrival, KernelTransit, Transit},
 };
 use crate::{
-    batch::Departure,
+    batch::SendOutcome,
     kernel::ledger,
     node::LocalNode,
     port::Reader,
@@ -27,7 +27,7 @@ use crate::{
 const FIRST_DIALS_MAX: usize = 2_048;
 
 /// A packet in the modelled network.
-type Packet = (Way, Box<[u8]>);
+type Packet = (Transit, Box<[u8]>);
 
 /// The packets to the nodes of one shard, until it begins its next step.
 pub(super) type Mailbox = Mutex<Vec<Packet>>;
@@ -44,8 +44,8 @@ pub(super) struct SteppedShard {
     /// The first arrival of the packets that this shard has sent since its last step began.
     posted_at: Time,
     /// Packets with the same way are in the order of sending.
-    under_way: BTreeMap<Way, Vec<Box<[u8]>>>,
-    crossing: Crossing,
+    in_flight: BTreeMap<Transit, Vec<Box<[u8]>>>,
+    kernel_transit: KernelTransit,
     cpu_time: Duration,
 }
 
@@ -68,8 +68,8 @@ impl SteppedShard {
             nodes,
             mail,
             posted_at: NEVER,
-            under_way: BTreeMap::new(),
-            crossing: Crossing::new(context.clone(), buffer_bytes),
+            in_flight: BTreeMap::new(),
+            kernel_transit: KernelTransit::new(context.clone(), buffer_bytes),
             cpu_time: Duration::ZERO,
             context,
         }
@@ -77,7 +77,7 @@ impl SteppedShard {
 
     /// The time of the next timer or packet that this shard knows of. The packet can be one to another shard.
     pub(super) fn next_at(&self) -> Time {
-        let arrival = self.under_way.keys().next().map(|way| way.arrives_at);
+        let arrival = self.in_flight.keys().next().map(|transit| transit.arrives_at);
         self.wakeups.next_deadline().into_iter().chain(arrival).fold(self.posted_at, Time::min)
     }
 
@@ -85,12 +85,12 @@ impl SteppedShard {
     pub(super) fn run_step(&mut self, end: Time) {
         self.posted_at = NEVER;
         let mail = std::mem::take(&mut *lock(&self.mail[self.number]));
-        for (way, packet) in mail {
-            self.under_way.entry(way).or_default().push(packet);
+        for (transit, packet) in mail {
+            self.in_flight.entry(transit).or_default().push(packet);
         }
         if self.next_at() < end {
             self.count_cpu_time(|shard| {
-                let arrivals = shard.cross_kernel(end);
+                let arrivals = shard.pass_through_kernel(end);
                 shard.run_nodes(arrivals, end);
             });
         }
@@ -106,31 +106,31 @@ impl SteppedShard {
                 let _ = reply.send(std::mem::take(&mut self.state.events));
             }
             ShardRequest::Counters(reply) => {
-                let missing_packets = self.crossing.missing_packets;
+                let missing_packets = self.kernel_transit.missing_packets;
                 let _ = reply.send(ShardCounters {
                     cpu_time: self.cpu_time,
                     missing_packets,
-                    under_way_wire_bytes: self.under_way_wire_bytes(),
-                    ledger_bytes: self.crossing.sent_wire_bytes,
+                    in_flight_wire_bytes: self.in_flight_wire_bytes(),
+                    ledger_bytes: self.kernel_transit.sent_wire_bytes,
                     ..ShardCounters::default()
                 });
             }
-            ShardRequest::Survey(mut survey) => {
-                self.nodes.iter().for_each(|node| survey.visit(now, node));
-                survey.finish();
+            ShardRequest::NodeQuery(mut node_query) => {
+                self.nodes.iter().for_each(|node| node_query.visit(now, node));
+                node_query.finish();
             }
         }
     }
 
     /// The kernel's answers to the packets of any node, since the last call.
-    pub(super) fn take_receipts(&mut self) -> Vec<(NodeId, Departure)> {
-        std::mem::take(&mut self.crossing.receipts)
+    pub(super) fn take_send_outcomes(&mut self) -> Vec<(NodeId, SendOutcome)> {
+        std::mem::take(&mut self.kernel_transit.send_outcomes)
     }
 
     /// The bytes that the modelled network has not yet passed to the kernel for this shard.
-    fn under_way_wire_bytes(&self) -> u64 {
+    fn in_flight_wire_bytes(&self) -> u64 {
         let mail = lock(&self.mail[self.number]);
-        let packets = mail.iter().map(|(_, packet)| packet).chain(self.under_way.values().flatten());
+        let packets = mail.iter().map(|(_, packet)| packet).chain(self.in_flight.values().flatten());
         packets.map(|packet| packet.len() as u64 + self.context.network.ip.header_bytes()).sum()
     }
 
@@ -141,35 +141,35 @@ impl SteppedShard {
     }
 
     /// Passes the packets that arrive before `end` through the kernel.
-    fn cross_kernel(&mut self, end: Time) -> Vec<Arrival> {
+    fn pass_through_kernel(&mut self, end: Time) -> Vec<Arrival> {
         let entry = ledger::begin_sending();
-        let sent_before = self.crossing.sent_wire_bytes;
-        while let Some(due) = self.under_way.first_entry().filter(|first| first.key().arrives_at < end) {
-            let (way, packets) = due.remove_entry();
-            self.crossing.send(way, packets.iter().map(AsRef::as_ref));
+        let sent_before = self.kernel_transit.sent_wire_bytes;
+        while let Some(due) = self.in_flight.first_entry().filter(|first| first.key().arrives_at < end) {
+            let (transit, packets) = due.remove_entry();
+            self.kernel_transit.send(transit, packets.iter().map(AsRef::as_ref));
         }
-        entry.finish(self.crossing.sent_wire_bytes - sent_before);
+        entry.finish(self.kernel_transit.sent_wire_bytes - sent_before);
 
-        self.crossing.finish()
+        self.kernel_transit.finish()
     }
 
     fn run_nodes(&mut self, arrivals: Vec<Arrival>, end: Time) {
         let mut arrivals = arrivals.into_iter().peekable();
         loop {
-            let arrives_at = arrivals.peek().map_or(NEVER, |arrival| arrival.way.arrives_at);
+            let arrives_at = arrivals.peek().map_or(NEVER, |arrival| arrival.transit.arrives_at);
             let now = self.wakeups.next_deadline().map_or(arrives_at, |deadline| deadline.min(arrives_at));
             if now >= end {
                 return;
             }
-            while let Some(Arrival { way, source, packet }) =
-                arrivals.next_if(|next| next.way.arrives_at == now)
+            while let Some(Arrival { transit, source, packet }) =
+                arrivals.next_if(|next| next.transit.arrives_at == now)
             {
-                let index = self.context.place(way.to).index;
+                let index = self.context.place(transit.to).index;
                 let node = &mut self.nodes[index];
                 if node.reads() {
                     self.wakeups.push(index);
                 } else if node.port.is_full() {
-                    self.crossing.missing_packets += 1;
+                    self.kernel_transit.missing_packets += 1;
                     continue;
                 }
                 node.port.feed(source, packet);
@@ -204,9 +204,9 @@ impl SteppedShard {
     fn finish(&mut self, now: Time, index: usize) {
         let node = &mut self.nodes[index];
         let from = node.lifecycle.node();
-        while let Some((arrives_at, to, packet)) = node.port.take_under_way(&mut self.state.train) {
+        while let Some((arrives_at, to, packet)) = node.port.take_in_flight(&mut self.state.gso_batch) {
             self.posted_at = self.posted_at.min(arrives_at);
-            lock(&self.mail[self.context.place(to).shard]).push((Way { arrives_at, to, from }, packet));
+            lock(&self.mail[self.context.place(to).shard]).push((Transit { arrives_at, to, from }, packet));
         }
         let deadline = node.finish(&mut self.state);
         self.wakeups.set_deadline(index, deadline.map(|deadline| deadline.max(now)));

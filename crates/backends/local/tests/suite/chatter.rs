@@ -44,7 +44,7 @@ pub(crate) struct Chatter {
     generation: u32,
     inputs: InputLog,
     /// The last generation of each peer that sent a greeting.
-    lives: BTreeMap<NodeId, u32>,
+    generations: BTreeMap<NodeId, u32>,
     outputs: VecDeque<Output<Greeting>>,
     friends: Vec<NodeId>,
     next_round: Option<Time>,
@@ -78,7 +78,7 @@ impl Protocol for Chatter {
             me: start.me,
             generation: start.generation,
             inputs: inputs.clone(),
-            lives: BTreeMap::new(),
+            generations: BTreeMap::new(),
             outputs: VecDeque::new(),
             friends: Vec::new(),
             next_round: None,
@@ -87,7 +87,7 @@ impl Protocol for Chatter {
     }
 
     fn handle_message(&mut self, _: Time, from: NodeId, message: Greeting) {
-        self.lives.insert(from, message.0.first().copied().map_or(0, u32::from));
+        self.generations.insert(from, message.0.first().copied().map_or(0, u32::from));
         self.write(from, Input::Greeting(message));
     }
 
@@ -146,8 +146,8 @@ impl View for Chatter {
         if self.friends.contains(&member) { Status::Alive } else { Status::Unknown }
     }
 
-    fn life(&self, member: NodeId) -> u32 {
-        self.lives.get(&member).copied().unwrap_or(0)
+    fn generation_of(&self, member: NodeId) -> u32 {
+        self.generations.get(&member).copied().unwrap_or(0)
     }
 
     fn alive(&self) -> usize {

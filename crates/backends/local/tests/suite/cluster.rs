@@ -7,7 +7,7 @@ use std::{
 };
 
 use rumormill_harness::{Action, Cluster, ClusterError, CounterSnapshot};
-use rumormill_local::{BoundSockets, LocalCluster, Share};
+use rumormill_local::{BoundSockets, LocalCluster, NodeAssignment};
 use rumormill_net::{NetworkConfig, frame, server_name, tls::real::Authority};
 use rumormill_protocol::{Cause, Command, Event, IpVersion, LinkEvent, NodeId, Status, Time};
 use rumormill_scenario::Clock;
@@ -42,7 +42,7 @@ fn ten_nodes_boot_and_exchange_messages() {
             node.traffic_counters.compressed[Cause::Probe.index()],
             100 * node.traffic_counters.messages[Cause::Probe.index()]
         );
-        assert_eq!(node.traffic_counters.garbage_packets, 0);
+        assert_eq!(node.traffic_counters.stray_packets, 0);
         assert_eq!(node.messages_dropped, before.messages_dropped);
         assert_eq!((node.traffic_counters.lost_packets, node.traffic_counters.copied_packets), (0, 0));
     }
@@ -64,7 +64,7 @@ fn ten_nodes_boot_and_exchange_messages() {
     let views = cluster.inspect(&[NodeId(0), NodeId(5)], &[NodeId(4)]).expect("the cluster runs");
     assert_eq!(views.len(), 10);
     assert_eq!((views[4].node, &views[4].statuses), (NodeId(4), &vec![Status::Unknown, Status::Alive]));
-    assert_eq!(views[4].lives, [0, 0]);
+    assert_eq!(views[4].generations, [0, 0]);
     assert!(views[4].versions[0] >= 5 && views[5].versions[0] == 0);
     Box::new(cluster).shut_down();
 }
@@ -89,7 +89,7 @@ fn nodes_receive_all_sent_packets() {
                 sum(|node| node.traffic_counters.packets_received),
                 sum(|node| node.traffic_counters.wire_bytes_received),
             );
-            let lost = sum(|node| node.traffic_counters.send_refused) + snapshot.kernel_drops;
+            let lost = sum(|node| node.traffic_counters.send_errors) + snapshot.kernel_drops;
             (sent, received, lost)
         };
         // Wait until all acknowledgements have arrived, which takes about 25 ms. The idle timeout is later.
@@ -149,7 +149,7 @@ fn invalid_packets_are_counted_and_ignored() {
     for bytes in garbage {
         socket.send_to(bytes, cluster.contacts()[0].address).expect("loopback is available");
     }
-    run_until(&mut cluster, |cluster| snapshot(cluster).nodes[0].traffic_counters.garbage_packets == 4);
+    run_until(&mut cluster, |cluster| snapshot(cluster).nodes[0].traffic_counters.stray_packets == 4);
     let node = &snapshot(&mut cluster).nodes[0];
     assert_eq!((node.links_up, node.traffic_counters.handshakes_failed), (0, 0));
     assert!(inputs.entries().is_empty());
@@ -248,16 +248,16 @@ fn a_stranger_gets_no_answer_even_with_a_certificate() {
 fn among_sockets(inputs: &InputLog) -> (LocalCluster, [UdpSocket; 7]) {
     let others = [(); 7].map(|()| UdpSocket::bind("127.0.0.1:0").expect("a free port"));
     let sockets = BoundSockets::bind(1, [127, 0, 0, 1].into(), None).expect("a free port");
-    let mut book = sockets.addresses().to_vec();
-    book.extend(others.iter().map(|socket| socket.local_addr().expect("it is bound")));
-    let share = Share {
+    let mut address_book = sockets.addresses().to_vec();
+    address_book.extend(others.iter().map(|socket| socket.local_addr().expect("it is bound")));
+    let assignment = NodeAssignment {
         first: NodeId(0),
         sockets,
         authority: Authority::new().expect("the cryptography works"),
-        book,
+        address_book,
     };
     (
-        LocalCluster::launch_share(spec(Clock::Real, NetworkConfig::default(), 1, inputs), share)
+        LocalCluster::launch_assigned(spec(Clock::Real, NetworkConfig::default(), 1, inputs), assignment)
             .expect("one node fits"),
         others,
     )

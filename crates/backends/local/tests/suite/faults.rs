@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use rumormill_harness::{Action, Cluster, Impairment, Pace};
+use rumormill_harness::{Action, ClockRate, Cluster, Impairment};
 use rumormill_local::LocalCluster;
 use rumormill_net::{NetworkConfig, TrafficCounters};
 use rumormill_protocol::{Command, IpVersion, LinkEvent, NodeId, WarmBoot};
@@ -78,7 +78,7 @@ fn a_restarted_node_has_no_state_but_keeps_its_traffic_counters() {
                 assert_eq!(turns(&inputs, friend, generation), (1, 1), "friend {friend}, life {generation}");
             }
             let views = cluster.inspect(&[ZERO, NodeId(4)], &[ZERO]).expect("the cluster runs");
-            assert_eq!(views[1].lives, [u32::from(generation), 0]);
+            assert_eq!(views[1].generations, [u32::from(generation), 0]);
         }
     }
 }
@@ -136,7 +136,7 @@ fn a_paused_node_handles_waiting_packets_afterwards() {
 fn a_node_with_a_slow_clock_sends_at_the_rate_of_its_clock() {
     let inputs = InputLog::default();
     let mut cluster = acquainted(Clock::Stepped, 5, &inputs);
-    act(&mut cluster, ZERO, Action::Pace(Pace::from_share(0.1)));
+    act(&mut cluster, ZERO, Action::ClockRate(ClockRate::from_fraction(0.1)));
     let before = traffic_counters(&mut cluster, ZERO);
     let begun = cluster.now();
     rest(&mut cluster, Duration::from_millis(500));
@@ -144,7 +144,7 @@ fn a_node_with_a_slow_clock_sends_at_the_rate_of_its_clock() {
     // One round per 20 ms of its own clock, and one round that was already due.
     let rounds = ((cluster.now() - begun).as_millis() / 10).div_ceil(20) as u64 + 1;
     assert!(sent <= rounds * u64::from(FRIENDS), "{sent} messages in {rounds} rounds");
-    act(&mut cluster, ZERO, Action::Pace(Pace::from_share(1.0)));
+    act(&mut cluster, ZERO, Action::ClockRate(ClockRate::from_fraction(1.0)));
     let received = inputs.count(1, 0, is_greeting);
     run_until(&mut cluster, |_| inputs.count(1, 0, is_greeting) > received + 10);
 }
@@ -208,7 +208,7 @@ fn a_one_way_partition_blocks_one_direction() {
     let nodes = snapshot(&mut cluster).nodes;
     assert!(nodes[0].traffic_counters.lost_packets >= 10);
     assert!(nodes[1..].iter().all(|node| node.traffic_counters.lost_packets == 0));
-    act(&mut cluster, ZERO, Action::Repair { fault: 7 });
+    act(&mut cluster, ZERO, Action::Heal { fault: 7 });
     run_until(&mut cluster, |_| count(1, 0) > forth);
 }
 
@@ -247,7 +247,7 @@ fn packets_that_were_not_lost_are_received() {
             let mut sum = TrafficCounters::default();
             snapshot.nodes.iter().for_each(|node| sum.add(&node.traffic_counters));
             assert_eq!(
-                (sum.send_refused, snapshot.kernel_drops),
+                (sum.send_errors, snapshot.kernel_drops),
                 (0, 0),
                 "a few packets fit into every buffer"
             );

@@ -11,23 +11,23 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rumormill_harness::{ClusterError, Pulse, Resources};
+use rumormill_harness::{ClusterError, Resources, StallMonitor};
 use rumormill_metrics::Histogram;
 use rumormill_protocol::NodeId;
 use tracing::info;
 
 use super::{Matches, ProgramCluster};
 use crate::{
-    home::Home,
     host::VirtualHost,
     log::{LogLine, LogReader},
     machine::ProgramTicks,
     node::{ProgramNode, RunContext},
     process::Groups,
-    spec::{Endings, Spec},
+    spec::{Spec, UnexpectedExits},
     suspicions::Suspicions,
     switch::PacketSwitch,
     watchdog::Watchdog,
+    work_dir::WorkDir,
 };
 
 /// Maximum number of nodes of the boot that start at the same time. The next one starts when one of them
@@ -40,7 +40,7 @@ const BOOT_SPREAD: Duration = Duration::from_secs(5);
 
 /// If a smaller share of the memory that was available at the start is left, the boot ends. Otherwise the
 /// kernel would kill any process.
-const MEMORY_LEFT_SHARE_MIN: f64 = 0.05;
+const MEMORY_LEFT_FRACTION_MIN: f64 = 0.05;
 
 /// Starts that are late by more than this delay the later ones.
 const CATCH_UP_MAX: Duration = Duration::from_millis(100);
@@ -55,7 +55,7 @@ impl ProgramCluster {
         fs::create_dir_all(&spec.logs)
             .map_err(|error| ClusterError::system("make the directory of the logs", error))?;
         let home =
-            Home::new().map_err(|error| ClusterError::system("make the directory of programs", error))?;
+            WorkDir::new().map_err(|error| ClusterError::system("make the directory of programs", error))?;
         info!(logs = %spec.logs.display(), home = %home.path().display(), "the programs can start");
         let epoch = Instant::now();
         let groups = Groups::default();
@@ -92,12 +92,12 @@ impl ProgramCluster {
             suspicions: Suspicions::default(),
             matches: Matches::new(),
             lag: Histogram::default(),
-            pulse: Pulse::default(),
+            stall_monitor: StallMonitor::default(),
             reaped_at: epoch,
             has_booted: false,
-            endings: Endings::default(),
+            endings: UnexpectedExits::default(),
             ticks_at_start: ProgramTicks::default(),
-            memory_at_start_bytes: Resources::here().memory_available_bytes,
+            memory_at_start_bytes: Resources::current().memory_available_bytes,
             watchdog,
         })
     }
@@ -127,10 +127,10 @@ impl ProgramCluster {
     }
 
     fn is_memory_full(&self) -> bool {
-        let left_bytes = Resources::here().memory_available_bytes;
+        let left_bytes = Resources::current().memory_available_bytes;
         left_bytes
             .zip(self.memory_at_start_bytes)
-            .is_some_and(|(left, first)| (left as f64) < first as f64 * MEMORY_LEFT_SHARE_MIN)
+            .is_some_and(|(left, first)| (left as f64) < first as f64 * MEMORY_LEFT_FRACTION_MIN)
     }
 
     /// Whether the next node of the boot may start.

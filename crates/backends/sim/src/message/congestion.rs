@@ -6,7 +6,7 @@ use rumormill_scenario::Scenario;
 
 /// A result gets a warning if the mean node sends more than this share of the limit of one connection. Messages come
 /// in bursts, and can all use the same connection.
-const WARNING_SHARE: f64 = 0.25;
+const WARNING_FRACTION: f64 = 0.25;
 
 /// The warning, if the loss of the network would limit the connections.
 ///
@@ -17,14 +17,15 @@ pub(crate) fn warning(scenario: &Scenario, result: &VariantResult) -> Option<Pro
     let window_bytes = f64::from(MAX_PACKET_BYTES) * (1.5 / scenario.network.loss).sqrt();
     let limit_bytes_per_second = window_bytes / round_trip_seconds;
     let sent_bytes_per_second = result.wire_rate();
-    (sent_bytes_per_second > limit_bytes_per_second * WARNING_SHARE)
+    (sent_bytes_per_second > limit_bytes_per_second * WARNING_FRACTION)
         .then_some(Problem::NoCongestionControl { limit_bytes_per_second, sent_bytes_per_second })
 }
 
 /// The sentence for a result whose writes had to catch up after a cut.
 pub(crate) fn omission(scenario: &Scenario) -> Option<String> {
-    let has_healed_cut = scenario.faults.iter().any(|fault| fault.kind.cuts_off() && fault.lasts.is_some());
-    (has_healed_cut && scenario.has_writes()).then(|| {
+    let has_healed_partition =
+        scenario.faults.iter().any(|fault| fault.kind.is_partition() && fault.duration.is_some());
+    (has_healed_partition && scenario.has_writes()).then(|| {
         "This simulation has no congestion control. After a cut, real QUIC can need some seconds longer for the missed writes. \
          --fidelity quic shows this."
             .to_owned()

@@ -3,7 +3,7 @@
 use rumormill_net::{CloseReason, LinkAction};
 use rumormill_protocol::{BoxedMessage, Cause, Channel, LinkEvent, NodeId, Output, Sizes, Time};
 
-use super::{cost, end::End, node::MessageNode};
+use super::{connection_state::ConnectionState, cost, node::MessageNode};
 use crate::{connection_id::ConnectionId, simulated::FlightSize};
 
 /// One in this many messages is encoded to check its declared size. Long messages are checked less often,
@@ -16,7 +16,7 @@ const LONG_BYTES: usize = 4_096;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
     /// The client waits for the server. The connection policy has a time limit.
-    Dialling,
+    Dialing,
     /// The server waits for the client's answer until this time.
     Accepted(Time),
     /// Established.
@@ -80,7 +80,7 @@ impl MessageNode {
             match action {
                 LinkAction::Dial(peer) => self.dial(now, peer),
                 LinkAction::Close(connection_id, reason) => self.close(now, connection_id, reason),
-                LinkAction::Tell(peer, link) => {
+                LinkAction::Notify(peer, link) => {
                     if link == LinkEvent::Up {
                         while let Some(connection_id) = self.links.use_connection(now, peer) {
                             let Some(queued) = self.links.pop_waiting(peer) else { break };
@@ -128,8 +128,8 @@ impl MessageNode {
         self.dials += 1;
         self.traffic_counters.dials += 1;
         let connection_id = ConnectionId::new(self.me, self.generation, self.dials);
-        self.ends.insert(connection_id, End::new(peer, Stage::Dialling, now));
-        self.links.dialling(peer, connection_id);
+        self.ends.insert(connection_id, ConnectionState::new(peer, Stage::Dialing, now));
+        self.links.dialing(peer, connection_id);
         self.queue_control(now, peer, connection_id, Control::Hello);
     }
 
@@ -141,7 +141,7 @@ impl MessageNode {
             None if !self.started || self.ends.len() >= self.model.links.connections => Control::Refusal,
             None => {
                 let deadline = now + self.model.links.dial_timeout;
-                self.ends.insert(connection_id, End::new(from, Stage::Accepted(deadline), now));
+                self.ends.insert(connection_id, ConnectionState::new(from, Stage::Accepted(deadline), now));
                 self.wake_by(deadline);
                 Control::Welcome
             }
@@ -153,7 +153,7 @@ impl MessageNode {
     pub(super) fn handle_welcome(&mut self, now: Time, connection_id: ConnectionId) -> bool {
         let Some(end) = self.ends.get_mut(&connection_id) else { return false };
         end.record_activity(now);
-        if end.stage != Stage::Dialling {
+        if end.stage != Stage::Dialing {
             return false;
         }
         end.stage = Stage::Up;
@@ -173,14 +173,14 @@ impl MessageNode {
         match end.stage {
             Stage::Up => return true,
             // This data has overtaken the server's answer.
-            Stage::Dialling => return false,
+            Stage::Dialing => return false,
             Stage::Accepted(_) => end.stage = Stage::Up,
         }
         end.confirms_handshake = true;
         self.links.connected(now, from, connection_id, from);
 
         let FlightSize { packets, bytes } = cost::HANDSHAKE_DONE;
-        self.shortcut.send_ahead(&mut self.traffic_counters, from, packets as u64, bytes as u64);
+        self.elided.send_ahead(&mut self.traffic_counters, from, packets as u64, bytes as u64);
         self.traffic_counters.handshake_bytes += bytes as u64;
         self.wake_by(now + self.model.idle_timeout);
 
@@ -194,7 +194,7 @@ impl MessageNode {
         let Some(end) = self.forget(now, connection_id) else { return };
         match end.stage {
             Stage::Up => self.links.lost(now, end.peer, connection_id),
-            Stage::Dialling => {
+            Stage::Dialing => {
                 self.traffic_counters.handshakes_failed += 1;
                 self.links.dial_failed(now, end.peer);
             }
@@ -232,7 +232,7 @@ impl MessageNode {
         self.answers.push((to, connection_id, control));
     }
 
-    fn forget(&mut self, now: Time, connection_id: ConnectionId) -> Option<End<BoxedMessage>> {
+    fn forget(&mut self, now: Time, connection_id: ConnectionId) -> Option<ConnectionState<BoxedMessage>> {
         let end = self.ends.remove(&connection_id)?;
         // Acknowledgments that were already due still count.
         if let Some(bytes) = end.overdue_ack_bytes(now, self.model.links.ack_delay) {

@@ -13,14 +13,14 @@ use rumormill_protocol::{
 };
 
 use super::{
+    connection_state::{Arrived, ConnectionState},
     connections::{Control, OutgoingMessage, Stage},
     cost::{self, BACK_OFF_MAX, QuicTimeouts},
-    end::{Arrived, End},
     flight::{FlightContent, LostFlight, MessageFlight},
 };
 use crate::{
     connection_id::ConnectionId,
-    shortcut::{Shortcut, ShortcutCounters},
+    elided::{ElidedCounters, ElidedPackets},
     simulated::{Outbox, Simulated, Volume},
 };
 
@@ -31,7 +31,7 @@ const QUEUE_MAX: Duration = Duration::from_secs(1);
 pub struct Template {
     pub(crate) seed: u64,
     pub(crate) make: MakeNode,
-    pub(crate) book: Arc<[SocketAddr]>,
+    pub(crate) address_book: Arc<[SocketAddr]>,
     pub(crate) model: Arc<QuicModel>,
 }
 
@@ -41,7 +41,7 @@ impl Template {
     pub fn new(
         seed: u64,
         make: MakeNode,
-        book: Arc<[SocketAddr]>,
+        address_book: Arc<[SocketAddr]>,
         links: LinkConfig,
         idle_timeout: Duration,
         network: NetworkConfig,
@@ -53,9 +53,9 @@ impl Template {
         };
         let links = Arc::new(links);
         let network = Arc::new(network);
-        let shortcut_counters = Arc::new(ShortcutCounters::new(Arc::clone(&network), book.len()));
-        let model = QuicModel { links, idle_timeout, network, shortcut_counters, timeouts };
-        Self { seed, make, book, model: Arc::new(model) }
+        let elided_counters = Arc::new(ElidedCounters::new(Arc::clone(&network), address_book.len()));
+        let model = QuicModel { links, idle_timeout, network, elided_counters, timeouts };
+        Self { seed, make, address_book, model: Arc::new(model) }
     }
 }
 
@@ -64,7 +64,7 @@ pub(crate) struct QuicModel {
     pub(crate) links: Arc<LinkConfig>,
     pub(super) idle_timeout: Duration,
     pub(crate) network: Arc<NetworkConfig>,
-    pub(crate) shortcut_counters: Arc<ShortcutCounters>,
+    pub(crate) elided_counters: Arc<ElidedCounters>,
     /// By zone of this node and of the peer. One entry without zones.
     timeouts: Vec<QuicTimeouts>,
 }
@@ -95,7 +95,7 @@ pub(crate) struct MessageNode {
     pub(super) started: bool,
     pub(super) links: Links<ConnectionId, OutgoingMessage>,
     pub(super) directory: Directory,
-    pub(super) ends: BTreeMap<ConnectionId, End<BoxedMessage>>,
+    pub(super) ends: BTreeMap<ConnectionId, ConnectionState<BoxedMessage>>,
     /// Requests of the protocol that are carried out after the current packet.
     pub(super) requests: VecDeque<Output<BoxedMessage>>,
     pub(super) events: VecDeque<Event>,
@@ -104,7 +104,7 @@ pub(crate) struct MessageNode {
     /// The next timeout of any end, or an earlier time.
     pub(super) wake: Option<Time>,
     pub(super) model: Arc<QuicModel>,
-    pub(super) shortcut: Shortcut,
+    pub(super) elided: ElidedPackets,
     /// The UDP port of the node, and whether it had another one in an earlier generation.
     port: u16,
     pub(super) has_moved: bool,
@@ -125,14 +125,14 @@ impl NodeGeneration for MessageNode {
 
     fn new(template: &Self::Template, generation: Generation, now: Time) -> Self {
         let me = generation.node;
-        let start = generation.start(template.seed, &template.book);
+        let start = generation.start(template.seed, &template.address_book);
         Self {
             me,
             generation: generation.number,
             protocol: template.make.node(&start, now),
             started: false,
             links: Links::new(me, Arc::clone(&template.model.links)),
-            directory: Directory::new(template.book.clone()),
+            directory: Directory::new(template.address_book.clone()),
             ends: BTreeMap::new(),
             requests: VecDeque::new(),
             events: VecDeque::new(),
@@ -140,7 +140,7 @@ impl NodeGeneration for MessageNode {
             dials: 0,
             wake: None,
             model: Arc::clone(&template.model),
-            shortcut: Shortcut::new(&template.model.shortcut_counters),
+            elided: ElidedPackets::new(&template.model.elided_counters),
             port: start.address.port(),
             has_moved: generation.moves > 0,
             dirty: Vec::new(),
@@ -212,12 +212,12 @@ impl Simulated for MessageNode {
 
     const SIMULATES_EVERY_PACKET: bool = false;
 
-    fn shortcut_counters(template: &Template) -> Option<&ShortcutCounters> {
-        Some(&template.model.shortcut_counters)
+    fn elided_counters(template: &Template) -> Option<&ElidedCounters> {
+        Some(&template.model.elided_counters)
     }
 
-    fn shortcut(&mut self) -> Option<&mut Shortcut> {
-        Some(&mut self.shortcut)
+    fn elided(&mut self) -> Option<&mut ElidedPackets> {
+        Some(&mut self.elided)
     }
 
     fn volume(flight: &Self::Packet) -> Option<Volume> {
@@ -231,7 +231,7 @@ impl Simulated for MessageNode {
         }
     }
 
-    fn notice_of_loss(flight: Self::Packet, volume: Volume) -> Option<Self::Packet> {
+    fn loss_notification(flight: Self::Packet, volume: Volume) -> Option<Self::Packet> {
         let FlightContent::Data { datagrams, sequence, failures, delayed, mut messages, .. } = flight.content
         else {
             return None;
@@ -265,7 +265,7 @@ impl Simulated for MessageNode {
                 flight.delayed += self.model.timeouts(self.me, from).round_trip;
                 // QUIC sends less after each loss. So the flight waits for 0, 1, 3, 7, … times the longest queue.
                 let wait = QUEUE_MAX * ((1 << (flight.failures - 1).min(BACK_OFF_MAX)) - 1);
-                self.repeat_after(now, wait, connection_id, flight);
+                self.retransmit_after(now, wait, connection_id, flight);
             }
             FlightContent::Refusal | FlightContent::Close | FlightContent::Unknown => {
                 self.end_lost(now, connection_id);
@@ -315,7 +315,7 @@ impl MessageNode {
         now: Time,
         connection_id: ConnectionId,
         packets: u32,
-        sort: impl FnOnce(&mut End<BoxedMessage>) -> Arrived<BoxedMessage>,
+        sort: impl FnOnce(&mut ConnectionState<BoxedMessage>) -> Arrived<BoxedMessage>,
     ) {
         let Some(end) = self.ends.get_mut(&connection_id) else { return };
         let peer = end.peer;
@@ -328,7 +328,7 @@ impl MessageNode {
         };
         self.acks
             .extend(end.record_received(now, packets, self.model.links.ack_delay).map(|bytes| (peer, bytes)));
-        if end.acknowledges_now() || end.owes_sign_of_life(now, self.model.idle_timeout) {
+        if end.acknowledges_now() || end.needs_keep_alive(now, self.model.idle_timeout) {
             self.dirty.push(connection_id);
         }
         if !messages.is_empty() {
@@ -343,7 +343,7 @@ impl MessageNode {
         let Some(end) = self.ends.get_mut(&connection_id) else { return };
         let peer = end.peer;
         match end.stage {
-            Stage::Dialling => {
+            Stage::Dialing => {
                 if end.hello_at <= now {
                     end.hello_at = now + 2 * cost::INITIAL_TIMEOUT;
                     // A client without an answer sends two packets (RFC 9002, section 6.2.4).
@@ -360,12 +360,14 @@ impl MessageNode {
                     self.end_lost(now, connection_id);
                     return;
                 }
-                let again_at = end.stall.as_ref().map(|stall| stall.again_at);
-                if again_at.is_some_and(|again_at| again_at <= now) {
+                let retransmit_at = end.stall.as_ref().map(|stall| stall.retransmit_at);
+                if retransmit_at.is_some_and(|retransmit_at| retransmit_at <= now) {
                     self.dirty.push(connection_id);
                 }
                 self.wake_by(
-                    again_at.filter(|&again_at| again_at > now).map_or(idle_at, |at| at.min(idle_at)),
+                    retransmit_at
+                        .filter(|&retransmit_at| retransmit_at > now)
+                        .map_or(idle_at, |at| at.min(idle_at)),
                 );
             }
         }

@@ -4,9 +4,9 @@ use rumormill_net::CloseReason;
 use rumormill_protocol::{BACKLOG_BYTES, NodeId, Time};
 
 use super::{
+    connection_state::Retransmission,
     connections::{Control, OutgoingMessage, Stage},
     cost,
-    end::Retransmission,
     flight::{FlightContent, LostFlight, MessageFlight},
     node::MessageNode,
 };
@@ -31,7 +31,7 @@ impl MessageNode {
             self.send_control(to, connection_id, answer, outbox);
         }
         while let Some((connection_id, flight)) = self.lost.pop_due(now) {
-            self.send_again(now, connection_id, flight, outbox);
+            self.retransmit(now, connection_id, flight, outbox);
         }
         let mut dirty = std::mem::take(&mut self.dirty);
         for connection_id in dirty.drain(..) {
@@ -43,14 +43,14 @@ impl MessageNode {
                 self.traffic_counters.packets += 1;
                 self.traffic_counters.quic_bytes += bytes as u64;
                 self.traffic_counters.ack_bytes += bytes as u64;
-                self.shortcut.receive(to, 1, bytes as u64);
+                self.elided.receive(to, 1, bytes as u64);
             }
         }
-        outbox.take_turns();
+        outbox.interleave();
     }
 
     /// Sends a flight that was lost at its receiver again after `wait`. Closes the connection if too many wait.
-    pub(super) fn repeat_after(
+    pub(super) fn retransmit_after(
         &mut self,
         now: Time,
         wait: Duration,
@@ -68,7 +68,7 @@ impl MessageNode {
     }
 
     /// Sends a flight again that was lost at its receiver.
-    fn send_again(
+    fn retransmit(
         &mut self,
         now: Time,
         connection_id: ConnectionId,
@@ -94,7 +94,7 @@ impl MessageNode {
             let wait = self.model.timeouts(self.me, end.peer).backed_off(failures);
             let failures = failures + 1;
             let flight = LostFlight { volume, sequence, messages, failures, delayed };
-            self.repeat_after(now, wait, connection_id, flight);
+            self.retransmit_after(now, wait, connection_id, flight);
         }
     }
 
@@ -187,8 +187,8 @@ impl MessageNode {
     ) {
         let Some(end) = self.ends.get_mut(&connection_id) else { return };
         if flush.is_empty() {
-            if end.owes_sign_of_life(now, self.model.idle_timeout) {
-                let bytes = end.send_sign_of_life(now);
+            if end.needs_keep_alive(now, self.model.idle_timeout) {
+                let bytes = end.send_keep_alive(now);
                 self.traffic_counters.packets += 1;
                 self.traffic_counters.quic_bytes += bytes as u64;
                 self.traffic_counters.ack_bytes += bytes as u64;
@@ -262,24 +262,24 @@ impl MessageNode {
         self.traffic_counters.packets += packets as u64;
         self.traffic_counters.quic_bytes += bytes as u64;
         let sent = outbox.send(end.peer, packets, bytes, MessageFlight { connection_id, content });
-        let Err(Undelivered { lost, crowded_out, flight }) = sent else { return };
+        let Err(Undelivered { lost, uplink_drops, flight }) = sent else { return };
         let timeouts = self.model.timeouts(self.me, end.peer);
         // The acknowledgement of another packet of the flight reveals the loss.
-        let is_revealed = crowded_out == 0 && lost < packets;
-        let again_at = now + if is_revealed { timeouts.ack_round_trip } else { timeouts.probe_timeout };
-        let is_detected = is_revealed || crowded_out > 0;
+        let is_revealed = uplink_drops == 0 && lost < packets;
+        let retransmit_at = now + if is_revealed { timeouts.ack_round_trip } else { timeouts.probe_timeout };
+        let is_detected = is_revealed || uplink_drops > 0;
         // If the rate limit dropped the packets, it would also drop probes. `detect_loss` sends some of them.
         let simulated_probes = if has_stream && !is_detected { cost::PROBES } else { 0 };
-        let probes = ((lost - crowded_out) * cost::PACKETS_PER_LOSS - simulated_probes) as u64;
+        let probes = ((lost - uplink_drops) * cost::PACKETS_PER_LOSS - simulated_probes) as u64;
         let probe_bytes = probes * cost::PROBE_PACKET_BYTES as u64;
-        self.shortcut.send(&mut self.traffic_counters, end.peer, probes, probe_bytes);
+        self.elided.send(&mut self.traffic_counters, end.peer, probes, probe_bytes);
         let FlightContent::Data { mut messages, .. } = flight.content else { return };
         if !has_stream {
             return;
         }
         let messages = messages.split_off(datagrams);
         end.stall = Some(Box::new(Retransmission {
-            again_at,
+            retransmit_at,
             since: now,
             is_detected,
             failures: 0,
@@ -289,7 +289,7 @@ impl MessageNode {
             queued: VecDeque::new(),
             queued_bytes: 0,
         }));
-        self.wake_by(again_at);
+        self.wake_by(retransmit_at);
     }
 
     /// Sends probes for a stalled stream. quinn repeats data only after the acknowledgement of a later packet has
@@ -304,7 +304,7 @@ impl MessageNode {
     ) {
         let Some(end) = self.ends.get_mut(&connection_id) else { return };
         let Some(stall) = end.stall.as_mut().filter(|stall| !stall.is_detected) else { return };
-        let is_timeout = stall.again_at <= now;
+        let is_timeout = stall.retransmit_at <= now;
         let in_flight_bytes =
             stall.lost.bytes + stall.queued_bytes + stall.queued.len() * cost::PROBE_PACKET_BYTES;
         let sends_messages = has_messages && in_flight_bytes < cost::INITIAL_WINDOW_BYTES;
@@ -319,11 +319,11 @@ impl MessageNode {
         }
         stall.failures = if stall.is_detected { 0 } else { stall.failures + u32::from(is_timeout) };
         let timeouts = self.model.timeouts(self.me, end.peer);
-        let again_at =
+        let retransmit_at =
             now + if stall.is_detected { timeouts.round_trip } else { timeouts.until_probes(stall.failures) };
-        stall.again_at = again_at;
+        stall.retransmit_at = retransmit_at;
         end.record_sent(now);
-        self.wake_by(again_at);
+        self.wake_by(retransmit_at);
     }
 
     /// Queues messages for a stalled stream, and retransmits lost data if it is time. Returns whether there
@@ -342,7 +342,7 @@ impl MessageNode {
         if stall.queued_bytes > BACKLOG_BYTES {
             return false;
         }
-        if stall.again_at > now {
+        if stall.retransmit_at > now {
             end.stall = Some(stall);
             return true;
         }
@@ -363,16 +363,16 @@ impl MessageNode {
         match outbox.send(end.peer, packets, bytes, MessageFlight { connection_id, content }) {
             // The messages after the lost flight are next.
             Ok(()) => messages.extend(stall.queued),
-            Err(Undelivered { lost, crowded_out, flight }) => {
+            Err(Undelivered { lost, uplink_drops, flight }) => {
                 let FlightContent::Data { messages, .. } = flight.content else { return true };
-                stall.is_detected = crowded_out > 0;
+                stall.is_detected = uplink_drops > 0;
                 stall.failures += u32::from(stall.is_detected);
-                stall.again_at = now + self.model.timeouts(self.me, end.peer).backed_off(stall.failures);
+                stall.retransmit_at = now + self.model.timeouts(self.me, end.peer).backed_off(stall.failures);
                 stall.lost = FlightSize { packets: lost, bytes: bytes / packets * lost };
                 stall.messages = messages;
-                let again_at = stall.again_at;
+                let retransmit_at = stall.retransmit_at;
                 end.stall = Some(stall);
-                self.wake_by(again_at);
+                self.wake_by(retransmit_at);
             }
         }
         true

@@ -59,7 +59,7 @@ impl SocketNode {
         }
         let link = if let Some(generation) = generation {
             open.connection.receiver = generation;
-            tcp::count_segments(&mut self.shortcut, &mut self.traffic_counters, peer, tcp::HANDSHAKE_ACK);
+            tcp::count_segments(&mut self.elided, &mut self.traffic_counters, peer, tcp::HANDSHAKE_ACK);
             LinkEvent::Up
         } else {
             self.traffic_counters.handshakes_failed += 1;

@@ -7,7 +7,7 @@ use rumormill_sim::simulated;
 
 use crate::simulated::registry;
 
-const CUT: &str = r#"fault=[{at = "5s", kind = "partition", for = "20s", nodes = [3]}]"#;
+const PARTITION: &str = r#"fault=[{at = "5s", kind = "partition", for = "20s", nodes = [3]}]"#;
 const NODES: u32 = 6;
 
 /// Runs a small cluster with these settings and changes.
@@ -30,7 +30,7 @@ fn a_run_without_its_only_fault_is_a_run_without_faults() {
     let spared = Change::Fault { number: 0, spares: Some(NodeId(3)) };
     let usual = run(&[], &[]).event_hash;
     assert_eq!(
-        [run(&[CUT], &[without]).event_hash, run(&[CUT], &[spared]).event_hash],
+        [run(&[PARTITION], &[without]).event_hash, run(&[PARTITION], &[spared]).event_hash],
         [usual.clone(), usual]
     );
 }
@@ -46,7 +46,7 @@ fn a_write_that_is_never_made_does_not_change_the_others() {
 
 #[test]
 fn a_node_that_reaches_the_others_through_a_partition_is_not_declared_dead() {
-    let deaths = |changes: &[Change]| run(&[CUT], changes).faults[0].declared_dead;
+    let deaths = |changes: &[Change]| run(&[PARTITION], changes).faults[0].declared_dead;
     let mut open = Vec::new();
     for other in (0..NODES).filter(|other| *other != 3) {
         for (from, to) in [(3, other), (other, 3)].map(|(from, to)| (NodeId(from), NodeId(to))) {

@@ -51,7 +51,7 @@ fn cluster(crypto: Crypto, seed: u64, shards: usize, loss: f64) -> Box<dyn Clust
             Crypto::Null => null::identify,
             Crypto::Real => real::identify,
         },
-        book: (0..NODES as u32).map(|number| address(network.ip, NodeId(number))).collect(),
+        address_book: (0..NODES as u32).map(|number| address(network.ip, NodeId(number))).collect(),
     };
     quic_cluster(NODES, Threads::Exactly(shards), &network, template)
 }

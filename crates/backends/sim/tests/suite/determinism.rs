@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use rumormill_harness::{Action, Look, Pace};
+use rumormill_harness::{Action, ClockRate, ProgressSample};
 use rumormill_net::NetworkConfig;
 use rumormill_protocol::{Command, IpVersion};
 
@@ -39,12 +39,12 @@ fn story(plan: &Plan) -> String {
         act(cluster, node, Action::Command(put));
         live(cluster, 0.037);
     }
-    act(cluster, 4, Action::Pace(Pace::from_share(1.3)));
+    act(cluster, 4, Action::ClockRate(ClockRate::from_fraction(1.3)));
     act(cluster, 1, Action::Crash);
     act(cluster, 2, Action::Pause);
     live(cluster, 4.0);
     act(cluster, 2, Action::Resume);
-    act(cluster, 4, Action::Pace(Pace::from_share(0.7)));
+    act(cluster, 4, Action::ClockRate(ClockRate::from_fraction(0.7)));
     act(cluster, 3, Action::Restart { moves: 0 });
     let seeds = cluster.contacts()[4..6].to_vec();
     act(cluster, 3, Action::Command(Command::Join { seeds }));
@@ -101,11 +101,11 @@ fn a_look_equals_the_sum_of_a_snapshot() {
         act(cluster, 3, Action::Restart { moves: 0 });
         // Some acknowledgements are in flight, and some are overdue.
         live(cluster, 1.013);
-        let look = cluster.look().expect("a simulation cannot fail");
+        let sample = cluster.sample_progress().expect("a simulation cannot fail");
         let snapshot = cluster.snapshot().expect("a simulation cannot fail");
-        let summed = Look::from(snapshot);
-        assert_eq!((&look.sent, &look.nodes), (&summed.sent, &summed.nodes), "{fidelity:?}");
-        assert!(look.nodes[1].crashed && look.nodes[0].alive > 0 && look.sent.packets > 0);
+        let summed = ProgressSample::from(snapshot);
+        assert_eq!((&sample.sent, &sample.nodes), (&summed.sent, &summed.nodes), "{fidelity:?}");
+        assert!(sample.nodes[1].crashed && sample.nodes[0].alive > 0 && sample.sent.packets > 0);
     }
 }
 
@@ -116,5 +116,5 @@ fn a_latency_of_a_nanosecond_needs_only_one_shard() {
     plan.network.latency = Duration::from_nanos(1);
     let mut cluster = plan.boot();
     live(cluster.as_mut(), 2.0);
-    assert!(cluster.look().expect("a simulation cannot fail").sent.packets > 0);
+    assert!(cluster.sample_progress().expect("a simulation cannot fail").sent.packets > 0);
 }

@@ -14,7 +14,7 @@ fn sent_bytes(protocol: &str, kind: &str) -> Vec<u64> {
         "cluster.nodes=12",
         "workload.writes_per_second=1",
         "phases.warm_up=30s",
-        "phases.head_start=20s",
+        "phases.fault_lead_time=20s",
         "phases.measure=60s",
         &format!("protocol={protocol}"),
         &format!(r#"fault=[{{at = "0s", kind = "{kind}", nodes = "8-11"}}]"#),

@@ -1,6 +1,6 @@
 //! Each key that changes nothing is named in the result.
 
-use rumormill_metrics::{MachineUsage, Remark, VariantResult, Verdict};
+use rumormill_metrics::{Diagnostic, MachineUsage, VariantResult, Verdict};
 use rumormill_sim::simulated;
 
 use crate::simulated::{registry, simulate};
@@ -28,20 +28,20 @@ const CHANGES: [&str; 18] = [
     "cluster.value_bytes=500",
     "cluster.cpu_per_packet=1ms",
     "network.ip=6",
-    "network.burst=4",
+    "network.loss_burst=4",
     "network.reorder=0.3",
     "network.duplicate=0.3",
-    "network.down=100kbit",
+    "network.downlink_rate=100kbit",
     "network.congestion_control=cubic",
     "workload.write_bytes=90",
-    "workload.deletes=0.5",
+    "workload.delete_fraction=0.5",
     "workload.hot_keys=2",
     "workload.proposers=2",
-    "phases.head_start=1s",
+    "phases.fault_lead_time=1s",
 ];
 
 /// The metrics that depend on the scenario, and the warnings.
-fn measure(protocol: &str, change: Option<&str>) -> (VariantResult, Vec<Remark>) {
+fn measure(protocol: &str, change: Option<&str>) -> (VariantResult, Vec<Diagnostic>) {
     let mut builder = registry().builder();
     let protocol = format!("protocol={protocol}");
     for setting in COMMON.into_iter().chain([&*protocol]).chain(change) {
@@ -77,7 +77,7 @@ fn only_a_protocol_with_consensus_accepts_proposals() {
         for setting in ["on=sim", "workload.proposals_per_second=1", &format!("protocol={protocol}")] {
             builder.set(setting).expect("a valid setting");
         }
-        let refused = simulated(builder.finish().expect("a valid scenario"), &registry).err();
-        assert_eq!(refused.is_none(), protocol == "rumormill", "{protocol}: {refused:?}");
+        let rejected = simulated(builder.finish().expect("a valid scenario"), &registry).err();
+        assert_eq!(rejected.is_none(), protocol == "rumormill", "{protocol}: {rejected:?}");
     }
 }

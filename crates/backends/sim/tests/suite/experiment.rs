@@ -14,10 +14,10 @@ fn presets_set_nothing_without_effect() {
     for preset in presets() {
         let mut builder = registry.builder();
         builder.apply_preset(preset).expect("a preset");
-        for cell in builder.into_matrix().expect("a valid scenario").cells {
-            let factory = registry.named("protocol", &cell.scenario.protocol).expect("a protocol");
-            let sim = Arc::new(Sim::from_settings(&cell.scenario.run));
-            let idle = Variant::new(cell.scenario, factory, sim).settings_without_effect(&registry);
+        for point in builder.into_matrix().expect("a valid scenario").points {
+            let factory = registry.named("protocol", &point.scenario.protocol).expect("a protocol");
+            let sim = Arc::new(Sim::from_settings(&point.scenario.run));
+            let idle = Variant::new(point.scenario, factory, sim).settings_without_effect(&registry);
             assert_eq!(idle, [""; 0], "{preset}");
         }
     }

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_harness::{Action, Cluster, Impairment, Pace, TimedEvent};
+use rumormill_harness::{Action, ClockRate, Cluster, Impairment, TimedEvent};
 use rumormill_protocol::{Command, Event, NodeId, NodeSet, Status};
 
 use crate::support::{Fidelity, Plan, act, live};
@@ -147,16 +147,16 @@ fn a_partitioned_node_is_declared_dead_and_recovers() {
         let mut cluster = Plan { shards: 2, ..Plan::new(12, fidelity) }.boot();
         let cluster = cluster.as_mut();
         live(cluster, 3.0);
-        let cut = |toward| Impairment { toward, loss: 1.0, ..Impairment::default() };
+        let partition = |toward| Impairment { toward, loss: 1.0, ..Impairment::default() };
         let only: Arc<NodeSet> = Arc::new([NodeId(7)].into_iter().collect());
         for node in (0..12).filter(|node| *node != 7) {
-            act(cluster, node, Action::Impair { fault: 0, impairment: cut(Some(only.clone())) });
+            act(cluster, node, Action::Impair { fault: 0, impairment: partition(Some(only.clone())) });
         }
-        act(cluster, 7, Action::Impair { fault: 0, impairment: cut(None) });
+        act(cluster, 7, Action::Impair { fault: 0, impairment: partition(None) });
         let events = live(cluster, 15.0);
         assert_eq!(deaths_of(&events, 7), 11, "{fidelity:?}");
         for node in 0..12 {
-            act(cluster, node, Action::Repair { fault: 0 });
+            act(cluster, node, Action::Heal { fault: 0 });
         }
         live(cluster, 60.0);
         assert_eq!(statuses(cluster, 7), [Status::Alive; 12], "{fidelity:?}");
@@ -174,8 +174,8 @@ fn the_number_of_probes_follows_the_speed_of_the_clock() {
             let snapshot = cluster.snapshot().expect("a simulation cannot fail");
             snapshot.nodes.iter().map(|node| node.traffic_counters.checks).collect()
         };
-        for (node, pace) in [(1, 2.0), (2, 0.5), (3, 0.1), (4, 1.25)] {
-            act(cluster, node, Action::Pace(Pace::from_share(pace)));
+        for (node, clock_rate) in [(1, 2.0), (2, 0.5), (3, 0.1), (4, 1.25)] {
+            act(cluster, node, Action::ClockRate(ClockRate::from_fraction(clock_rate)));
         }
         let before = checks(cluster);
         let events = live(cluster, 20.0);
@@ -187,7 +187,7 @@ fn the_number_of_probes_follows_the_speed_of_the_clock() {
         // A node with a slow clock does not answer later.
         let wrong = |timed: &&TimedEvent| matches!(timed.event, Event::Suspected(_) | Event::DeclaredDead(_));
         assert_eq!(events.iter().filter(wrong).count(), 0, "{fidelity:?}");
-        (1..5).for_each(|node| act(cluster, node, Action::Pace(Pace::from_share(1.0))));
+        (1..5).for_each(|node| act(cluster, node, Action::ClockRate(ClockRate::from_fraction(1.0))));
         let before = checks(cluster);
         live(cluster, 20.0);
         let right =

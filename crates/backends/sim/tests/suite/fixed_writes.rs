@@ -23,7 +23,7 @@ fn a_writer_sends_all_its_values_over_one_uplink() {
         "#,
     );
     let times = &variant.convergence.t100_us;
-    assert_eq!((variant.convergence.writes, variant.convergence.unconverged_writes), (3, 0));
+    assert_eq!((variant.convergence.writes, variant.convergence.undelivered_writes), (3, 0));
     assert!((786_000..975_000).contains(&times.max), "{times:?}");
 }
 
@@ -38,7 +38,7 @@ fn all_protocols_spread_the_writes_of_one_node() {
             "#
         ));
         let convergence = &variant.convergence;
-        assert_eq!((convergence.writes, convergence.unconverged_writes), (12, 0), "{protocol}");
+        assert_eq!((convergence.writes, convergence.undelivered_writes), (12, 0), "{protocol}");
     }
 }
 
@@ -57,8 +57,8 @@ fn the_repair_after_a_partition_is_no_traffic_without_faults() {
         "#
     );
     let usual = measure(&common).bandwidth.wire_bytes_per_node_per_second.mean;
-    let cut = r#"fault = [{ kind = "partition", nodes = "40%", at = "10s", for = "30s" }]"#;
-    let bandwidth = measure(&format!("{cut}\n{common}")).bandwidth;
-    let rate = bandwidth.undisturbed_wire_bytes_per_node_per_second.expect("most parts have no fault");
+    let partition = r#"fault = [{ kind = "partition", nodes = "40%", at = "10s", for = "30s" }]"#;
+    let bandwidth = measure(&format!("{partition}\n{common}")).bandwidth;
+    let rate = bandwidth.fault_free_wire_bytes_per_node_per_second.expect("most parts have no fault");
     assert!((rate / usual - 1.0).abs() < 0.15, "{rate} instead of {usual}");
 }

@@ -11,7 +11,7 @@ mod experiment;
 mod faults;
 mod fidelity;
 mod fixed_writes;
-mod known_faults;
+mod known_failures;
 mod limits;
 mod memory;
 mod simulated;

@@ -23,10 +23,10 @@ fn boot_with(
     shards: usize,
     network: &NetworkConfig,
 ) -> Box<dyn Cluster> {
-    let book = (0..nodes as u32).map(|node| address(network.ip, NodeId(node))).collect();
+    let address_book = (0..nodes as u32).map(|node| address(network.ip, NodeId(node))).collect();
     let make = make_nodes::<Memberlist>(MemberlistConfig::from(settings));
     let links = LinkConfig::default();
-    let template = Template::new(1, make, book, links, Duration::ZERO, network.clone());
+    let template = Template::new(1, make, address_book, links, Duration::ZERO, network.clone());
     let mut cluster = cluster(nodes, Threads::Exactly(shards), template);
     let warm = Arc::new(WarmBoot::new(cluster.contacts(), Vec::new()));
     for node in 0..nodes {
@@ -36,7 +36,7 @@ fn boot_with(
 }
 
 fn sent(cluster: &mut dyn Cluster) -> TrafficCounters {
-    cluster.look().expect("a simulation cannot fail").sent
+    cluster.sample_progress().expect("a simulation cannot fail").sent
 }
 
 fn near() -> NetworkConfig {
@@ -145,7 +145,10 @@ fn a_pod_returns_at_its_new_address_when_the_others_accept_it() {
         assert!(absence.contains(&missing), "{leaves} {moves} {reclaim_seconds}: {missing} s");
         assert_eq!(died.is_some(), !leaves && moves > 0);
         let seen = cluster.inspect(&[pod], &[]).expect("a simulation cannot fail");
-        assert!(seen.iter().all(|view| (view.statuses[0], view.lives[0]) == (Status::Alive, 1)), "{seen:?}");
+        assert!(
+            seen.iter().all(|view| (view.statuses[0], view.generations[0]) == (Status::Alive, 1)),
+            "{seen:?}"
+        );
     }
 }
 

@@ -7,7 +7,7 @@ use std::{
 
 use rumormill_harness::{Action, Cluster, NodeSnapshot, TimedEvent};
 use rumormill_net::{NetworkConfig, Path, QuicTemplate, Zones, tls::null, transport};
-use rumormill_node::{Config, Node, Pool, SyncStrategy};
+use rumormill_node::{Config, Node, SharedCache, SyncStrategy};
 use rumormill_protocol::{Command, IpVersion, LinkConfig, NodeId, WarmBoot, make_nodes};
 use rumormill_sim::{Template, Threads, address, cluster, quic_cluster};
 
@@ -50,17 +50,17 @@ impl Plan {
     /// Creates a cluster whose nodes wait for commands.
     pub(crate) fn make(&self) -> Box<dyn Cluster> {
         let Self { nodes, seed, shards, network, .. } = self.clone();
-        let pool = self.compact.then(|| Arc::new(Pool::default()));
+        let pool = self.compact.then(|| Arc::new(SharedCache::default()));
         let config = Arc::new(Config { pool, ..self.node.clone() });
         let links = LinkConfig::default();
         let idle_timeout = Duration::from_secs(30);
         let ack_delay = links.ack_delay;
-        let book = (0..nodes as u32).map(|number| address(network.ip, NodeId(number))).collect();
+        let address_book = (0..nodes as u32).map(|number| address(network.ip, NodeId(number))).collect();
         let make = make_nodes::<Node>(config);
         let threads = Threads::Exactly(shards);
         match self.fidelity {
             Fidelity::Message => {
-                cluster(nodes, threads, Template::new(seed, make, book, links, idle_timeout, network))
+                cluster(nodes, threads, Template::new(seed, make, address_book, links, idle_timeout, network))
             }
             Fidelity::Quic => {
                 let template = QuicTemplate {
@@ -72,7 +72,7 @@ impl Plan {
                     endpoint: null::endpoint_config(),
                     credentials: Box::new(null::credentials),
                     identify: null::identify,
-                    book,
+                    address_book,
                 };
                 quic_cluster(nodes, threads, &network, template)
             }

@@ -54,7 +54,10 @@ fn the_uplink_of_a_server_limits_the_delivered_writes() {
 #[test]
 fn rounds_skip_the_writes_to_a_single_key() {
     let found = measure(&["node.sync=digest", "cluster.keys_per_node=1", "workload.writes_per_second=200"]);
-    assert!(found.superseded_share > 0.8 && found.arrived_share == 1.0 && !found.backlog_grows, "{found:?}");
-    let expected = found.offered_per_second * (1.0 - found.superseded_share);
+    assert!(
+        found.superseded_fraction > 0.8 && found.arrived_fraction == 1.0 && !found.backlog_grows,
+        "{found:?}"
+    );
+    let expected = found.offered_per_second * (1.0 - found.superseded_fraction);
     assert!((found.delivered_per_second / expected - 1.0).abs() < 0.25, "{found:?}");
 }

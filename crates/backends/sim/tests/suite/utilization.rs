@@ -48,7 +48,7 @@ fn a_cpu_works_for_each_sent_and_each_received_packet() {
         let cpu = variant.utilization.cpu.expect("nodes have a CPU");
         let packets = variant.transport.packets_sent + variant.transport.packets_received;
         let expected = packets as f64 * 0.001 / (10.0 * 5.0);
-        let mean = cpu.share / cpu.times_mean;
+        let mean = cpu.fraction / cpu.imbalance;
         assert!((mean / expected - 1.0).abs() < 0.03, "{transport:?}: {mean} instead of {expected}");
         assert_eq!(variant.utilization.dropped_by_cpu, 0, "{transport:?}");
     }
@@ -56,15 +56,15 @@ fn a_cpu_works_for_each_sent_and_each_received_packet() {
 
 #[test]
 fn the_server_of_central_is_the_busiest_node() {
-    let limits = ["cluster.cpu_per_packet=1ms", "network.rate=1mbit", "network.down=1mbit"];
+    let limits = ["cluster.cpu_per_packet=1ms", "network.rate=1mbit", "network.downlink_rate=1mbit"];
     let variant = measure(&["protocol=central"], &limits);
     let utilization = variant.utilization;
     for busiest in [utilization.uplink, utilization.downlink, utilization.cpu] {
         let busiest = busiest.expect("the resource has a limit");
-        assert!(busiest.node == 0 && busiest.times_mean > 1.5, "{utilization:?}");
+        assert!(busiest.node == 0 && busiest.imbalance > 1.5, "{utilization:?}");
     }
     let expected = variant.bandwidth.wire_bytes_per_node_per_second.max * 8.0 / 1e6;
-    assert!(utilization.uplink.is_some_and(|uplink| (uplink.share - expected).abs() < 1e-6));
+    assert!(utilization.uplink.is_some_and(|uplink| (uplink.fraction - expected).abs() < 1e-6));
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn a_path_between_zones_is_a_link_of_its_own() {
     let path = r#"network.between=[{zones=["a", "b"], rate="100kbit"}]"#;
     let variant = measure(&["protocol=all-to-all", "network.rate=1gbit"], &[zones, path]);
     // Each node sends 2 writes per second to 5 nodes of the other zone, and each takes about 200 B.
-    assert!(variant.utilization.uplink.is_some_and(|uplink| (0.16..0.6).contains(&uplink.share)));
+    assert!(variant.utilization.uplink.is_some_and(|uplink| (0.16..0.6).contains(&uplink.fraction)));
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn an_overloaded_cpu_is_full_and_drops_the_same_packets_with_any_number_of_shard
     for transport in TRANSPORTS {
         let mut more = vec![
             "cluster.cpu_per_packet=20ms",
-            "network.down=1mbit",
+            "network.downlink_rate=1mbit",
             "workload.writes_per_second=100",
             faults,
         ];
@@ -92,7 +92,7 @@ fn an_overloaded_cpu_is_full_and_drops_the_same_packets_with_any_number_of_shard
         }
         let variant = measure(transport, &more);
         let utilization = variant.utilization;
-        assert!(utilization.cpu.is_some_and(|cpu| cpu.share > 0.9), "{transport:?}: {utilization:?}");
+        assert!(utilization.cpu.is_some_and(|cpu| cpu.fraction > 0.9), "{transport:?}: {utilization:?}");
         assert!(utilization.dropped_by_cpu > 0, "{transport:?}: {utilization:?}");
         assert_eq!(measure_on(3, transport, &more).event_hash, variant.event_hash, "{transport:?}");
     }

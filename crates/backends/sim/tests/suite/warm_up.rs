@@ -86,8 +86,8 @@ fn a_warm_boot_gives_phi_the_intervals_that_joined_nodes_measure() {
     {
         let joined_us =
             mean_detection_us(protocol, &[settings, &["cluster.boot=join", "phases.warm_up=15m"]].concat());
-        let share = mean_detection_us(protocol, settings) / joined_us;
-        assert!((0.92..1.08).contains(&share), "{protocol}, {settings:?}: {share}");
+        let fraction = mean_detection_us(protocol, settings) / joined_us;
+        assert!((0.92..1.08).contains(&fraction), "{protocol}, {settings:?}: {fraction}");
     }
 }
 

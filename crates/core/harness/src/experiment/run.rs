@@ -7,10 +7,10 @@ use rumormill_metrics::{Environment, METHOD_VERSION, Problem, Record, RunResult,
 use rumormill_protocol::{text::list, units};
 use rumormill_scenario::{Clock, Scenario, changed};
 
-use crate::{Error, Experiment, MeasuredVariant, Progress, Registry, busy_share, environment};
+use crate::{Error, Experiment, MeasuredVariant, Progress, Registry, busy_fraction, environment};
 
 /// Share of the CPU that other programs can use before the start without a warning.
-const BUSY_BEFORE_START_SHARE: f64 = 0.25;
+const BUSY_BEFORE_START_FRACTION: f64 = 0.25;
 
 /// A comparison names faster ways if a variant takes longer than this.
 const LONG_VARIANT: Duration = Duration::from_secs(600);
@@ -20,21 +20,21 @@ impl Experiment {
     pub fn warn(&self, registry: &Registry, progress: &mut dyn Progress) {
         let name = &self.scenario.name;
         if let Some(problem) = self.no_effect_warning(registry) {
-            progress.say(&format!("{name}: {problem}"));
+            progress.notify(&format!("{name}: {problem}"));
         }
         if let Some(sentence) = self.long_variants_warning() {
-            progress.say(&format!("{name}: {sentence}"));
+            progress.notify(&format!("{name}: {sentence}"));
         }
         let mut scenarios = self.variants.iter().map(|variant| &variant.scenario);
         let needs_this_machine =
             scenarios.any(|scenario| scenario.clock() == Some(Clock::Real) && !scenario.run.on.has_hosts());
         if needs_this_machine
-            && let Some(share) = busy_share().filter(|&share| share > BUSY_BEFORE_START_SHARE)
+            && let Some(fraction) = busy_fraction().filter(|&fraction| fraction > BUSY_BEFORE_START_FRACTION)
         {
-            progress.say(&format!(
+            progress.notify(&format!(
                 "{name}: other programs use {} of this machine's CPU, which can make the measured times invalid. \
                  Stop them, or use --clock stepped or --on sim.",
-                units::percent(share)
+                units::percent(fraction)
             ));
         }
     }

@@ -14,7 +14,7 @@ pub fn environment() -> Environment {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         commit: unknown(),
         rustc: env!("RUMORMILL_RUSTC").to_owned(),
-        optimised: env!("RUMORMILL_OPTIMISED") == "true",
+        optimized: env!("RUMORMILL_OPTIMISED") == "true",
         os: format!("{OS} {ARCH}"),
         kernel: read("/proc/sys/kernel/osrelease").map_or_else(unknown, |release| release.trim().to_owned()),
         cpu_model: read("/proc/cpuinfo")

@@ -63,7 +63,7 @@ impl QuotaReading {
         let periods = self.periods.saturating_sub(earlier.periods);
         CpuQuota {
             cores: self.cores,
-            throttled_share: self.throttled_periods.saturating_sub(earlier.throttled_periods) as f64
+            throttled_fraction: self.throttled_periods.saturating_sub(earlier.throttled_periods) as f64
                 / periods.max(1) as f64,
             throttled_seconds: self.throttled_us.saturating_sub(earlier.throttled_us) as f64 / 1e6,
         }
@@ -102,7 +102,10 @@ mod tests {
         ];
         let now = read(&files, "0::/pod/agent\n").expect("there is a limit");
         let start = QuotaReading { periods: 9, throttled_periods: 4, throttled_us: 500_000, ..now };
-        assert_eq!(now.since(start), CpuQuota { cores: 0.5, throttled_share: 1.0, throttled_seconds: 9.0 });
+        assert_eq!(
+            now.since(start),
+            CpuQuota { cores: 0.5, throttled_fraction: 1.0, throttled_seconds: 9.0 }
+        );
         assert_eq!(read(&[("cpu.max", "max 100000\n")], "0::/\n"), None);
     }
 

@@ -34,7 +34,7 @@ pub struct Resources {
 
 impl Resources {
     /// Reads the current values.
-    pub fn here() -> Self {
+    pub fn current() -> Self {
         Self {
             descriptors: Some(descriptor_limit().1),
             ports: read("/proc/sys/net/ipv4/ip_local_port_range").and_then(|range| proc::ports(&range)),
@@ -121,7 +121,7 @@ mod tests {
 
     #[test]
     fn resources_can_be_read_on_linux() {
-        let here = Resources::here();
+        let here = Resources::current();
         assert!(here.cores > 0.0 && here.ports.is_some_and(|ports| ports > 0), "{here:?}");
         assert!(here.memory_available_bytes.is_some_and(|bytes| bytes > 1 << 20), "{here:?}");
         assert!(here.descriptors.is_some_and(|descriptors| descriptors >= 64), "{here:?}");

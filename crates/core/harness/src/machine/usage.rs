@@ -12,7 +12,7 @@ use super::{
     resources::memory_available_bytes,
 };
 
-/// The time for which [`busy_share`] measures.
+/// The time for which [`busy_fraction`] measures.
 const BUSY_SAMPLE_TIME: Duration = Duration::from_millis(250);
 
 /// Measures the resources that a phase uses. The peak memory is that of the process since any meter last started.
@@ -49,10 +49,10 @@ impl UsageMeter {
 
 /// The share of this machine's CPU that other programs use now.
 /// The measurement takes a quarter of a second. `None` if it cannot be read.
-pub fn busy_share() -> Option<f64> {
+pub fn busy_fraction() -> Option<f64> {
     let mut gauge = Gauge::start();
     thread::sleep(BUSY_SAMPLE_TIME);
-    gauge.take_report().foreign_share
+    gauge.take_report().other_cpu_fraction
 }
 
 /// Measures the resources used between two reports. Independent of [`UsageMeter`].
@@ -111,23 +111,24 @@ impl Reading {
     /// Resources used between this reading and a later one.
     fn usage_until(&self, now: &Self, wall: Duration) -> MachineUsage {
         let cpu_seconds = now.cpu_seconds - self.cpu_seconds;
-        let shares = self.machine.zip(now.machine).and_then(|(then, now)| shares(then, now, cpu_seconds));
+        let fractions =
+            self.machine.zip(now.machine).and_then(|(then, now)| fractions(then, now, cpu_seconds));
         let stalled = self.memory_stalled_us.zip(now.memory_stalled_us);
         let available = [self.memory_available_bytes, now.memory_available_bytes].into_iter().flatten().min();
         // A control group can limit CPU time while the cores are idle. So compare with the granted time as
         // well.
         let granted = usable_cores() * wall.as_secs_f64();
-        let granted_share = if granted > 0.0 { (cpu_seconds / granted).min(1.0) } else { 0.0 };
+        let granted_fraction = if granted > 0.0 { (cpu_seconds / granted).min(1.0) } else { 0.0 };
         MachineUsage {
             wall_seconds: wall.as_secs_f64(),
             cpu_seconds,
             nodes_cpu_seconds: None,
-            machine_busy_share: shares.map(|(busy, _)| busy.max(granted_share)),
-            foreign_share: shares.map(|(_, foreign)| foreign),
+            machine_busy_fraction: fractions.map(|(busy, _)| busy.max(granted_fraction)),
+            other_cpu_fraction: fractions.map(|(_, foreign)| foreign),
             swapped_in_pages: self.swapped_in.zip(now.swapped_in).map(|(then, now)| now.saturating_sub(then)),
-            memory_stalled_share: stalled
+            memory_stalled_fraction: stalled
                 .map(|(then, now)| now.saturating_sub(then) as f64 / 1e6 / wall.as_secs_f64())
-                .filter(|share| share.is_finite()),
+                .filter(|fraction| fraction.is_finite()),
             memory_available_bytes: available,
             peak_rss_bytes: peak_rss_bytes().unwrap_or(0),
             cpu_quota: self.quota.zip(now.quota).map(|(then, now)| now.since(then)),
@@ -137,12 +138,12 @@ impl Reading {
 
 /// The busy share of some cores, and the share used by other processes. `None` if the time is shorter than a
 /// tick of the kernel.
-fn shares(then: CpuTicks, now: CpuTicks, own_cpu_seconds: f64) -> Option<(f64, f64)> {
+fn fractions(then: CpuTicks, now: CpuTicks, own_cpu_seconds: f64) -> Option<(f64, f64)> {
     let total = now.total.checked_sub(then.total).filter(|&total| total > 0)? as f64;
     let busy = now.busy.saturating_sub(then.busy) as f64 / total;
-    let process_share = own_cpu_seconds * ticks_per_second() / total;
+    let process_fraction = own_cpu_seconds * ticks_per_second() / total;
     // The two clocks have different resolutions, so the process can seem to use more than the machine.
-    Some((busy, (busy - process_share).max(0.0)))
+    Some((busy, (busy - process_fraction).max(0.0)))
 }
 
 fn peak_rss_bytes() -> Option<u64> {
@@ -193,8 +194,8 @@ mod tests {
         let then = CpuTicks { busy: 500, total: 10_000 };
         let now = CpuTicks { busy: 700, total: 10_400 };
         let own_seconds = 100.0 / ticks;
-        assert_eq!(shares(then, now, own_seconds), Some((0.5, 0.25)));
-        assert_eq!(shares(then, now, 1_000.0 / ticks), Some((0.5, 0.0)));
-        assert_eq!(shares(then, then, 0.0), None);
+        assert_eq!(fractions(then, now, own_seconds), Some((0.5, 0.25)));
+        assert_eq!(fractions(then, now, 1_000.0 / ticks), Some((0.5, 0.0)));
+        assert_eq!(fractions(then, then, 0.0), None);
     }
 }

@@ -116,16 +116,16 @@ impl Run<'_, '_> {
         nodes: usize,
         work: impl FnOnce(&mut Self) -> Result<(), Abort>,
     ) -> Result<TrafficWindow, Abort> {
-        let began = self.cluster.look_time();
-        let before = self.cluster.look()?.sent;
+        let began = self.cluster.sample_time();
+        let before = self.cluster.sample_progress()?.sent;
         work(self)?;
         // A large remote cluster reports less often.
-        while self.cluster.look_time() == began {
+        while self.cluster.sample_time() == began {
             self.advance(self.cluster.now() + COLLECT_INTERVAL)?;
         }
-        let seconds = (self.cluster.look_time() - began).as_secs_f64();
+        let seconds = (self.cluster.sample_time() - began).as_secs_f64();
         Ok(TrafficWindow::new(
-            &self.cluster.look()?.sent.since(&before),
+            &self.cluster.sample_progress()?.sent.since(&before),
             self.scenario.network.ip,
             nodes,
             seconds,

@@ -15,7 +15,7 @@ impl Keys {
         Self {
             private_count: u32::try_from(scenario.cluster.keys_per_node).unwrap_or(u32::MAX),
             shared_count: u32::try_from(scenario.workload.hot_keys).unwrap_or(u32::MAX),
-            to_shared: scenario.workload.shared,
+            to_shared: scenario.workload.hot_key_fraction,
         }
     }
 

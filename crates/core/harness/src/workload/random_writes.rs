@@ -37,7 +37,7 @@ impl RandomWrites {
         let mut writes = Self {
             random: generator(stream(scenario.run.seed, purpose, None)),
             bytes: scenario.workload.write_bytes,
-            deletes: scenario.workload.deletes,
+            deletes: scenario.workload.delete_fraction,
             keys: Keys::new(scenario),
             slots: Box::new(slots(
                 stages,

@@ -57,9 +57,9 @@ fn stage_slots(
         if !ramp {
             return writes * slot / slots;
         }
-        let share = slot as f64 / slots as f64;
-        let mean_rate = rate_before + (writes_per_second - rate_before) * share / 2.0;
-        (mean_rate * share * seconds).round() as u64
+        let fraction = slot as f64 / slots as f64;
+        let mean_rate = rate_before + (writes_per_second - rate_before) * fraction / 2.0;
+        (mean_rate * fraction * seconds).round() as u64
     };
     (0..slots).map(move |slot| Slot {
         start: start + Duration::from_nanos(slot * interval_ns),

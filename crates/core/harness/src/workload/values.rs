@@ -11,7 +11,7 @@ use super::{json::json, key};
 
 /// The golden ratio minus 1. Steps of this share of a circle spread most evenly
 /// (Knuth, The Art of Computer Programming 3, section 6.4).
-const GOLDEN_SHARE: f64 = 0.618_033_988_749_895;
+const GOLDEN_RATIO_CONJUGATE: f64 = 0.618_033_988_749_895;
 
 /// Makes the values of a scenario.
 #[derive(Clone, Copy)]
@@ -60,7 +60,7 @@ impl<'a> ValueSource<'a> {
 impl<'a> MixedFile<'a> {
     fn new(values: &'a [Value], seed: u64) -> Self {
         let count = values.len() as u64;
-        let mut stride = (count as f64 * GOLDEN_SHARE) as u64;
+        let mut stride = (count as f64 * GOLDEN_RATIO_CONJUGATE) as u64;
         while greatest_common_divisor(stride, count) != 1 {
             stride += 1;
         }
@@ -101,7 +101,7 @@ impl<'a> WrittenValues<'a> {
         let mut repeats = None;
         if let ValueSource::File(file) = source {
             let repeats = repeats.insert(Repeats::default());
-            for node in (0..scenario.nodes_ever() as u32).map(NodeId) {
+            for node in (0..scenario.total_nodes() as u32).map(NodeId) {
                 let Some(first) = first_number(scenario, node) else { continue };
                 for number in 0..keys {
                     repeats.record(node, &key(number), Some(file.nth(first + u64::from(number))));

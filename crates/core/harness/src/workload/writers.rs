@@ -16,12 +16,12 @@ pub(crate) struct Writers {
 
 impl Writers {
     pub(crate) fn new(scenario: &Scenario, down: BTreeMap<NodeId, Vec<Range<Time>>>) -> Self {
-        let mut nodes: Vec<_> = (0..scenario.nodes_ever() as u32).map(NodeId).collect();
+        let mut nodes: Vec<_> = (0..scenario.total_nodes() as u32).map(NodeId).collect();
         nodes.retain(|&node| scenario.writer_index(node).is_some());
         // The short steps of a load test have new nodes that never join.
         nodes.retain(|node| node.index() < scenario.cluster.nodes || down.contains_key(node));
         let mut turn = None;
-        if scenario.workload.in_turn {
+        if scenario.workload.round_robin {
             nodes.shuffle(&mut generator(stream(scenario.run.seed, Purpose::Turns, None)));
             turn = Some(0);
         }

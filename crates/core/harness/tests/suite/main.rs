@@ -1,6 +1,6 @@
 //! The integration tests of `harness`. They are one program, because each program takes time to link.
 
-mod clockwork;
-mod distant;
+mod fake_cluster;
+mod remote;
 mod runner;
 mod scenarios;

@@ -1,4 +1,4 @@
-//! Runs of the lab on [`Clockwork`](clockwork::Clockwork), a cluster with fixed delays.
+//! Runs of the lab on [`Clockwork`](fake_cluster::Clockwork), a cluster with fixed delays.
 
 use std::{cell::Cell, rc::Rc, time::Duration};
 
@@ -8,7 +8,7 @@ use rumormill_node::NodeSettings;
 use rumormill_protocol::Time;
 use rumormill_scenario::{Protocols, RUMORMILL, Scenario, ScenarioBuilder};
 
-use crate::clockwork::{Clockwork, DEAD, HEARD, SPREAD, SUSPECTED};
+use crate::fake_cluster::{Clockwork, DEAD, HEARD, SPREAD, SUSPECTED};
 
 #[derive(Default)]
 struct Seen {
@@ -106,7 +106,7 @@ fn nodes_with_partial_views_boot_and_detect_nothing() {
     let mut scenario = scenario("join", CRASH);
     scenario.node.traits.has_partial_view = true;
     let mut cluster = Clockwork::new(10);
-    cluster.neighbours = Some(2);
+    cluster.neighbors = Some(2);
     let variant = run_with(&scenario, cluster, &mut Seen::default());
     assert_eq!(
         (variant.verdict.status, variant.boot.nodes_up),
@@ -116,7 +116,7 @@ fn nodes_with_partial_views_boot_and_detect_nothing() {
     );
     assert_eq!((variant.detection.failures, variant.detection.undetected), (1, 0));
     assert!(variant.unsupported.contains(&Gap::Family(Family::Detection)));
-    assert_eq!(variant.convergence.unconverged_writes, 0);
+    assert_eq!(variant.convergence.undelivered_writes, 0);
 }
 
 #[test]
@@ -136,10 +136,10 @@ fn metrics_match_the_delays_of_the_cluster() {
         assert_eq!((report.mode.as_str(), report.nodes_up, report.known_pairs), (boot, everybody, 100));
         // The first check comes after 200 ms. Settling takes two windows of two protocol periods each.
         assert_eq!((report.seconds, report.settle_seconds, report.last_change), (0.2, 4.0, Some(0.0)));
-        assert!(report.know_all_us.count == 10 && near(report.know_all_us.max, Duration::from_millis(200)));
+        assert!(report.discovery_us.count == 10 && near(report.discovery_us.max, Duration::from_millis(200)));
         let convergence = variant.convergence;
         // 5 writes per second for 40 s. Six standard deviations of this Poisson number are 85.
-        assert!(convergence.writes.abs_diff(200) < 85 && convergence.unconverged_writes == 0);
+        assert!(convergence.writes.abs_diff(200) < 85 && convergence.undelivered_writes == 0);
         assert_eq!(convergence.t100_us.count, convergence.writes);
         assert!(
             near(convergence.pairs_us.max, SPREAD) && near(convergence.t50_us.min, SPREAD),
@@ -151,7 +151,7 @@ fn metrics_match_the_delays_of_the_cluster() {
         assert_eq!((detection.false_suspicions, detection.false_positives), (0, 0));
         let membership = variant.membership;
         assert_eq!((membership.observers, membership.members, membership.alive_pairs), (9, 10, 81));
-        assert_eq!((membership.phantom_pairs, membership.wrongly_gone_pairs), (0, 0));
+        assert_eq!((membership.phantom_pairs, membership.false_positive_pairs), (0, 0));
         assert_eq!(variant.measured_seconds, 40.0);
         // Nine nodes check once per period for 40 s. The crashed one does so for a quarter of the time.
         assert!((variant.checks_per_period - 9.25).abs() < 0.05, "{}", variant.checks_per_period);
@@ -167,7 +167,7 @@ fn the_recorded_data_match_the_metrics() {
         let kept = recording.histograms.get(metric).map(rumormill_metrics::Histogram::summary);
         assert_eq!(kept.unwrap_or_default(), metric.summary(&variant), "{}", metric.path());
     }
-    assert_eq!(variant.convergence.awaited_pairs, variant.convergence.pairs_us.count);
+    assert_eq!(variant.convergence.expected_deliveries, variant.convergence.pairs_us.count);
     let spans = recording.series.spans();
     let rates = |span: &&rumormill_metrics::Span| span.phase == "measure" && span.nodes_up == 9;
     // Nine nodes are up after the crash, each with the mean rate of the result.
@@ -185,7 +185,7 @@ fn a_cluster_that_does_not_boot_gives_an_invalid_result() {
     cluster.boots = false;
     let variant = run_with(&scenario("warm", ""), cluster, &mut Seen::default());
     assert_eq!(variant.verdict.status, VerdictStatus::Invalid);
-    assert_eq!(variant.verdict.reasons[0].code, "incomplete-boot");
+    assert_eq!(variant.verdict.reasons[0].code, "short-warm-up");
     assert!((60.0..61.0).contains(&variant.boot.seconds), "{}", variant.boot.seconds);
 }
 
@@ -208,7 +208,7 @@ fn traffic_that_never_settles_causes_a_warning() {
     assert_eq!(variant.boot.settle_seconds, 30.0);
     // After two seconds, traffic is 1.2² times as high.
     assert!(variant.boot.last_change.is_some_and(|change| (change - (1.0 - 1.0 / 1.44)).abs() < 0.02));
-    assert_eq!(variant.verdict.warnings[0].code, "unsteady-traffic");
+    assert_eq!(variant.verdict.warnings[0].code, "short-warm-up");
 }
 
 #[test]
@@ -220,9 +220,9 @@ fn a_stall_is_a_warning_in_the_boot_and_a_reason_later() {
         cluster.stall = Some(Stall { began: Time::ZERO + began, lasted });
         let verdict = run_with(&scenario("warm", ""), cluster, &mut Seen::default()).verdict;
         // The test machine may be busy, which adds other reasons.
-        let (remarks, code) =
-            if phase == "boot" { (&verdict.warnings, "boot-stall") } else { (&verdict.reasons, "stall") };
-        assert!(remarks.iter().any(|remark| remark.code == code), "{phase}: {verdict:?}");
+        let (diagnostics, code) =
+            if phase == "boot" { (&verdict.warnings, "stall") } else { (&verdict.reasons, "stall") };
+        assert!(diagnostics.iter().any(|diagnostic| diagnostic.code == code), "{phase}: {verdict:?}");
     }
 }
 
@@ -232,7 +232,7 @@ fn leaves_are_no_failures() {
     let detection = variant.detection;
     assert_eq!((detection.failures, detection.false_suspicions, detection.false_positives), (0, 0, 0));
     assert_eq!((variant.membership.observers, variant.membership.alive_pairs), (8, 64));
-    assert_eq!((variant.membership.phantom_pairs, variant.convergence.unconverged_writes), (0, 0));
+    assert_eq!((variant.membership.phantom_pairs, variant.convergence.undelivered_writes), (0, 0));
     let report = &variant.faults[0];
     assert_eq!((report.kind.name(), report.nodes, report.at_us), ("leave", 2, 10_000_000));
     assert_eq!((report.until_us, report.healed_us), (None, None));
@@ -249,8 +249,11 @@ fn restarted_nodes_are_found_again_and_catch_up() {
         let detection = variant.detection;
         assert_eq!((detection.failures, detection.false_suspicions, detection.false_positives), (0, 0, 0));
         let membership = variant.membership;
-        assert_eq!((membership.observers, membership.alive_pairs, membership.old_life_pairs), (10, 100, 0));
-        assert_eq!(variant.convergence.unconverged_writes, 0);
+        assert_eq!(
+            (membership.observers, membership.alive_pairs, membership.stale_generation_pairs),
+            (10, 100, 0)
+        );
+        assert_eq!(variant.convergence.undelivered_writes, 0);
         // A write reaches the 9 other nodes. Two of the 10 were down for some of the writes.
         let pairs = variant.convergence.pairs_us.count;
         let writes = variant.convergence.writes;
@@ -271,7 +274,7 @@ fn a_pause_is_no_failure_and_heals_after_its_end() {
     assert_eq!((report.until_us, report.healed_us), (Some(15_000_000), micros(HEARD)));
     assert_eq!(variant.membership.alive_pairs, 100);
     // After the pause, the node applies the writes that waited.
-    assert_eq!(variant.convergence.unconverged_writes, 0);
+    assert_eq!(variant.convergence.undelivered_writes, 0);
     assert!(variant.convergence.pairs_us.max > 3_000_000);
 }
 
@@ -324,7 +327,7 @@ fn a_fault_may_end_in_the_cool_down() {
     let variant = run(r#"{at = "39s", kind = "pause", for = "1h", nodes = [3]}"#);
     let report = &variant.faults[0];
     assert_eq!((report.until_us, report.healed_us), (None, None));
-    assert_eq!(variant.membership.wrongly_gone_pairs, 9);
+    assert_eq!(variant.membership.false_positive_pairs, 9);
 }
 
 #[test]
@@ -398,7 +401,7 @@ fn proposals_are_settled_and_reported_only_if_the_scenario_has_some() {
     let consensus = variant.consensus.expect("values were proposed");
     // 2 proposals per second for 40 s. Six standard deviations of this Poisson number are 54.
     assert!(consensus.proposals.abs_diff(80) < 54, "{consensus:?}");
-    assert_eq!((consensus.settled, consensus.acted_on_two), (consensus.proposals, 0));
+    assert_eq!((consensus.decided, consensus.conflicting_decisions), (consensus.proposals, 0));
     assert!(near(consensus.agreement_us.max, SPREAD) && consensus.first_us.max == 0);
     assert_eq!(variant.election, None, "this cluster elects nobody, whatever the scenario says");
     assert_eq!(variant.convergence.writes, plain.convergence.writes, "proposals change no other draw");
@@ -420,26 +423,29 @@ fn nodes_can_join_during_a_rolling_restart_of_all_nodes() {
     // The cluster checks that each node joins through live seeds.
     let cluster = Clockwork::with_newcomers(10, 2);
     let churn = run_with(&scenario("warm", faults), cluster, &mut Seen::default()).churn;
-    assert_eq!((churn.joined, churn.known_us.count), (2, 2));
+    assert_eq!((churn.joined, churn.join_propagation_us.count), (2, 2));
 }
 
 #[test]
 fn nodes_of_a_join_storm_become_known_and_catch_up() {
     let scenario = scenario("warm", r#"{at = "10s", kind = "join_storm", nodes = 5}"#);
-    assert_eq!(scenario.nodes_ever(), 15);
+    assert_eq!(scenario.total_nodes(), 15);
     let (variant, recording) = record(&scenario, Clockwork::with_newcomers(10, 5), &mut Seen::default());
     assert_eq!((variant.nodes, variant.boot.nodes_up, variant.boot.known_pairs), (10, 10, 100));
     assert_eq!(variant.verdict.status, VerdictStatus::Valid, "{:?}", variant.verdict);
     let report = &variant.faults[0];
     assert_eq!((report.nodes, report.until_us, report.healed_us), (5, None, micros(HEARD)));
     let churn = variant.churn;
-    assert_eq!((churn.joined, churn.left, churn.known_us.count, churn.knows_us.count), (5, 0, 5, 5));
-    assert!(near(churn.known_us.max, HEARD) && near(churn.knows_us.max, HEARD));
-    assert_eq!((variant.detection.false_suspicions, variant.convergence.unconverged_writes), (0, 0));
+    assert_eq!(
+        (churn.joined, churn.left, churn.join_propagation_us.count, churn.join_discovery_us.count),
+        (5, 0, 5, 5)
+    );
+    assert!(near(churn.join_propagation_us.max, HEARD) && near(churn.join_discovery_us.max, HEARD));
+    assert_eq!((variant.detection.false_suspicions, variant.convergence.undelivered_writes), (0, 0));
     assert_eq!((variant.membership.observers, variant.membership.alive_pairs), (15, 225));
     // Only nodes of the boot write. The new nodes get the writes of the last 30 of 40 s.
     let convergence = variant.convergence;
-    let of_newcomers = convergence.awaited_pairs - 9 * convergence.writes;
+    let of_newcomers = convergence.expected_deliveries - 9 * convergence.writes;
     assert!(of_newcomers.is_multiple_of(5), "{of_newcomers}");
     assert!((3 * convergence.writes..4 * convergence.writes).contains(&of_newcomers), "{of_newcomers}");
     assert!(near(convergence.t100_us.max, SPREAD));
@@ -459,10 +465,12 @@ fn nodes_join_and_leave_at_the_configured_rates() {
     let variant = run_with(&scenario, Clockwork::with_newcomers(10, newcomers), &mut Seen::default());
     let churn = variant.churn;
     assert_eq!((churn.joined, churn.left), (u64::from(newcomers), left));
-    assert_eq!(churn.missed_us.count, left);
-    assert!(near(churn.missed_us.max, HEARD));
+    assert_eq!(churn.leave_propagation_us.count, left);
+    assert!(near(churn.leave_propagation_us.max, HEARD));
     // A node that leaves early may never become known.
-    assert!(churn.known_us.count + left >= churn.joined && near(churn.known_us.max, HEARD));
+    assert!(
+        churn.join_propagation_us.count + left >= churn.joined && near(churn.join_propagation_us.max, HEARD)
+    );
     assert_eq!((variant.detection.failures, variant.detection.false_positives), (0, 0));
     assert_eq!(variant.membership.observers, 10 + churn.joined - left);
     assert_eq!((variant.membership.phantom_pairs, variant.membership.unknown_pairs), (0, 0));
@@ -479,7 +487,7 @@ fn a_warm_up_that_overloads_the_machine_begins_again_once() {
         let mut seen = Seen::default();
         let variant = run_with(&scenario("warm", CRASH), cluster, &mut seen);
         assert_eq!(seen.phases.iter().filter(|&&phase| phase == Phase::WarmUp).count(), warm_ups);
-        assert_eq!((variant.convergence.writes, variant.convergence.unconverged_writes), (200, 0));
+        assert_eq!((variant.convergence.writes, variant.convergence.undelivered_writes), (200, 0));
         assert_eq!((variant.detection.failures, variant.measured_seconds), (1, 40.0));
     }
 }

@@ -76,7 +76,7 @@ fn a_rolling_restart_hits_each_node_once() {
 #[test]
 fn a_recurring_restart_repeats_the_same_node() {
     let mut builder = builder();
-    let fault = r#"{at = "5s", kind = "restart", nodes = 1, for = "2s", every = "20s", during = "120s"}"#;
+    let fault = r#"{at = "5s", kind = "restart", nodes = 1, for = "2s", every = "20s", repeat_for = "120s"}"#;
     for setting in [&format!("fault=[{fault}]"), "phases.measure=130s"] {
         builder.set(setting).expect("a valid setting");
     }

@@ -35,7 +35,7 @@ pub(crate) fn finish(
     {
         let bytes: u64 = parts.iter().map(|part| part.traffic_counters.wire_bytes(scenario.network.ip)).sum();
         let node_seconds: f64 = parts.iter().map(|part| part.node_seconds).sum();
-        bandwidth.undisturbed_wire_bytes_per_node_per_second = Some(bytes as f64 / node_seconds);
+        bandwidth.fault_free_wire_bytes_per_node_per_second = Some(bytes as f64 / node_seconds);
     }
     let zones = &end.truth.zones;
     if !zones.names().is_empty() {
@@ -43,9 +43,9 @@ pub(crate) fn finish(
             .zip(counters_by_node)
             .filter_map(|(id, traffic_counters)| Some((zones.name(NodeId(id))?, traffic_counters)));
         bandwidth.add_zones(zones.names(), nodes);
-        let across = match (&undisturbed, bandwidth.across_zones_wire_bytes) {
+        let across = match (&undisturbed, bandwidth.cross_zone_wire_bytes) {
             (_, Some(bytes)) if faults.is_empty() => (bytes, traffic.seconds()),
-            (Some((parts, seconds)), _) => (parts.iter().map(|part| part.across_zones_bytes).sum(), *seconds),
+            (Some((parts, seconds)), _) => (parts.iter().map(|part| part.cross_zone_bytes).sum(), *seconds),
             _ => (0, 0.0),
         };
         bandwidth.add_cost(scenario.run.price_per_gb, across, !faults.is_empty());
@@ -61,7 +61,7 @@ pub(crate) fn finish(
         end.capabilities.clock.is_some(),
     );
     match counted.and_then(|interface| {
-        kernel_check::attribute(interface, offloaded_header_bytes, bandwidth.handed_over_wire_bytes)
+        kernel_check::attribute(interface, offloaded_header_bytes, bandwidth.submitted_wire_bytes)
     }) {
         Ok(bytes) => bandwidth.kernel_wire_bytes = Some(bytes),
         Err(why) => bandwidth.kernel_wire_bytes_reason = Some(why.to_string()),
@@ -73,7 +73,7 @@ pub(crate) fn finish(
     });
     if scenario.node.traits.uses_zstd && bandwidth.reported_wire_bytes > 0 {
         let saved = total.departed().saved_bytes as f64;
-        bandwidth.zstd_saved_share = Some(saved / (bandwidth.reported_wire_bytes as f64 + saved));
+        bandwidth.zstd_saved_fraction = Some(saved / (bandwidth.reported_wire_bytes as f64 + saved));
     }
     bandwidth.duplicates_per_write = traffic.duplicates(&total, bandwidth.writes_applied);
     if scenario.node.traits.sends_single_writes && bandwidth.writes_applied > 0 {

@@ -85,9 +85,9 @@ impl Collector for ChurnCollector {
                 None => missed.record_censored(end.at - leave.at),
             }
         }
-        churn.known_us = known.summary();
-        churn.knows_us = knows.summary();
-        churn.missed_us = missed.summary();
+        churn.join_propagation_us = known.summary();
+        churn.join_discovery_us = knows.summary();
+        churn.leave_propagation_us = missed.summary();
         churn.data_us = generations.data_times(end.at).summary();
         self.restarts.report(end.at, &mut churn);
         churn
@@ -97,7 +97,7 @@ impl Collector for ChurnCollector {
 impl ChurnCollector {
     fn record_departure(&mut self, at: Time, departure: &Departure, generations: &Generations) {
         let node = departure.node;
-        if departure.was_throughout {
+        if departure.was_always_up {
             for leave in self.leaves.values_mut() {
                 leave.informed_observers.stop_awaiting(at, node);
             }
@@ -105,7 +105,7 @@ impl ChurnCollector {
         self.restarts.remove_observer(at, node);
         match departure.kind {
             DepartureKind::Leave => {
-                let mut missed = Pending::new(at, generations.count_throughout());
+                let mut missed = Pending::new(at, generations.count_always_up());
                 // An observer that never heard of a new node does not report its leave.
                 for observer in generations.unaware_observers(node) {
                     missed.mark_seen(at, observer, true);
@@ -123,7 +123,7 @@ impl ChurnCollector {
     /// An observer considers a member dead or left.
     fn record_missed_member(&mut self, at: Time, Pair { observer, member }: Pair, generations: &Generations) {
         if let Some(leave) = self.leaves.get_mut(&member) {
-            leave.informed_observers.mark_seen(at, observer, generations.is_throughout(observer));
+            leave.informed_observers.mark_seen(at, observer, generations.is_always_up(observer));
         }
     }
 }

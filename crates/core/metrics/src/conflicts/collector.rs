@@ -148,16 +148,16 @@ impl ConflictsCollector {
         let mut judged = 0;
         for writes in keys.values_mut() {
             writes.sort_by_key(|(number, write)| (write.at, *number));
-            judged += self.judge(&in_causal_order(writes), &held, &mut report);
+            judged += self.classify(&in_causal_order(writes), &held, &mut report);
         }
         // Reported pairs that include an unknown write, or writes to different keys.
-        report.invented_pairs += (self.reported_pairs.len() - judged) as u64;
+        report.spurious_pairs += (self.reported_pairs.len() - judged) as u64;
         report
     }
 
     /// Compares the conflicts of one key with the reported ones. Writes must be in causal order. Returns the
     /// number of reported conflicts of this key.
-    fn judge(&self, writes: &[(usize, &Write)], held: &Bits, report: &mut Conflicts) -> usize {
+    fn classify(&self, writes: &[(usize, &Write)], held: &Bits, report: &mut Conflicts) -> usize {
         let histories = histories(writes);
         let places: BTreeMap<Dot, usize> =
             writes.iter().enumerate().map(|(index, (_, write))| (write.dot, index)).collect();
@@ -167,7 +167,7 @@ impl ConflictsCollector {
             let Some((&first, &second)) = places.get(first).zip(places.get(second)) else { continue };
             judged += 1;
             if !are_concurrent(&histories, first, second) {
-                report.invented_pairs += 1;
+                report.spurious_pairs += 1;
                 continue;
             }
             let left = histories[first].difference(&histories[second]);

@@ -21,7 +21,7 @@ struct Slot {
     /// The scheduled time of the proposals.
     intended_at: Option<Time>,
     proposers: Vec<NodeId>,
-    acted: Vec<(NodeId, Time)>,
+    on_action: Vec<(NodeId, Time)>,
     values: BTreeSet<u64>,
 }
 
@@ -33,7 +33,7 @@ impl Collector for ConsensusCollector {
     fn observe(&mut self, at: Time, observation: &Observation<'_>, _: &GroundTruth) {
         match *observation {
             Observation::Proposed { slot, proposers } => self.intend(slot, at, proposers.to_vec()),
-            Observation::Reported { node, event: Event::Settled { slot, value } } => {
+            Observation::Reported { node, event: Event::Decided { slot, value } } => {
                 self.record_decision(at, node, slot, value);
             }
             _ => {}
@@ -41,12 +41,12 @@ impl Collector for ConsensusCollector {
     }
 
     fn is_settled(&self, truth: &GroundTruth) -> bool {
-        self.all_settled(&truth.generations.up_since())
+        self.all_decided(&truth.generations.up_since())
     }
 
     fn finish(&self, end: &End<'_>, _: &mut Details) -> Option<ConsensusResult> {
         let consensus = self.report(end.at, &end.truth.generations.up_since())?;
-        (consensus.settled > 0 || end.traffic.has_cause(Cause::Consensus)).then_some(consensus)
+        (consensus.decided > 0 || end.traffic.has_cause(Cause::Consensus)).then_some(consensus)
     }
 }
 
@@ -59,15 +59,15 @@ impl ConsensusCollector {
 
     fn record_decision(&mut self, at: Time, node: NodeId, slot: u64, value: u64) {
         let slot = self.slots.entry(slot).or_default();
-        slot.acted.push((node, at));
+        slot.on_action.push((node, at));
         slot.values.insert(value);
     }
 
     /// Whether every slot is settled at all nodes that count. `up_since` holds the time since which each node
     /// has been up without a restart.
-    fn all_settled(&self, up_since: &[Option<Time>]) -> bool {
+    fn all_decided(&self, up_since: &[Option<Time>]) -> bool {
         let mut proposed = self.slots.values().filter_map(|slot| Some((slot, slot.intended_at?)));
-        proposed.all(|(slot, intended)| slot.settled_at(intended, up_since).is_some())
+        proposed.all(|(slot, intended)| slot.decided_at(intended, up_since).is_some())
     }
 
     /// Computes the metrics of a run that ended at `end`. `None` if nothing was proposed. `up_since` holds
@@ -80,11 +80,11 @@ impl ConsensusCollector {
         for (&number, slot) in &self.slots {
             let Some(intended) = slot.intended_at else { continue };
             proposals += 1;
-            if slot.acted.is_empty() {
+            if slot.on_action.is_empty() {
                 open.entry(slot.open_reason(intended, up_since)).or_default().push(number);
             }
             for (times, at) in
-                [(&mut first, slot.first_acted_at()), (&mut all, slot.settled_at(intended, up_since))]
+                [(&mut first, slot.first_decided_at()), (&mut all, slot.decided_at(intended, up_since))]
             {
                 match at {
                     Some(at) => times.record_observed(at - intended),
@@ -92,13 +92,13 @@ impl ConsensusCollector {
                 }
             }
         }
-        let acted_on_two = self.slots.values().filter(|slot| slot.values.len() > 1).count() as u64;
+        let conflicting_decisions = self.slots.values().filter(|slot| slot.values.len() > 1).count() as u64;
         (proposals > 0).then(|| ConsensusResult {
             proposals,
-            settled: all.count(),
+            decided: all.count(),
             agreement_us: all.summary(),
             first_us: first.summary(),
-            acted_on_two,
+            conflicting_decisions,
             open: open.into_iter().map(|(reason, slots)| OpenSlots { reason, slots }).collect(),
         })
     }
@@ -118,8 +118,8 @@ impl Slot {
     }
 
     /// The time at which the first node acted on a value.
-    fn first_acted_at(&self) -> Option<Time> {
-        self.acted.iter().map(|(_, at)| *at).min()
+    fn first_decided_at(&self) -> Option<Time> {
+        self.on_action.iter().map(|(_, at)| *at).min()
     }
 
     /// The time at which the agreed value had reached all nodes that were up in the whole run. `None` if it
@@ -127,13 +127,13 @@ impl Slot {
     ///
     /// After a rolling restart of all nodes, the nodes that have been up since the proposal count instead. If
     /// there are none, the first node that acted is enough.
-    fn settled_at(&self, intended: Time, up_since: &[Option<Time>]) -> Option<Time> {
+    fn decided_at(&self, intended: Time, up_since: &[Option<Time>]) -> Option<Time> {
         let start = if up_since.contains(&Some(Time::ZERO)) { Time::ZERO } else { intended };
         let awaited_count = up_since.iter().filter(|since| was_up(**since, start)).count();
         if awaited_count == 0 {
-            return self.first_acted_at();
+            return self.first_decided_at();
         }
-        let decisions = self.acted.iter().filter(|(node, _)| was_up(up_since[node.index()], start));
+        let decisions = self.on_action.iter().filter(|(node, _)| was_up(up_since[node.index()], start));
         let nodes: BTreeSet<NodeId> = decisions.clone().map(|(node, _)| *node).collect();
         if nodes.len() == awaited_count { decisions.map(|(_, at)| *at).max() } else { None }
     }
@@ -162,11 +162,11 @@ mod tests {
         settlements.intend(4, s(10), vec![NodeId(0)]);
         settlements.record_decision(s(11), NodeId(0), 4, 77);
         settlements.record_decision(s(12), NodeId(2), 4, 77);
-        assert!(!settlements.all_settled(&up));
-        assert!(settlements.all_settled(&[up[0], None, up[2]]));
+        assert!(!settlements.all_decided(&up));
+        assert!(settlements.all_decided(&[up[0], None, up[2]]));
         settlements.record_decision(s(15), NodeId(1), 4, 77);
         let report = settlements.report(s(20), &up).expect("a value was proposed");
-        assert_eq!((report.proposals, report.settled, report.acted_on_two), (1, 1, 0));
+        assert_eq!((report.proposals, report.decided, report.conflicting_decisions), (1, 1, 0));
         assert!(report.agreement_us.max.abs_diff(5_000_000) <= 5_000);
         assert!(report.first_us.max.abs_diff(1_000_000) <= 1_000);
     }
@@ -179,7 +179,7 @@ mod tests {
         settlements.record_decision(s(2), NodeId(1), 1, 6);
         let up = [Some(s(0)); 2];
         let report = settlements.report(s(20), &up).expect("a value was proposed");
-        assert_eq!((report.settled, report.acted_on_two), (1, 1));
+        assert_eq!((report.decided, report.conflicting_decisions), (1, 1));
     }
 
     #[test]
@@ -191,10 +191,10 @@ mod tests {
             settlements.intend(slot, s(at), vec![NodeId(0)]);
             settlements.record_decision(s(at + 1), NodeId(0), slot, 77);
         }
-        assert!(!settlements.all_settled(&up), "node 1 lacks the last slot");
+        assert!(!settlements.all_decided(&up), "node 1 lacks the last slot");
         settlements.record_decision(s(14), NodeId(1), 3, 77);
         let report = settlements.report(s(20), &up).expect("values were proposed");
-        assert_eq!(report.settled, 3);
+        assert_eq!(report.decided, 3);
     }
 
     #[test]

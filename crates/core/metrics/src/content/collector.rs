@@ -31,7 +31,7 @@ impl Collector for ContentCollector {
             | Observation::Down(_)
             | Observation::FaultBegan(_)
             | Observation::FaultEnded(_) => self.changed_at = self.changed_at.max(Some(at)),
-            Observation::Content(report) => self.result = self.judge(at, report, truth),
+            Observation::Content(report) => self.result = self.validate(at, report, truth),
             _ => {}
         }
     }
@@ -42,8 +42,8 @@ impl Collector for ContentCollector {
 }
 
 impl ContentCollector {
-    fn judge(&self, at: Time, report: &ContentReport, truth: &GroundTruth) -> ContentResult {
-        let mut not_checked = obstacle(report, truth);
+    fn validate(&self, at: Time, report: &ContentReport, truth: &GroundTruth) -> ContentResult {
+        let mut not_checked = not_checked_reason(report, truth);
         if not_checked.is_none() && are_writes_missing(report, truth) && !self.is_quiet(at, truth) {
             not_checked = Some(NotChecked::WritesMissing);
         }
@@ -69,18 +69,19 @@ impl ContentCollector {
 
 /// Whether nodes differ, although they can reach each other. More time may then change the result.
 pub(crate) fn nodes_differ(report: &ContentReport, truth: &GroundTruth) -> bool {
-    obstacle(report, truth).is_none()
+    not_checked_reason(report, truth).is_none()
         && (are_writes_missing(report, truth) || count_diverged(&report.nodes) > 0)
 }
 
 /// The reason why no comparison is possible, whatever the nodes store.
-fn obstacle(report: &ContentReport, truth: &GroundTruth) -> Option<NotChecked> {
+fn not_checked_reason(report: &ContentReport, truth: &GroundTruth) -> Option<NotChecked> {
     if report.nodes.is_empty() || report.nodes.len() != truth.generations.count_up() {
-        return Some(NotChecked::NotShown);
+        return Some(NotChecked::NotReported);
     }
     let mut active = truth.faults.all().iter().filter(|fault| fault.is_active());
-    let is_apart = active.any(|fault| fault.planned.kind.cuts_off() || fault.planned.kind.holds_up());
-    is_apart.then_some(NotChecked::FaultLasts)
+    let is_apart =
+        active.any(|fault| fault.planned.kind.is_partition() || fault.planned.kind.suspends_nodes());
+    is_apart.then_some(NotChecked::FaultActive)
 }
 
 fn are_writes_missing(report: &ContentReport, truth: &GroundTruth) -> bool {

@@ -32,7 +32,7 @@ pub(crate) struct ConvergenceCollector {
 #[derive(Clone, Debug)]
 struct ConvergenceTotals {
     writes: u64,
-    unconverged_writes: u64,
+    undelivered_writes: u64,
     /// Pairs of a write and a node that started before it during the run, but lacked it at the end.
     missed_by_new_nodes: u64,
     spread: WriteSpread,
@@ -65,8 +65,8 @@ impl Collector for ConvergenceCollector {
             && reach.counts()
         {
             // With an ordered log, only the final inspection tells whether a node lacks a write.
-            let is_lacked = !truth.writes.are_ordered() && reach.was_lacked();
-            self.totals.add(reach, is_lacked, at, truth);
+            let is_missing = !truth.writes.are_ordered() && reach.was_missing();
+            self.totals.add(reach, is_missing, at, truth);
             self.clock_effects.add(reach);
         }
     }
@@ -79,7 +79,7 @@ impl Collector for ConvergenceCollector {
         let GroundTruth { writes, disappeared, generations, measured, .. } = end.truth;
         let receivers = generations.receivers();
         let mut totals = self.totals.clone();
-        writes.for_each(&receivers, |reach| totals.add(reach, reach.was_lacked(), end.at, end.truth));
+        writes.for_each(&receivers, |reach| totals.add(reach, reach.was_missing(), end.at, end.truth));
         details.anomalies.extend(totals.missing.into_iter().map(|(_, anomaly)| anomaly));
         details.anomalies.extend(totals.slowest.map(|slowest| slowest.anomaly));
         details.anomalies.extend(disappeared.anomaly(measured.start, writes));
@@ -88,10 +88,10 @@ impl Collector for ConvergenceCollector {
         let reports_losses = end.capabilities.reports_losses;
         let mut convergence = Convergence {
             writes: totals.writes,
-            unconverged_writes: totals.unconverged_writes + writes.count_forgotten_and_lacked(&receivers),
+            undelivered_writes: totals.undelivered_writes + writes.count_forgotten_missing(&receivers),
             missed_by_new_nodes: has_new_nodes.then_some(totals.missed_by_new_nodes),
-            refused_writes: writes.count_refused(),
-            unmade_writes: writes.count_unmade(),
+            rejected_writes: writes.count_rejected(),
+            unissued_writes: writes.count_unissued(),
             disappeared: reports_losses.then(|| disappeared.count()),
             disappeared_of_healthy: reports_losses.then(|| disappeared.count_of_healthy()),
             ..totals.spread.into_report(&mut details.histograms)
@@ -105,7 +105,7 @@ impl ConvergenceCollector {
     pub(crate) fn new(truth: &GroundTruth) -> Self {
         let totals = ConvergenceTotals {
             writes: 0,
-            unconverged_writes: 0,
+            undelivered_writes: 0,
             missed_by_new_nodes: 0,
             spread: WriteSpread::new(truth),
             missing: Vec::new(),
@@ -133,14 +133,14 @@ impl ConvergenceCollector {
 
 impl ConvergenceTotals {
     /// Adds a counted write. Nodes that lack it have waited until `now`.
-    fn add(&mut self, reach: &Reach<'_>, is_lacked: bool, now: Time, truth: &GroundTruth) {
+    fn add(&mut self, reach: &Reach<'_>, is_missing: bool, now: Time, truth: &GroundTruth) {
         self.writes += 1;
         // A write that was lost with its writer can reach no node.
         if reach.was_lost_with_writer() {
             return;
         }
-        if is_lacked {
-            self.unconverged_writes += 1;
+        if is_missing {
+            self.undelivered_writes += 1;
         }
         let new = reach.others().filter(|(receiver, _)| receiver.is_new() && receiver.is_up_at_end());
         let due = new.filter(|(receiver, _)| receiver.up.start <= reach.intended_at);

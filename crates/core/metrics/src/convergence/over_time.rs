@@ -2,7 +2,7 @@ use std::{ops::Range, time::Duration};
 
 use rumormill_protocol::Time;
 
-use super::WritesAt;
+use super::ConvergenceWindow;
 use crate::{time::micros, write_sample::WriteSample};
 
 /// The number of parts of the measured phase for which the spread of writes is reported.
@@ -24,7 +24,7 @@ pub(super) struct OverTime {
 struct TimeSlice {
     writes: u64,
     /// Sum of the shares of live nodes that the writes reached.
-    shares: f64,
+    fractions: f64,
     /// The time until a write reached 95 % of the live nodes. [`Duration::MAX`] if it never did.
     t95: WriteSample<Duration>,
     /// The number of writes whose hops are known, and the sum of these hops.
@@ -54,7 +54,7 @@ impl OverTime {
         let index = (at - self.start).as_nanos() / self.length.as_nanos().max(1);
         let part = &mut self.parts[(index as usize).min(PARTS - 1)];
         part.writes += 1;
-        part.shares += times.len() as f64 / awaited as f64;
+        part.fractions += times.len() as f64 / awaited as f64;
         let t95 = times.get((awaited * 95).div_ceil(100) - 1);
         part.t95.add(number, t95.copied().unwrap_or(Duration::MAX));
         if let Some(hops) = hops {
@@ -71,23 +71,23 @@ impl OverTime {
     /// The mean share of live nodes that a write reached. `None` without writes.
     pub(super) fn reliability(&self) -> Option<f64> {
         let writes: u64 = self.parts.iter().map(|part| part.writes).sum();
-        let shares: f64 = self.parts.iter().map(|part| part.shares).sum();
-        (writes > 0).then(|| shares / writes as f64)
+        let fractions: f64 = self.parts.iter().map(|part| part.fractions).sum();
+        (writes > 0).then(|| fractions / writes as f64)
     }
 
     /// All parts with writes.
-    pub(super) fn report(self) -> Vec<WritesAt> {
+    pub(super) fn report(self) -> Vec<ConvergenceWindow> {
         let mut report = Vec::new();
         for (index, part) in self.parts.into_iter().enumerate().filter(|(_, part)| part.writes > 0) {
             let mut t95: Vec<_> = part.t95.values().copied().collect();
             t95.sort_unstable();
-            report.push(WritesAt {
+            report.push(ConvergenceWindow {
                 from_us: micros(self.length * index as u32),
                 writes: part.writes,
-                reliability: part.shares / part.writes as f64,
+                reliability: part.fractions / part.writes as f64,
                 t95_us: t95.get(t95.len() / 2).copied().filter(|&time| time < Duration::MAX).map(micros),
                 last_hops: (part.traced_writes > 0).then(|| part.hops as f64 / part.traced_writes as f64),
-                ..WritesAt::default()
+                ..ConvergenceWindow::default()
             });
         }
         report

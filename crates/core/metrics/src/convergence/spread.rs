@@ -2,7 +2,7 @@ use rumormill_protocol::Time;
 
 use super::{
     Convergence, DELIVERY, T50, T90, T95, T99, T100,
-    last_deliveries::{LastDeliveries, Route},
+    critical_path::{LastDeliveries, Route},
     over_time::OverTime,
 };
 use crate::{
@@ -13,7 +13,7 @@ use crate::{
 
 /// For each write, the time until it reached a share of the live nodes.
 #[derive(Clone, Debug, Default)]
-struct ShareTimes {
+struct CoverageTimes {
     t50: CensoredHistogram,
     t90: CensoredHistogram,
     t95: CensoredHistogram,
@@ -21,7 +21,7 @@ struct ShareTimes {
     t100: CensoredHistogram,
 }
 
-impl ShareTimes {
+impl CoverageTimes {
     /// Each histogram with its share in percent.
     const fn by_percent_mut(&mut self) -> [(usize, &mut CensoredHistogram); 5] {
         [
@@ -37,9 +37,9 @@ impl ShareTimes {
 /// How fast writes reached the nodes.
 #[derive(Clone, Debug)]
 pub(super) struct WriteSpread {
-    awaited_pairs: u64,
+    expected_deliveries: u64,
     pairs: CensoredHistogram,
-    shares: ShareTimes,
+    fractions: CoverageTimes,
     last: LastDeliveries,
     over_time: OverTime,
     by_zone: ZoneTimes,
@@ -48,9 +48,9 @@ pub(super) struct WriteSpread {
 impl WriteSpread {
     pub(super) fn new(truth: &GroundTruth) -> Self {
         Self {
-            awaited_pairs: 0,
+            expected_deliveries: 0,
             pairs: CensoredHistogram::default(),
-            shares: ShareTimes::default(),
+            fractions: CoverageTimes::default(),
             last: LastDeliveries::default(),
             over_time: OverTime::new(truth.writes.counted_period()),
             by_zone: ZoneTimes::new(&truth.zones),
@@ -75,7 +75,7 @@ impl WriteSpread {
         self.by_zone.add_all(reach.dot.writer, by_node, waited);
         times.sort_unstable();
         let awaited = times.len() + missing;
-        self.awaited_pairs += awaited as u64;
+        self.expected_deliveries += awaited as u64;
         let route = last.and_then(|(at, node)| Route::trace_back(reach, node, at));
         if let Some((route, time)) = route.as_ref().zip(times.last())
             && missing == 0
@@ -89,11 +89,11 @@ impl WriteSpread {
         for _ in 0..missing {
             self.pairs.record_censored(waited);
         }
-        for (percent, share) in self.shares.by_percent_mut() {
+        for (percent, fraction) in self.fractions.by_percent_mut() {
             let rank = (awaited * percent).div_ceil(100);
             match times.get(rank.wrapping_sub(1)) {
-                Some(&time) => share.record_observed(time),
-                None if rank > 0 => share.record_censored(waited),
+                Some(&time) => fraction.record_observed(time),
+                None if rank > 0 => fraction.record_censored(waited),
                 None => {}
             }
         }
@@ -101,11 +101,11 @@ impl WriteSpread {
 
     /// Stores histograms in `histograms`.
     pub(super) fn into_report(self, histograms: &mut Histograms) -> Convergence {
-        let ShareTimes { t50, t90, t95, t99, t100 } = self.shares;
+        let CoverageTimes { t50, t90, t95, t99, t100 } = self.fractions;
         let reliability = self.over_time.reliability();
         let over_time = self.over_time.report();
         Convergence {
-            awaited_pairs: self.awaited_pairs,
+            expected_deliveries: self.expected_deliveries,
             pairs_us: histograms.keep(DELIVERY, self.pairs),
             t50_us: histograms.keep(T50, t50),
             t90_us: histograms.keep(T90, t90),
@@ -113,9 +113,9 @@ impl WriteSpread {
             t99_us: histograms.keep(T99, t99),
             t100_us: histograms.keep(T100, t100),
             last_hops: self.last.hops(),
-            last_times: self.last.times(),
+            critical_path: self.last.times(),
             reliability,
-            lowest_reliability: over_time.iter().map(|part| part.reliability).reduce(f64::min),
+            min_reliability: over_time.iter().map(|part| part.reliability).reduce(f64::min),
             over_time,
             by_zone: self.by_zone.convergence(),
             ..Convergence::default()

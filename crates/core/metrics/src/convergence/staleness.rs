@@ -70,9 +70,12 @@ impl Collector for StalenessCollector {
         if !all.has_writes {
             return None;
         }
-        let seconds: f64 =
-            receivers.all().iter().map(|receiver| all.read_seconds(receiver, generations.residents())).sum();
-        Some(Staleness { share: if seconds > 0.0 { all.stale_time.as_secs_f64() / seconds } else { 0.0 } })
+        let seconds: f64 = receivers
+            .all()
+            .iter()
+            .map(|receiver| all.read_seconds(receiver, generations.initial_nodes()))
+            .sum();
+        Some(Staleness { fraction: if seconds > 0.0 { all.stale_time.as_secs_f64() / seconds } else { 0.0 } })
     }
 }
 

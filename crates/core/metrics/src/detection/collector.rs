@@ -5,7 +5,7 @@ use rumormill_scenario::FaultKind;
 
 use super::{
     Detection, failures::Failures, false_positive_pairs::FalsePositivePairs, false_positives::FalsePositives,
-    sightings::Sightings,
+    wrong_views::WrongViews,
 };
 use crate::{
     AnomalyKind, FaultReport,
@@ -29,7 +29,7 @@ pub(crate) struct DetectionCollector {
     failures: Failures,
     false_positives: FalsePositives,
     pairs: FalsePositivePairs,
-    sightings: Sightings,
+    wrong_views: WrongViews,
 }
 
 impl Collector for DetectionCollector {
@@ -69,7 +69,7 @@ impl Collector for DetectionCollector {
 
     fn finish(&self, end: &End<'_>, details: &mut Details) -> Detection {
         let GroundTruth { generations, zones, measured, .. } = end.truth;
-        details.anomalies.extend(self.sightings.anomalies(measured.start));
+        details.anomalies.extend(self.wrong_views.anomalies(measured.start));
         if end.truth.has_partial_views {
             return Detection { failures: self.failures.count(), ..Detection::default() };
         }
@@ -109,12 +109,12 @@ impl DetectionCollector {
 
     fn record_false_positive(&mut self, at: Time, pair: Pair, truth: &GroundTruth) {
         let kind = self.pairs.record_declaration(at, pair, &truth.faults);
-        if kind != AnomalyKind::DeathByPartition {
+        if kind != AnomalyKind::DeclaredDeadByPartition {
             let is_healthy = !truth.faults.ever_hits(pair.member, pair.observer);
             let hit_by = truth.faults.latest_hit(pair.member, pair.observer);
             self.false_positives.record_declaration(at, pair, is_healthy, hit_by);
         }
-        self.sightings.record(kind, pair.member, at, pair.observer);
+        self.wrong_views.record(kind, pair.member, at, pair.observer);
     }
 
     /// An observer considers a live member dead at the end. Checks whether both had the time to find each other again.
@@ -122,7 +122,7 @@ impl DetectionCollector {
         let Some(declared) = self.pairs.declared_at(pair) else { return };
         let disturbed = truth.faults.last_disturbed(pair.observer, pair.member, end);
         if declared.max(disturbed.unwrap_or(declared)) + SPLIT_AFTER <= end {
-            self.sightings.record(AnomalyKind::Split, pair.member, declared, pair.observer);
+            self.wrong_views.record(AnomalyKind::Split, pair.member, declared, pair.observer);
         }
     }
 
@@ -144,14 +144,14 @@ impl DetectionCollector {
             if at < restarted + Detection::RECOVERY_WAIT_MIN {
                 return;
             }
-            self.sightings.record(AnomalyKind::RestartUnknown, member, restarted, observer);
+            self.wrong_views.record(AnomalyKind::RestartUnknown, member, restarted, observer);
         }
         if status == Status::Unknown
             && !truth.has_partial_views
             && let Some(joined) =
                 truth.generations.joined_at(member).filter(|joined| *joined + JOINS_WITHIN < at)
         {
-            self.sightings.record(AnomalyKind::JoinUnknown, member, joined, observer);
+            self.wrong_views.record(AnomalyKind::JoinUnknown, member, joined, observer);
         }
         if is_gone && !truth.faults.separate_now(observer, member) {
             self.false_positives.record_persisting(member);
@@ -162,12 +162,12 @@ impl DetectionCollector {
     fn check_gone_member(&mut self, Pair { observer, member }: Pair, status: Status, truth: &GroundTruth) {
         // Some protocols forget dead members after a while.
         let has_forgotten = status == Status::Unknown && self.failures.has_declared_dead(observer, member);
-        if truth.generations.is_throughout(observer)
+        if truth.generations.is_always_up(observer)
             && status != Status::Dead
             && !has_forgotten
             && let Some(crashed) = self.failures.mark_missed(member)
         {
-            self.sightings.record(AnomalyKind::CrashUnnoticed, member, crashed, observer);
+            self.wrong_views.record(AnomalyKind::UndetectedCrash, member, crashed, observer);
         }
     }
 }
@@ -183,9 +183,9 @@ impl Detection {
             |time| FaultReport::longest(faults, |fault| fault.kind == FaultKind::Partition, time);
         let longest_ended = |time| FaultReport::longest(faults, FaultReport::has_ended, time);
         Self {
-            partition_50_us: longest_partition(|fault| fault.noticed_50_us),
-            partition_99_us: longest_partition(|fault| fault.noticed_99_us),
-            partition_us: longest_partition(|fault| fault.noticed_us),
+            partition_50_us: longest_partition(|fault| fault.detected_50_us),
+            partition_99_us: longest_partition(|fault| fault.detected_99_us),
+            partition_us: longest_partition(|fault| fault.detected_us),
             no_false_positive_us: longest_ended(|fault| fault.no_false_positive_us),
             recovery_95_us: longest_ended(|fault| fault.healed_95_us),
             recovery_99_us: longest_ended(|fault| fault.healed_99_us),

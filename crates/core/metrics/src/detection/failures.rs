@@ -181,7 +181,7 @@ impl Failures {
             all_dead_us: histograms.keep(ALL_DEAD, all_dead),
             pairs_us: histograms.keep(PAIRS, pairs),
             undetected: self.crashes.values().filter(|crash| crash.is_missed).count() as u64,
-            each: if failures < FEW_FAILURES { times_by_failure } else { Vec::new() },
+            per_failure: if failures < FEW_FAILURES { times_by_failure } else { Vec::new() },
             ..Detection::default()
         }
     }

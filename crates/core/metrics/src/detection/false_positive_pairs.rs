@@ -39,7 +39,7 @@ impl FalsePositivePairs {
         let is_in_reach = !faults.separate_now(observer, member);
         self.pairs.insert((observer, member), Declaration { at, is_in_reach });
         if !is_in_reach {
-            return AnomalyKind::DeathByPartition;
+            return AnomalyKind::DeclaredDeadByPartition;
         }
         if !faults.ever_hits(member, observer) {
             self.of_healthy += 1;
@@ -48,7 +48,7 @@ impl FalsePositivePairs {
             }
         }
         let is_by_fault = faults.disturb(observer, member, at) || faults.disturb(member, observer, at);
-        if is_by_fault { AnomalyKind::DeathByFault } else { AnomalyKind::FalsePositive }
+        if is_by_fault { AnomalyKind::DeclaredDeadByFault } else { AnomalyKind::FalsePositive }
     }
 
     /// When the observer has last declared the live member dead.

@@ -5,7 +5,7 @@ use std::{
 
 use rumormill_protocol::{NodeId, Time};
 
-use super::{DeathsInReach, Detection};
+use super::{Detection, FalsePositiveDetails};
 use crate::{time::micros, truth::Pair};
 
 /// Live members that observers in reach considered dead. They count until the end of the run,
@@ -88,32 +88,34 @@ impl FalsePositives {
             let most = observers.entry(member).or_default();
             *most = count.max(*most);
         }
-        detection.false_positives_by_several = observers.values().filter(|count| **count > 1).count() as u64;
+        detection.false_positives_multi_observer =
+            observers.values().filter(|count| **count > 1).count() as u64;
         let report = self.report(start, end);
         detection.false_positives = report.nodes;
-        detection.deaths_in_reach = Some(report);
+        detection.false_positive_details = Some(report);
     }
 
-    fn report(&self, start: Time, end: Time) -> DeathsInReach {
+    fn report(&self, start: Time, end: Time) -> FalsePositiveDetails {
         let (healthy, hit): (Vec<_>, Vec<_>) = self.declared.values().partition(|member| member.is_healthy);
-        let lasting = self.at_end.iter().filter(|(node, _)| !self.declared.contains_key(node)).count() as u64;
-        let mut report = DeathsInReach {
-            nodes: self.count() + lasting,
+        let persistent =
+            self.at_end.iter().filter(|(node, _)| !self.declared.contains_key(node)).count() as u64;
+        let mut report = FalsePositiveDetails {
+            nodes: self.count() + persistent,
             healthy: healthy.len() as u64,
-            lasting,
+            persistent,
             fault: common_fault(&hit),
-            ..DeathsInReach::default()
+            ..FalsePositiveDetails::default()
         };
         let shown = if healthy.is_empty() { hit } else { healthy };
         let first = shown.iter().map(|member| micros(member.first - start));
         report.from_us = first.clone().min().unwrap_or(0);
         report.to_us = first.max().unwrap_or(0);
-        let lasts = shown.iter().map(|member| {
+        let duration = shown.iter().map(|member| {
             let until_end = if member.observers.is_empty() { Duration::ZERO } else { end - member.since };
             micros(member.longest.max(until_end))
         });
-        report.shortest_us = lasts.clone().min().unwrap_or(0);
-        report.longest_us = lasts.max().unwrap_or(0);
+        report.shortest_us = duration.clone().min().unwrap_or(0);
+        report.longest_us = duration.max().unwrap_or(0);
         report
     }
 }

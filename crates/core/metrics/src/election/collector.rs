@@ -81,14 +81,14 @@ impl Collector for ElectionCollector {
 }
 
 impl ElectionCollector {
-    /// Creates the collector for `nodes` nodes, of which the first `residents` are up from the start.
-    pub(crate) fn new(is_enabled: bool, nodes: usize, residents: usize, start: Time) -> Self {
+    /// Creates the collector for `nodes` nodes, of which the first `initial_nodes` are up from the start.
+    pub(crate) fn new(is_enabled: bool, nodes: usize, initial_nodes: usize, start: Time) -> Self {
         Self {
             is_enabled,
             start,
             leader_by_node: vec![None; nodes],
             followers: BTreeMap::new(),
-            live: residents,
+            live: initial_nodes,
             fresh_nodes: BTreeSet::new(),
             acting_leaders: BTreeSet::new(),
             paused: BTreeSet::new(),

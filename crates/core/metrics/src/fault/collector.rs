@@ -11,10 +11,10 @@ use crate::{
 };
 
 /// Largest shares of wrong views of live nodes for [`FaultReport::healed_95_us`] and [`FaultReport::healed_99_us`].
-const WRONG_VIEW_SHARES: [f64; 2] = [0.05, 0.01];
+const WRONG_VIEW_FRACTIONS: [f64; 2] = [0.05, 0.01];
 
-/// Shares of the separated pairs for [`FaultReport::noticed_50_us`], `noticed_99_us` and `noticed_us`.
-const NOTICED_SHARES: [f64; 3] = [0.5, 0.99, 1.0];
+/// Shares of the separated pairs for [`FaultReport::detected_50_us`], `detected_99_us` and `detected_us`.
+const DETECTED_FRACTIONS: [f64; 3] = [0.5, 0.99, 1.0];
 
 /// Tracks each fault until the cluster has recovered from it.
 #[derive(Debug)]
@@ -26,7 +26,7 @@ pub(crate) struct RecoveryCollector {
     /// Whether there are false alarms about live nodes, and whether live nodes are considered dead.
     has_alarms: bool,
     has_false_positives: bool,
-    /// The time since which the share of wrong views is at most that of [`WRONG_VIEW_SHARES`].
+    /// The time since which the share of wrong views is at most that of [`WRONG_VIEW_FRACTIONS`].
     mostly_right: [Option<Time>; 2],
 }
 
@@ -41,7 +41,7 @@ struct Recovery {
     declared_dead: BTreeSet<NodeId>,
     /// The number of its nodes that were live when it began.
     live: usize,
-    /// The times at which these deaths reached the shares of [`NOTICED_SHARES`].
+    /// The times at which these deaths reached the shares of [`DETECTED_FRACTIONS`].
     noticed_at: [Option<Time>; 3],
     /// The last time after its end, before it healed, at which a live node was considered dead.
     last_false_positive: Option<Time>,
@@ -87,7 +87,7 @@ impl Collector for RecoveryCollector {
             Observation::WronglyDeclaredDead(pair) => self.record_false_positive(at, pair, truth),
             Observation::WriteFinished(reach) => {
                 for (fault, recovery) in truth.faults.all().iter().zip(&mut self.recoveries) {
-                    if fault.planned.lasts.is_some() {
+                    if fault.planned.duration.is_some() {
                         recovery.agreement.add(reach, fault);
                     }
                 }
@@ -100,7 +100,7 @@ impl Collector for RecoveryCollector {
     fn is_settled(&self, truth: &GroundTruth) -> bool {
         truth.has_partial_views
             || truth.faults.all().iter().zip(&self.recoveries).all(|(fault, recovery)| {
-                let heals = fault.planned.lasts.is_some() || fault.planned.kind == FaultKind::JoinStorm;
+                let heals = fault.planned.duration.is_some() || fault.planned.kind == FaultKind::JoinStorm;
                 recovery.healed_at.is_some() || fault.began_at.is_none() || !heals
             })
     }
@@ -140,8 +140,8 @@ impl RecoveryCollector {
         let wrong_views = truth.false_suspicions.held_pairs() + deaths;
         let up = truth.generations.count_up();
         let pairs = (up * up.saturating_sub(1)) as f64;
-        for (since, share) in self.mostly_right.iter_mut().zip(WRONG_VIEW_SHARES) {
-            *since = if wrong_views as f64 <= share * pairs { Some(since.unwrap_or(at)) } else { None };
+        for (since, fraction) in self.mostly_right.iter_mut().zip(WRONG_VIEW_FRACTIONS) {
+            *since = if wrong_views as f64 <= fraction * pairs { Some(since.unwrap_or(at)) } else { None };
         }
         let had_alarms = std::mem::replace(&mut self.has_alarms, wrong_views > 0);
         if wrong_views > 0 && !had_alarms {
@@ -186,8 +186,8 @@ impl RecoveryCollector {
             }
             let pairs =
                 (2 * recovery.live * truth.generations.count_up().saturating_sub(recovery.live)) as f64;
-            for (noticed, share) in recovery.noticed_at.iter_mut().zip(NOTICED_SHARES) {
-                if noticed.is_none() && recovery.deaths_across as f64 >= share * pairs {
+            for (noticed, fraction) in recovery.noticed_at.iter_mut().zip(DETECTED_FRACTIONS) {
+                if noticed.is_none() && recovery.deaths_across as f64 >= fraction * pairs {
                     *noticed = Some(at);
                 }
             }
@@ -214,7 +214,7 @@ impl RecoveryCollector {
                     next.planned.kind == FaultKind::Rekey && Some(next.planned.at) == planned.end()
                 });
         let ended = if rekey_continues { None } else { fault.ended_at };
-        let noticed_us = recovery.noticed_at.map(|at| at.map(|at| micros(at - began)));
+        let detected_us = recovery.noticed_at.map(|at| at.map(|at| micros(at - began)));
         let mostly_healed =
             if recovery.healed_at.is_some() { recovery.mostly_healed } else { self.mostly_right };
         let mostly_healed_us = mostly_healed.map(|since| {
@@ -240,11 +240,11 @@ impl RecoveryCollector {
             nodes: planned.nodes.len() as u64,
             at_us: micros_between(truth.measured.start, began),
             until_us: ended.map(|ended| micros_between(truth.measured.start, ended)),
-            lasts_us: planned.lasts.map(micros),
+            duration_us: planned.duration.map(micros),
             declared_dead: recovery.declared_dead.len() as u64,
-            noticed_50_us: noticed_us[0],
-            noticed_99_us: noticed_us[1],
-            noticed_us: noticed_us[2],
+            detected_50_us: detected_us[0],
+            detected_99_us: detected_us[1],
+            detected_us: detected_us[2],
             healed_95_us: mostly_healed_us[0],
             healed_99_us: mostly_healed_us[1],
             no_false_positive_us,

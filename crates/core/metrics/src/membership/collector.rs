@@ -38,7 +38,7 @@ fn add(
     for inspection in inspections.iter().filter(|inspection| generations.is_up_at_end(inspection.node)) {
         observers += 1;
         for ((&member, &status), &generation) in
-            members.iter().zip(&inspection.statuses).zip(&inspection.lives)
+            members.iter().zip(&inspection.statuses).zip(&inspection.generations)
         {
             if !generations.is_up_at_end(member) {
                 let phantom = matches!(status, Status::Alive | Status::Suspect);
@@ -48,11 +48,11 @@ fn add(
             *match status {
                 Status::Alive => &mut membership.alive_pairs,
                 Status::Suspect => &mut membership.suspect_pairs,
-                Status::Dead | Status::Left => &mut membership.wrongly_gone_pairs,
+                Status::Dead | Status::Left => &mut membership.false_positive_pairs,
                 Status::Unknown => &mut membership.unknown_pairs,
             } += 1;
             let old = status != Status::Unknown && generation < generations.generation(member);
-            membership.old_life_pairs += u64::from(old);
+            membership.stale_generation_pairs += u64::from(old);
         }
     }
     membership.observers = membership.observers.max(observers);

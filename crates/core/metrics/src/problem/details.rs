@@ -6,7 +6,7 @@ pub struct Split {
     /// A fault made clocks run at different speeds.
     pub skewed: bool,
     /// Nodes joined while other nodes were cut off.
-    pub grew_apart: bool,
+    pub joined_during_partition: bool,
 }
 
 /// Explains why there was no leader.
@@ -65,11 +65,11 @@ pub enum Awaited {
 
 /// The remedy for an overloaded machine.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Relief {
+pub enum Remedy {
     /// Other programs caused most of the CPU usage.
     StopOtherPrograms {
         /// Their share of the CPU, from 0 to 1.
-        share: f64,
+        fraction: f64,
     },
     /// The nodes caused most of the CPU usage.
     FewerNodes {
@@ -93,7 +93,7 @@ pub struct MissingEvents {
     /// Writes that some node lacked.
     pub writes: u64,
     /// Scheduled writes that no node had made.
-    pub unmade_writes: u64,
+    pub unissued_writes: u64,
     /// Failures that some node did not know.
     pub failures: u64,
     /// Joins and leaves that some node did not know. A join also counts if the new node did not know all nodes.
@@ -109,7 +109,7 @@ pub struct MissingEvents {
     /// Live nodes that followed no leader, although there was one.
     pub nodes_without_leader: u64,
     /// Pairs of live nodes in which one considered the other dead.
-    pub wrongly_gone_pairs: u64,
+    pub false_positive_pairs: u64,
     /// Whether a node that missed a write never gets it.
     pub may_lose_writes: bool,
 }
@@ -118,7 +118,7 @@ impl MissingEvents {
     /// Whether no event is missing.
     pub(crate) const fn is_empty(&self) -> bool {
         !self.has_lower_bounds()
-            && self.unmade_writes + self.nodes_without_leader + self.wrongly_gone_pairs == 0
+            && self.unissued_writes + self.nodes_without_leader + self.false_positive_pairs == 0
     }
 
     /// Whether the times of the result include events that are missing.
@@ -130,7 +130,7 @@ impl MissingEvents {
     pub(super) const fn can_still_arrive(&self) -> bool {
         self.writes > 0 && !self.may_lose_writes
             || self.slots > 0 && self.slots != self.slots_without_majority
-            || self.member_events() + self.nodes_without_leader + self.wrongly_gone_pairs > 0
+            || self.member_events() + self.nodes_without_leader + self.false_positive_pairs > 0
     }
 
     const fn member_events(&self) -> u64 {

@@ -1,4 +1,5 @@
 use expect_test::expect_file;
+use strum::VariantNames;
 
 use super::*;
 
@@ -8,29 +9,29 @@ fn examples() -> Vec<Problem> {
     use Problem::*;
     use Severity::{Delayed, Invalid, Saturated, Warning};
     let stall = LongestStall { lasted_us: 5_020_000, phase: "measure", into_phase_us: 7_200_000, others: 0 };
-    let relief = Relief::FewerNodes { fitting_nodes: Some(660) };
-    let quota = |throttled_share| CpuQuota { cores: 0.5, throttled_share, throttled_seconds: 9.0 };
-    let lost = |lost, sent| LostPackets { sent, lost, share: lost as f64 / sent as f64 };
+    let remedy = Remedy::FewerNodes { fitting_nodes: Some(660) };
+    let quota = |throttled_fraction| CpuQuota { cores: 0.5, throttled_fraction, throttled_seconds: 9.0 };
+    let lost = |lost, sent| LostPackets { sent, lost, fraction: lost as f64 / sent as f64 };
     vec![
         Interrupted,
         MissingVariant,
-        FailedVariant,
+        RunFailed,
         NothingMeasured,
         IncompleteBoot { booted: 97, nodes: 100 },
         LostNodes { lost: 3, nodes: 100 },
         ProgramEnded { node: "n4".into(), exit: "exit code 1".into(), log: "out of memory".into() },
         NoWriteScheduled,
-        NoWriteMade { due: 60, refusal: Some(Refusal::ValueLength) },
-        RefusedWrites { refused: 353, due: 380, refusal: Refusal::Unsupported },
+        NoWriteMade { due: 60, rejection: Some(RejectReason::ValueLength) },
+        RejectedWrites { rejected: 353, due: 380, rejection: RejectReason::Unsupported },
         Unsupported { features: vec!["writes"] },
         SettingsWithoutEffect { settings: vec!["node.sync_interval".into()] },
-        LongerInterval(Reduction {
-            asked_interval_us: 1_000_000,
+        SyncIntervalRaised(IntervalAdjustment {
+            requested_interval_us: 1_000_000,
             used_interval_us: 25_000_000,
-            asked_bytes_per_second: 1.2e9,
-            fitting_bytes_per_second: 50e6,
+            requested_bytes_per_second: 1.2e9,
+            capacity_bytes_per_second: 50e6,
         }),
-        SyncBehind { share: 0.25 },
+        SyncBehind { fraction: 0.25 },
         ShortWarmUp { warm_up: Duration::from_secs(30), needed: Duration::from_secs(90) },
         UnsteadyTraffic { change: 0.3 },
         Drift(crate::Drift::State { from_bytes: 1_000.0, to_bytes: 450.0 }),
@@ -38,57 +39,57 @@ fn examples() -> Vec<Problem> {
         ReplacedValues,
         RecipeWithoutSteadyAfter,
         RecipeChangesDefaults { changes: vec!["a small heap".into()] },
-        LibraryNotRepeatable,
+        NondeterministicLibrary,
         ShortProbeTimeout { round_trip_us: 600_000, timeout_us: 500_000, needs_handshake: false },
         YoungDetector { age_us: 10_000_000, needed_us: 60_000_000, is_assumed: true },
         ReplacedSeeds { seeds: 3 },
-        MissingEvents(super::MissingEvents { writes: 12, failures: 1, ..super::MissingEvents::default() }),
+        NotConverged(MissingEvents { writes: 12, failures: 1, ..MissingEvents::default() }),
         NoLeader(Leaderless::NoMajority { up: 2, members: 5 }),
-        TwoLeaders { time_us: 9_000_000, cause: Split { skewed: true, grew_apart: false } },
-        TwoValues { slots: 2, cause: Split { skewed: false, grew_apart: true } },
+        TwoLeaders { time_us: 9_000_000, cause: Split { skewed: true, joined_during_partition: false } },
+        ConflictingDecisions { slots: 2, cause: Split { skewed: false, joined_during_partition: true } },
         UplinkDrops { packets: 1_200 },
         DownlinkDrops { packets: 1_200 },
         CpuDrops { packets: 1_200 },
-        NoCpuTime { packets_per_second: 15_000.0, core_share: 0.375 },
+        CpuNotModeled { packets_per_second: 15_000.0, core_fraction: 0.375 },
         NoCongestionControl { limit_bytes_per_second: 85_000.0, sent_bytes_per_second: 115_000.0 },
-        LongDatagrams { datagrams: 40 },
+        OversizedDatagrams { datagrams: 40 },
         WritesBehindMembers { members: QueueDepth { mean: 140.0, max: 300 } },
         LongQueues { warnings: 7, depth_max: 200, dropped: 0 },
-        Overflows { connections: 8, is_by_fault: false },
-        FirstContacts { share: 0.8 },
-        DialsToDeadNodes { share: 0.8, dials: 918, failed: 569 },
-        RepeatedHandshakes { share: 0.8 },
-        Lag { severity: Warning, p99_us: 60_000, changes_bytes: true, relief },
-        Lag { severity: Saturated, p99_us: 180_000, changes_bytes: true, relief },
-        DelayedTimes { delay_us: 120_000, lag_p99_us: 8_000, relief },
+        SendQueueOverflow { connections: 8, is_by_fault: false },
+        FirstContacts { fraction: 0.8 },
+        DialsToDeadNodes { fraction: 0.8, dials: 918, failed: 569 },
+        RepeatedHandshakes { fraction: 0.8 },
+        Lag { severity: Warning, p99_us: 60_000, changes_bytes: true, remedy },
+        Lag { severity: Saturated, p99_us: 180_000, changes_bytes: true, remedy },
+        DelayedTimes { delay_us: 120_000, lag_p99_us: 8_000, remedy },
         Stall { stall, host: None },
         BootStall(LongestStall { phase: "boot", ..stall }),
         ShortStalls(StallEffect { awaited: Awaited::Write, p99_us: 297_000, without_us: 1_300 }),
         DisturbedSteps { steps: 2, repeated: 2, reason: "Other programs used 30% of the cores.".into() },
         UnknownLoad,
-        BusyCores { severity: Warning, share: 0.7, relief },
-        BusyCores { severity: Delayed, share: 0.95, relief: Relief::StopOtherPrograms { share: 0.75 } },
-        OtherPrograms { share: 0.2 },
+        BusyCores { severity: Warning, fraction: 0.7, remedy },
+        BusyCores { severity: Delayed, fraction: 0.95, remedy: Remedy::StopOtherPrograms { fraction: 0.75 } },
+        OtherPrograms { fraction: 0.2 },
         Throttled { severity: Warning, quota: quota(0.02) },
         Throttled { severity: Delayed, quota: quota(0.5) },
         Swap { pages: 4_000, fitting_nodes: Some(800) },
-        MemoryWaits { severity: Warning, share: 0.02, fitting_nodes: None },
-        MemoryWaits { severity: Delayed, share: 0.2, fitting_nodes: Some(800) },
+        MemoryWaits { severity: Warning, fraction: 0.02, fitting_nodes: None },
+        MemoryWaits { severity: Delayed, fraction: 0.2, fitting_nodes: Some(800) },
         LittleMemory { free_bytes: 100_000_000, used_bytes: 2_000_000_000 },
         KernelDrops { severity: Warning, dropped: 12, sent: 100_000, fitting_nodes: None },
         KernelDrops { severity: Delayed, dropped: 500, sent: 100_000, fitting_nodes: None },
         KernelDrops { severity: Saturated, dropped: 1_234, sent: 100_000, fitting_nodes: Some(660) },
         RefusedPackets { packets: 40 },
         ForeignPackets { packets: 5_000 },
-        KernelDisagrees { node_bytes: 10_000_000, kernel_bytes: 10_400_000 },
+        ByteCountMismatch { node_bytes: 10_000_000, kernel_bytes: 10_400_000 },
         LateActions { severity: Warning, host: "b".into(), late_us: 40_000 },
         LateActions { severity: Delayed, host: "b".into(), late_us: 400_000 },
         NetworkLoss { severity: Warning, host: None, packets: lost(4, 500) },
         NetworkLoss { severity: Invalid, host: Some((Direction::Incoming, "b".into())), packets: lost(100, 500) },
         LostHost { host: "b".into(), at_us: 42_000_000, why: "its connection has ended".into() },
-        UncertainClocks { severity: Warning, uncertainty_us: 2_000 },
-        UncertainClocks { severity: Delayed, uncertainty_us: 104_000 },
-        SlowCoordinator { busy_share: 1.6 },
+        ClockUncertainty { severity: Warning, uncertainty_us: 2_000 },
+        ClockUncertainty { severity: Delayed, uncertainty_us: 104_000 },
+        SlowCoordinator { busy_fraction: 1.6 },
     ]
 }
 
@@ -99,7 +100,7 @@ A verdict in `result.json` has two lists. `reasons` say why the result is not va
 Each entry is an object:
 
 ```json
-{ \"code\": \"busy-cores\", \"text\": \"The machine's cores were busy 70.0% of the time, so a burst may overload it. …\" }
+{ \"code\": \"cpu-overload\", \"text\": \"The machine's cores were busy 70.0% of the time, so a burst may overload it. …\" }
 ```
 
 Scripts should compare the `code`, because a `text` can change in each version. \
@@ -117,7 +118,7 @@ With `saturated (times)`, the bytes stay valid.
 #[test]
 fn the_page_of_codes_has_an_example_of_each_problem() {
     let mut page = PAGE_HEAD.to_owned();
-    let mut codes = Vec::new();
+    let mut variants: Vec<&str> = Vec::new();
     for problem in examples() {
         let effect = match problem.severity() {
             Severity::Warning => "warning",
@@ -127,11 +128,26 @@ fn the_page_of_codes_has_an_example_of_each_problem() {
         };
         page +=
             &format!("| `{}` | {effect} | {} |\n", problem.code(), problem.to_string().replace('\n', " "));
-        codes.push(problem.code());
+        variants.push(problem.into());
     }
     expect_file!["../../../../../docs/reference/verdicts.md"].assert_eq(&page);
-    codes.dedup();
+    variants.dedup();
     // A problem on a host has no code of its own.
-    codes.push("on-host");
-    assert_eq!(codes, Problem::VARIANTS);
+    variants.push("OnHost");
+    assert_eq!(variants, Problem::VARIANTS);
+}
+
+#[test]
+fn problems_that_share_a_code_stay_distinct() {
+    let is_same =
+        |a: &Problem, b: &Problem| Problem::is_same((a.code(), &a.to_string()), (b.code(), &b.to_string()));
+    for a in examples() {
+        for b in examples() {
+            if std::mem::discriminant(&a) != std::mem::discriminant(&b) {
+                assert!(!is_same(&a, &b), "{a:?} would hide {b:?}");
+            }
+        }
+    }
+
+    assert!(is_same(&Problem::UplinkDrops { packets: 2 }, &Problem::UplinkDrops { packets: 3_000 }));
 }

@@ -4,14 +4,14 @@ use std::fmt;
 
 use humantime::format_duration;
 use rumormill_protocol::{
-    Refusal,
+    RejectReason,
     text::list,
     units::{bytes, bytes_per_second, count, duration_us, percent, seconds},
 };
 use rumormill_scenario::TYPICAL_CPU_PER_PACKET;
 
 use super::{
-    Awaited, Direction, Leaderless, LongestStall, MissingEvents, Problem, Relief, Severity, Split,
+    Awaited, Direction, Leaderless, LongestStall, MissingEvents, Problem, Remedy, Severity, Split,
     StallEffect,
 };
 use crate::{Drift, time::micros};
@@ -27,7 +27,7 @@ impl fmt::Display for Problem {
                 "The run was interrupted, so the metrics cover only a part of it. Repeat the run, and let it finish."),
             Self::MissingVariant => write!(out,
                 "The command ended before all runs were measured. Repeat it with --resume and the same --out."),
-            Self::FailedVariant => write!(out,
+            Self::RunFailed => write!(out,
                 "The cluster failed to start or stopped early. The cause was printed to standard error."),
             Self::NothingMeasured => write!(out,
                 "The measured phase has no data: it took no time, or no node sent a packet. Make phases.measure longer than \
@@ -44,16 +44,16 @@ impl fmt::Display for Problem {
                 "{node} ended by itself ({exit}). The last lines of its log:\n{log}"),
             Self::NoWriteScheduled => write!(out,
                 "No write was scheduled in the measured phase. Make phases.measure longer, or write more often."),
-            Self::NoWriteMade { due, refusal: None } => write!(out,
+            Self::NoWriteMade { due, rejection: None } => write!(out,
                 "{} writes were scheduled in the measured phase, but no node made one.",
                 count(*due)),
-            Self::NoWriteMade { due, refusal: Some(refusal) } => write!(out,
+            Self::NoWriteMade { due, rejection: Some(rejection) } => write!(out,
                 "{} writes were scheduled in the measured phase, but no node made one. Nodes refused them: {}.",
-                count(*due), cause_of_refusal(*refusal)),
+                count(*due), cause_of_rejection(*rejection)),
 
-            Self::RefusedWrites { refused, due, refusal } => write!(out,
+            Self::RejectedWrites { rejected, due, rejection } => write!(out,
                 "Nodes refused {} of {} writes: {}.",
-                count(*refused), count(*due), cause_of_refusal(*refusal)),
+                count(*rejected), count(*due), cause_of_rejection(*rejection)),
             Self::Unsupported { features } => write!(out,
                 "This program does not support {}. The run left it out, and has no metrics for it.",
                 features.join(" or ")),
@@ -63,16 +63,16 @@ impl fmt::Display for Problem {
             Self::SettingsWithoutEffect { settings } => write!(out,
                 "{} have no effect in this run. Remove them.",
                 settings.join(" and ")),
-            Self::LongerInterval(reduction) => write!(out,
+            Self::SyncIntervalRaised(interval_adjustment) => write!(out,
                 "Nodes exchanged state every {} instead of every {}. With the requested interval, the largest variant \
                  needs about {} in the whole cluster. This machine can handle about {}. \
                  Use --clock stepped, fewer nodes, or --force to try the requested interval.",
-                duration_us(reduction.used_interval_us), duration_us(reduction.asked_interval_us),
-                bytes_per_second(reduction.asked_bytes_per_second), bytes_per_second(reduction.fitting_bytes_per_second)),
-            Self::SyncBehind { share } => write!(out,
+                duration_us(interval_adjustment.used_interval_us), duration_us(interval_adjustment.requested_interval_us),
+                bytes_per_second(interval_adjustment.requested_bytes_per_second), bytes_per_second(interval_adjustment.capacity_bytes_per_second)),
+            Self::SyncBehind { fraction } => write!(out,
                 "Only {} of the scheduled sync rounds took place because the links were still busy, so the bandwidth \
                  understates what this strategy needs. Raise node.sync_interval or network.rate.",
-                percent(*share)),
+                percent(*fraction)),
             Self::ShortWarmUp { warm_up, needed } => write!(out,
                 "The warm-up lasted {}, but the traffic of writes needs {} to become steady. So the metrics can be too low. Set \
                  phases.warm_up to that time, or use --on sim.",
@@ -103,7 +103,7 @@ impl fmt::Display for Problem {
             Self::RecipeChangesDefaults { changes } => write!(out,
                 "The recipe changes defaults of this program: {}.",
                 changes.join("; ")),
-            Self::LibraryNotRepeatable => write!(out,
+            Self::NondeterministicLibrary => write!(out,
                 "The same seed can give slightly different metrics with this library. To see the difference, run it again, and \
                  compare both directories with rumormill diff."),
             Self::ShortProbeTimeout { round_trip_us, timeout_us, needs_handshake } => write!(out,
@@ -124,7 +124,7 @@ impl fmt::Display for Problem {
                 "A fault stopped all seed nodes together, so restarted nodes joined through others that stayed up. \
                  To see whether the cluster also recovers without these, set cluster.seeds to {:?}.",
                 Vec::from_iter(0..*seeds)),
-            Self::MissingEvents(events) => write!(out,
+            Self::NotConverged(events) => write!(out,
                 "When the run ended, {}. {}{}",
                 missing_events(events).join(", "),
                 if events.has_lower_bounds() {
@@ -132,7 +132,7 @@ impl fmt::Display for Problem {
                 } else {
                     ""
                 },
-                advice_for_missing_events(events).join(" ")),
+                hint_for_missing_events(events).join(" ")),
 
             Self::NoLeader(Leaderless::Unexplained) => write!(out,
                 "There was no leader in the whole measured phase."),
@@ -147,31 +147,31 @@ impl fmt::Display for Problem {
             Self::TwoLeaders { time_us, cause } => write!(out,
                 "There was more than one leader for a total of {}. {}",
                 duration_us(*time_us), causes_of_split(*cause)),
-            Self::TwoValues { slots, cause } => write!(out,
+            Self::ConflictingDecisions { slots, cause } => write!(out,
                 "Nodes acted on different values for {} slots. {}",
                 count(*slots), causes_of_split(*cause)),
 
             Self::UplinkDrops { packets } => write!(out,
-                "{} packets were dropped because they exceeded network.rate or group.up. Raise it, or reduce the traffic.",
+                "{} packets were dropped because they exceeded network.rate or group.uplink_rate. Raise it, or reduce the traffic.",
                 count(*packets)),
             Self::DownlinkDrops { packets } => write!(out,
-                "{} packets were dropped because they exceeded network.down or group.down. Raise it, or reduce the traffic.",
+                "{} packets were dropped because they exceeded network.downlink_rate or group.downlink_rate. Raise it, or reduce the traffic.",
                 count(*packets)),
             Self::CpuDrops { packets } => write!(out,
                 "{} packets were dropped because nodes could not handle them in time. \
                  Lower cluster.cpu_per_packet, or reduce the traffic.",
                 count(*packets)),
-            Self::NoCpuTime { packets_per_second, core_share } => write!(out,
+            Self::CpuNotModeled { packets_per_second, core_fraction } => write!(out,
                 "The busiest node sent and received {} packets per second, and simulated nodes need no CPU time. \
                  At {} per packet, a real node would need {} of a core, and may not keep up. \
                  Set cluster.cpu_per_packet={}us to simulate this.",
-                count(*packets_per_second as u64), duration_us(micros(TYPICAL_CPU_PER_PACKET)), percent(*core_share),
+                count(*packets_per_second as u64), duration_us(micros(TYPICAL_CPU_PER_PACKET)), percent(*core_fraction),
                 micros(TYPICAL_CPU_PER_PACKET)),
             Self::NoCongestionControl { limit_bytes_per_second, sent_bytes_per_second } => write!(out,
                 "This simulation has no congestion control, so its times can be much too short. \
                  With this loss and latency, a QUIC connection carries about {}, and a node sent {}. Use --fidelity quic.",
                 bytes_per_second(*limit_bytes_per_second), bytes_per_second(*sent_bytes_per_second)),
-            Self::LongDatagrams { datagrams } => write!(out,
+            Self::OversizedDatagrams { datagrams } => write!(out,
                 "{} datagrams were longer than 65,507 B, the limit of UDP. They were dropped, as on a real network. Send less \
                  at once, or use TCP.",
                 count(*datagrams)),
@@ -186,49 +186,49 @@ impl fmt::Display for Problem {
                 "Real nodes would log {} warnings about long queues. Up to {} messages waited in one node. \
                  {} messages were dropped.",
                 count(*warnings), count(*depth_max), count(*dropped)),
-            Self::Overflows { connections, is_by_fault: true } => write!(out,
+            Self::SendQueueOverflow { connections, is_by_fault: true } => write!(out,
                 "{} connections were closed because too much data waited for the peer. \
                  Faults paused, blocked or cut off nodes, and such nodes receive nothing.",
                 count(*connections)),
-            Self::Overflows { connections, is_by_fault: false } => write!(out,
+            Self::SendQueueOverflow { connections, is_by_fault: false } => write!(out,
                 "{} connections were closed because too much data waited for the peer. Send less state, or send it less often.",
                 count(*connections)),
-            Self::FirstContacts { share } => write!(out,
+            Self::FirstContacts { fraction } => write!(out,
                 "{} of the bytes set up connections (QUIC handshakes). Their share falls while nodes connect \
                  for the first time. Make phases.warm_up longer to measure a cluster that has run for a while.",
-                percent(*share)),
-            Self::DialsToDeadNodes { share, dials, failed } => write!(out,
+                percent(*fraction)),
+            Self::DialsToDeadNodes { fraction, dials, failed } => write!(out,
                 "{} of the bytes set up connections (QUIC handshakes). {} of {} attempts to connect failed, \
                  because nodes tried to reach crashed nodes. \
                  A system that uses UDP does not have this cost.",
-                percent(*share), count(*failed), count(*dials)),
-            Self::RepeatedHandshakes { share } => write!(out,
+                percent(*fraction), count(*failed), count(*dials)),
+            Self::RepeatedHandshakes { fraction } => write!(out,
                 "{} of the bytes set up connections (QUIC handshakes). Their share does not fall, \
                  because these nodes open connections again and again. \
                  A system that uses UDP does not have this cost.",
-                percent(*share)),
+                percent(*fraction)),
 
-            Self::Lag { severity: Severity::Warning, p99_us, changes_bytes, relief } => write!(out,
+            Self::Lag { severity: Severity::Warning, p99_us, changes_bytes, remedy } => write!(out,
                 "Nodes woke up {} late (p99), and all measured times include this delay.{} {}.",
                 duration_us(*p99_us),
                 if *changes_bytes { " Late nodes share packets, which can lower the bytes by 3% or more." } else { "" },
-                advice(*relief)),
-            Self::Lag { p99_us, relief, .. } => write!(out,
+                hint(*remedy)),
+            Self::Lag { p99_us, remedy, .. } => write!(out,
                 "Nodes woke up {} late (p99), so the measured times and bytes depend on this machine. \
                  {}, or use --clock stepped in one process.",
-                duration_us(*p99_us), advice(*relief)),
-            Self::DelayedTimes { delay_us, lag_p99_us, relief } => write!(out,
+                duration_us(*p99_us), hint(*remedy)),
+            Self::DelayedTimes { delay_us, lag_p99_us, remedy } => write!(out,
                 "Nodes woke up {} late (p99), and a message waits at each hop. So the machine explains \
                  up to {} of a time, which is more than a quarter of each marked one. \
                  {}, or use --clock stepped in one process.",
-                duration_us(*lag_p99_us), duration_us(*delay_us), advice(*relief)),
+                duration_us(*lag_p99_us), duration_us(*delay_us), hint(*remedy)),
             Self::Stall { stall, host } => write!(out,
                 "A process {} {}. The measured times include this stall, and it may have caused false suspicions. Repeat \
                  the run, and do not pause its processes or suspend the machine.",
-                host.as_ref().map_or_else(|| "of this run".to_owned(), |host| format!("on {host}")), stood_still(stall)),
+                host.as_ref().map_or_else(|| "of this run".to_owned(), |host| format!("on {host}")), describe_stall(stall)),
             Self::BootStall(stall) => write!(out,
                 "A process of this run {}. The boot times include this stall.",
-                stood_still(stall)),
+                describe_stall(stall)),
             Self::ShortStalls(StallEffect { awaited, p99_us, without_us }) => write!(out,
                 "Threads of this run stood still for moments. Without these stalls, \
                  the time until all nodes {} would be {} instead of {} (p99). Stop other programs, and repeat the run.",
@@ -239,28 +239,28 @@ impl fmt::Display for Problem {
             Self::UnknownLoad => write!(out,
                 "The load of this machine cannot be read, so rumormill notices an overload only if nodes wake up late. \
                  Run on Linux to check the load as well."),
-            Self::BusyCores { severity: Severity::Warning, share, relief } => write!(out,
+            Self::BusyCores { severity: Severity::Warning, fraction, remedy } => write!(out,
                 "The machine's cores were busy {} of the time, so a burst may overload it. {}.",
-                percent(*share), advice(*relief)),
-            Self::BusyCores { share, relief, .. } => write!(out,
+                percent(*fraction), hint(*remedy)),
+            Self::BusyCores { fraction, remedy, .. } => write!(out,
                 "The machine's cores were busy {} of the time, which leaves no reserve for bursts. {}.",
-                percent(*share), advice(*relief)),
-            Self::OtherPrograms { share } => write!(out,
+                percent(*fraction), hint(*remedy)),
+            Self::OtherPrograms { fraction } => write!(out,
                 "Other programs used {} of the machine's CPU. Stop them, and repeat the run.",
-                percent(*share)),
+                percent(*fraction)),
             Self::Throttled { quota, .. } => write!(out,
                 "The container used up its CPU limit of {} cores in {} of all periods, \
                  and the kernel throttled it for {}. Raise the limit, or run fewer nodes.",
-                quota.cores, percent(quota.throttled_share), seconds(quota.throttled_seconds)),
+                quota.cores, percent(quota.throttled_fraction), seconds(quota.throttled_seconds)),
             Self::Swap { pages, fitting_nodes } => write!(out,
                 "The machine read {} pages back from swap, which stops nodes for a while. Run {}, or free memory.",
                 count(*pages), fewer_nodes(*fitting_nodes)),
-            Self::MemoryWaits { severity: Severity::Warning, share, .. } => write!(out,
+            Self::MemoryWaits { severity: Severity::Warning, fraction, .. } => write!(out,
                 "Processes waited for memory {} of the time. Run fewer nodes, or free memory.",
-                percent(*share)),
-            Self::MemoryWaits { share, fitting_nodes, .. } => write!(out,
+                percent(*fraction)),
+            Self::MemoryWaits { fraction, fitting_nodes, .. } => write!(out,
                 "Processes waited for memory {} of the time, which stops nodes for a while. Run {}, or free memory.",
-                percent(*share), fewer_nodes(*fitting_nodes)),
+                percent(*fraction), fewer_nodes(*fitting_nodes)),
             Self::LittleMemory { free_bytes, used_bytes } => write!(out,
                 "Only {} of memory was free while this run used {}. Run fewer nodes, or free memory.",
                 bytes(*free_bytes as f64), bytes(*used_bytes as f64)),
@@ -279,7 +279,7 @@ impl fmt::Display for Problem {
                 "Nodes dropped {} packets from addresses outside the cluster. They count in no metric, \
                  but many of them can delay the nodes. Use other ports, and no NAT between the hosts.",
                 count(*packets)),
-            Self::KernelDisagrees { node_bytes, kernel_bytes } => write!(out,
+            Self::ByteCountMismatch { node_bytes, kernel_bytes } => write!(out,
                 "The nodes passed {} to the kernel, but the kernel counted {}. \
                  Do not trust the bytes of this run until the difference is explained.",
                 bytes(*node_bytes as f64), bytes(*kernel_bytes as f64)),
@@ -290,7 +290,7 @@ impl fmt::Display for Problem {
                 duration_us(*late_us)),
             Self::NetworkLoss { severity, host, packets } => write!(out,
                 "The network lost {} of the UDP packets {} ({} of {} test packets). {}",
-                percent(packets.share),
+                percent(packets.fraction),
                 match host {
                     Some((Direction::Outgoing, host)) => format!("from {host}"),
                     Some((Direction::Incoming, host)) => format!("to {host}"),
@@ -306,12 +306,12 @@ impl fmt::Display for Problem {
                 "The agent on {host} was lost {} after the start of the run: {why}. \
                  The metrics cover only the time until then. Check this host, and repeat the run.",
                 duration_us(*at_us)),
-            Self::UncertainClocks { uncertainty_us, .. } => write!(out,
+            Self::ClockUncertainty { uncertainty_us, .. } => write!(out,
                 "The clocks of the hosts can differ by {}, so shorter times are marked with !. \
                  Put a central host first in --hosts, and check that no clock drifts.",
                 duration_us(*uncertainty_us)),
-            Self::SlowCoordinator { busy_share } => write!(out,
-                "The coordinator needed {busy_share:.1} s to record each second, so a long run gets its writes late. \
+            Self::SlowCoordinator { busy_fraction } => write!(out,
+                "The coordinator needed {busy_fraction:.1} s to record each second, so a long run gets its writes late. \
                  Use a faster machine for it, or write less."),
             Self::OnHost { host, others, problem } => match others.len() {
                 0 => write!(out, "On {host}: {problem}"),
@@ -322,26 +322,28 @@ impl fmt::Display for Problem {
     }
 }
 
-const fn cause_of_refusal(refusal: Refusal) -> &'static str {
-    match refusal {
-        Refusal::KeyLength => "the key is too long for this protocol",
-        Refusal::ValueLength => "the value is too long for this protocol, so lower workload.write_bytes",
-        Refusal::Unsupported => "this protocol has no deletes, so set workload.deletes to 0",
-        Refusal::Absent => "the key to delete did not exist",
-        Refusal::TooManyKeys => "nodes already have as many keys as this protocol allows",
-        Refusal::TooManyWaiting => {
+const fn cause_of_rejection(rejection: RejectReason) -> &'static str {
+    match rejection {
+        RejectReason::KeyLength => "the key is too long for this protocol",
+        RejectReason::ValueLength => "the value is too long for this protocol, so lower workload.write_bytes",
+        RejectReason::Unsupported => "this protocol has no deletes, so set workload.delete_fraction to 0",
+        RejectReason::Absent => "the key to delete did not exist",
+        RejectReason::TooManyKeys => "nodes already have as many keys as this protocol allows",
+        RejectReason::TooManyWaiting => {
             "too many writes waited for a restarted node to get its earlier writes back"
         }
-        Refusal::CommandFailed => "the write command of the recipe failed; the log of the node has the error",
+        RejectReason::CommandFailed => {
+            "the write command of the recipe failed; the log of the node has the error"
+        }
     }
 }
 
-fn causes_of_split(Split { skewed, grew_apart }: Split) -> String {
+fn causes_of_split(Split { skewed, joined_during_partition }: Split) -> String {
     let mut causes = Vec::new();
     if skewed {
         causes.push("A fault made clocks run at different speeds, so a leader kept its lease longer than its voters did.");
     }
-    if grew_apart {
+    if joined_during_partition {
         causes.push("Nodes joined while others were cut off, so each side may have had a majority of the members that it knew.");
     }
     if causes.is_empty() {
@@ -357,7 +359,7 @@ fn missing_events(events: &MissingEvents) -> Vec<String> {
     #[rustfmt::skip]
     let kinds = [
         (events.writes, "write had not reached all nodes", "writes had not reached all nodes"),
-        (events.unmade_writes, "scheduled write had not been made", "scheduled writes had not been made"),
+        (events.unissued_writes, "scheduled write had not been made", "scheduled writes had not been made"),
         (events.failures, "failure was not known to all nodes", "failures were not known to all nodes"),
         (events.joins_and_leaves, "join or leave was not known to all nodes", "joins and leaves were not known to all nodes"),
         (events.restarts, "restarted node was still missing", "restarted nodes were still missing"),
@@ -365,7 +367,7 @@ fn missing_events(events: &MissingEvents) -> Vec<String> {
         (events.slots, "slot was not settled at all nodes", "slots were not settled at all nodes"),
         (events.nodes_without_leader, "live node followed no leader", "live nodes followed no leader"),
         (
-            events.wrongly_gone_pairs,
+            events.false_positive_pairs,
             "live node was considered dead by another",
             "pairs of live nodes had one that considered the other dead",
         ),
@@ -381,33 +383,33 @@ fn missing_events(events: &MissingEvents) -> Vec<String> {
     phrases
 }
 
-fn advice_for_missing_events(events: &MissingEvents) -> Vec<&'static str> {
-    let mut advice = Vec::new();
+fn hint_for_missing_events(events: &MissingEvents) -> Vec<&'static str> {
+    let mut hint = Vec::new();
     if events.may_lose_writes && events.writes > 0 {
-        advice.push("Nodes may never get writes that they missed.");
+        hint.push("Nodes may never get writes that they missed.");
     }
-    if events.unmade_writes > 0 {
-        advice.push("The nodes that should make writes were down or stood still.");
+    if events.unissued_writes > 0 {
+        hint.push("The nodes that should make writes were down or stood still.");
     }
     if events.slots_without_majority > 0 {
-        advice.push("Nodes cannot agree on a value while most of them are down.");
+        hint.push("Nodes cannot agree on a value while most of them are down.");
     }
     if events.can_still_arrive() {
-        advice.push(if advice.is_empty() {
+        hint.push(if hint.is_empty() {
             "Make phases.cool_down longer, or check whether faults or packet loss prevent this."
         } else {
             "For the rest, make phases.cool_down longer, or check whether faults or packet loss prevent this."
         });
     }
-    advice
+    hint
 }
 
-fn advice(relief: Relief) -> String {
-    match relief {
-        Relief::StopOtherPrograms { share } => {
-            format!("Stop other programs, which used {} of the CPU", percent(share))
+fn hint(remedy: Remedy) -> String {
+    match remedy {
+        Remedy::StopOtherPrograms { fraction } => {
+            format!("Stop other programs, which used {} of the CPU", percent(fraction))
         }
-        Relief::FewerNodes { fitting_nodes } => format!("Run {}", fewer_nodes(fitting_nodes)),
+        Remedy::FewerNodes { fitting_nodes } => format!("Run {}", fewer_nodes(fitting_nodes)),
     }
 }
 
@@ -418,7 +420,7 @@ fn fewer_nodes(fitting_nodes: Option<u64>) -> String {
     }
 }
 
-fn stood_still(stall: &LongestStall) -> String {
+fn describe_stall(stall: &LongestStall) -> String {
     let lasted = duration_us(stall.lasted_us);
     let into = duration_us(stall.into_phase_us);
     let others = match stall.others {

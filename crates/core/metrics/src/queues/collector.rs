@@ -23,8 +23,8 @@ impl Collector for QueuesCollector {
 
     #[inline]
     fn observe(&mut self, _: Time, observation: &Observation<'_>, _: &GroundTruth) {
-        let Observation::Looked(look) = observation else { return };
-        for Queues { members, intents, writes, .. } in look.nodes.iter().filter_map(|node| node.queues) {
+        let Observation::ProgressSampled(sample) = observation else { return };
+        for Queues { members, intents, writes, .. } in sample.nodes.iter().filter_map(|node| node.queues) {
             self.samples += 1;
             self.members.add(members);
             self.intents.add(intents);

@@ -4,7 +4,7 @@ use rumormill_protocol::Time;
 use rumormill_scenario::Scenario;
 
 use crate::{
-    Opinions, Shortcut, VariantResult, bandwidth,
+    Optimization, StatusChanges, VariantResult, bandwidth,
     churn::ChurnCollector,
     collector::{Collector, Details, End, Observation},
     conflicts::ConflictsCollector,
@@ -41,7 +41,7 @@ pub(super) struct Collectors {
     workload: WorkloadCollector,
     pub(super) convergence: ConvergenceCollector,
     /// These are stored beside the result.
-    pub(super) opinions: Opinions,
+    pub(super) status_changes: StatusChanges,
 }
 
 impl Collectors {
@@ -50,7 +50,7 @@ impl Collectors {
         let start = truth.measured.start;
         let elects = scenario.node.traits.election_lease.is_some();
         Self {
-            election: ElectionCollector::new(elects, nodes, truth.generations.residents(), start),
+            election: ElectionCollector::new(elects, nodes, truth.generations.initial_nodes(), start),
             consensus: ConsensusCollector::default(),
             conflicts: ConflictsCollector::new(scenario.workload.hot_keys > 0, nodes),
             churn: ChurnCollector::default(),
@@ -64,7 +64,7 @@ impl Collectors {
             stages: StagesCollector::new(scenario, start),
             workload: WorkloadCollector::default(),
             convergence: ConvergenceCollector::new(truth),
-            opinions: Opinions::default(),
+            status_changes: StatusChanges::default(),
         }
     }
 
@@ -84,7 +84,7 @@ impl Collectors {
         self.stages.observe(at, observation, truth);
         self.workload.observe(at, observation, truth);
         self.convergence.observe(at, observation, truth);
-        self.opinions.observe(at, observation, truth);
+        self.status_changes.observe(at, observation, truth);
     }
 
     pub(super) fn are_settled(&self, truth: &GroundTruth) -> bool {
@@ -115,7 +115,7 @@ impl Collectors {
         let write_bytes = workload.as_ref().and_then(|workload| workload.write_bytes);
         let lag = traffic.after.snapshot.lag.since(&traffic.before.snapshot.lag);
         let transport = traffic.transport();
-        let offload = (transport.offloaded_packets > 0).then_some(Shortcut::SegmentationOffload);
+        let offload = (transport.offloaded_packets > 0).then_some(Optimization::SegmentationOffload);
         VariantResult {
             election: self.election.finish(end, details),
             consensus: self.consensus.finish(end, details),
@@ -130,7 +130,7 @@ impl Collectors {
             bandwidth: bandwidth::finish(end, &faults, convergence.writes, write_bytes, details),
             workload,
             transport,
-            shortcuts: end.capabilities.shortcuts.iter().copied().chain(offload).collect(),
+            optimizations: end.capabilities.optimizations.iter().copied().chain(offload).collect(),
             utilization: utilization::finish(end),
             checks_per_period: checks_per_period(
                 &traffic.counters_by_node,

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use rumormill_net::TrafficCounters;
-use rumormill_protocol::{Cause, NodeId, NodeKind, connections_kept};
+use rumormill_protocol::{Cause, NodeId, NodeKind, idle_connections};
 use rumormill_scenario::{Boot, PlannedFault, Scenario};
 
-use super::{Ending, Recorder};
+use super::{Recorder, RunOutcome};
 use crate::{
-    Awaited, Churn, Conditions, CounterSnapshot, Handshaking, Leaderless, Learning, Phase,
+    Awaited, Churn, Conditions, CounterSnapshot, DetectorWarmUp, Handshaking, Leaderless, Phase,
     ProbeTimeoutTooShort, RealTime, Split, StallEffect, TimedSnapshot, TransportCounts, VariantResult, drift,
     is_member,
     stall::{self, Stall, longest_stall},
@@ -21,7 +21,7 @@ use crate::{
 const LEASE_LATENCIES: u32 = 40;
 
 /// If handshakes make up at least this share of the bytes, nodes keep opening connections to new peers.
-const NEW_PEERS_HANDSHAKE_SHARE: f64 = 0.1;
+const NEW_PEERS_HANDSHAKE_FRACTION: f64 = 0.1;
 
 /// Handshakes fall if their share in the second half of the measured phase is below this fraction of the
 /// first half. They do so while nodes connect for the first time.
@@ -29,14 +29,14 @@ const FIRST_CONTACTS_FALL: f64 = 0.8;
 
 /// If at least this share of the attempts to connect fails after crashes, attempts to reach dead nodes cause
 /// most handshake bytes. A failed attempt sends its first packet several times.
-const FAILED_DIALS_SHARE: f64 = 0.3;
+const FAILED_DIALS_FRACTION: f64 = 0.3;
 
 impl Recorder<'_> {
     pub(super) fn conditions(
         &self,
         variant: &VariantResult,
         traffic: &Traffic<'_>,
-        ending: &Ending,
+        ending: &RunOutcome,
     ) -> Conditions {
         let scenario = self.scenario;
         let election = &self.collectors.election;
@@ -49,30 +49,33 @@ impl Recorder<'_> {
             booted: variant.boot.nodes_up.max(count_booted_nodes(&traffic.before.snapshot, scenario)),
             lost: self.count_lost_nodes(last),
             interrupted: ending.is_interrupted,
-            held_up: began.iter().any(|fault| fault.kind.holds_up()),
-            cut_off: began.iter().any(|fault| fault.kind.cuts_off()),
-            writes_asked: scenario.has_writes(),
+            suspended: began.iter().any(|fault| fault.kind.suspends_nodes()),
+            partitioned: began.iter().any(|fault| fault.kind.is_partition()),
+            writes_requested: scenario.has_writes(),
             can_be_silent: !scenario.has_writes() && ending.capabilities.has_partial_views(scenario),
             writes_due: self.writes_due,
-            refusal: self.truth.writes.refusal(),
+            rejection: self.truth.writes.rejection(),
             leaderless: is_leaderless.then(|| {
                 leaderless_reason(scenario, self.count_running_nodes(&traffic.after), &variant.churn)
             }),
             two_leaders: split_causes(
                 began,
                 &variant.churn,
-                several_led_at.saturating_add(scenario.phases.head_start),
+                several_led_at.saturating_add(scenario.phases.fault_lead_time),
             ),
             // Agreement on values does not depend on clocks, so clock skew cannot explain it.
-            acted_on_two: Split { skewed: false, ..split_causes(began, &variant.churn, Duration::MAX) },
+            conflicting_decisions: Split {
+                skewed: false,
+                ..split_causes(began, &variant.churn, Duration::MAX)
+            },
             steady: ending.is_steady,
             state_drift: drift::of_state(traffic, &self.truth, variant.convergence.writes),
             bandwidth_drift: drift::of_bandwidth(traffic, variant.convergence.writes),
             handshakes: handshake_cause(traffic, &variant.transport, variant.detection.failures),
-            completed_sync_share: traffic.completed_sync_share(),
+            completed_sync_fraction: traffic.completed_sync_fraction(),
             may_lose_writes: scenario.node.traits.may_lose_writes,
             probe_timeout_too_short: probe_timeout_too_short(traffic, variant.detection.false_suspicions),
-            learning: self.learning(ending),
+            detector_warm_up: self.detector_warm_up(ending),
             replaced_seeds: scenario.replaced_seeds(),
             foreign_packets: last.total().foreign_packets,
             real_time: ending.capabilities.is_real_time().then(|| RealTime {
@@ -100,7 +103,7 @@ impl Recorder<'_> {
 
     /// Whether the first fault came while the failure detector may still have been learning. The age of the cluster
     /// counts from the warm-up, because nodes join during the boot. After a warm boot, the detector has nothing to learn.
-    fn learning(&self, ending: &Ending) -> Option<Learning> {
+    fn detector_warm_up(&self, ending: &RunOutcome) -> Option<DetectorWarmUp> {
         let Scenario { cluster, faults, node, phases, .. } = self.scenario;
         if cluster.boot == Boot::Warm {
             return None;
@@ -108,12 +111,12 @@ impl Recorder<'_> {
         let traits = &node.traits;
         let (_, warm_up) = ending.timeline.iter().find(|(phase, _)| *phase == Phase::WarmUp)?;
         let crash_age = self.collectors.detection.first_crash().map(|at| at - *warm_up);
-        let fault_ages = faults.iter().map(|fault| phases.warm_up - phases.head_start + fault.at);
+        let fault_ages = faults.iter().map(|fault| phases.warm_up - phases.fault_lead_time + fault.at);
         let age = fault_ages.chain(crash_age).min()?;
-        (age < traits.learning).then(|| Learning {
+        (age < traits.detector_warm_up).then(|| DetectorWarmUp {
             age_us: micros(age),
-            needed_us: micros(traits.learning),
-            is_assumed: traits.learning_is_assumed,
+            needed_us: micros(traits.detector_warm_up),
+            is_assumed: traits.detector_warm_up_is_assumed,
         })
     }
 
@@ -151,8 +154,8 @@ fn leaderless_reason(scenario: &Scenario, up: u64, churn: &Churn) -> Leaderless 
 fn split_causes(faults: &[PlannedFault], churn: &Churn, at: Duration) -> Split {
     let mut split = Split::default();
     for fault in faults.iter().filter(|fault| fault.at <= at) {
-        split.skewed |= fault.kind.concerns_clocks();
-        split.grew_apart |= churn.joined > 0 && fault.kind.divides();
+        split.skewed |= fault.kind.affects_clocks();
+        split.joined_during_partition |= churn.joined > 0 && fault.kind.divides();
     }
     split
 }
@@ -173,9 +176,9 @@ fn handshake_cause(traffic: &Traffic<'_>, transport: &TransportCounts, failures:
     let dials = transport.dials;
     let failed = transport.handshakes_failed;
     let half = traffic.midpoint.as_ref().unwrap_or(&traffic.before.snapshot);
-    let first = handshake_share(&half.counters_by_node_since(&traffic.before.snapshot));
-    let second = handshake_share(&traffic.after.snapshot.counters_by_node_since(half));
-    Some(if failures > 0 && failed as f64 >= dials as f64 * FAILED_DIALS_SHARE {
+    let first = handshake_fraction(&half.counters_by_node_since(&traffic.before.snapshot));
+    let second = handshake_fraction(&traffic.after.snapshot.counters_by_node_since(half));
+    Some(if failures > 0 && failed as f64 >= dials as f64 * FAILED_DIALS_FRACTION {
         Handshaking::ToTheDead { dials, failed }
     } else if second < first * FIRST_CONTACTS_FALL
         || keeps_new_connections(traffic, dials.saturating_sub(failed))
@@ -189,12 +192,12 @@ fn handshake_cause(traffic: &Traffic<'_>, transport: &TransportCounts, failures:
 /// Whether most of the `opened` connections were still open at the end, and nodes have room for one to each member.
 /// Handshakes then end when all pairs are connected.
 fn keeps_new_connections(traffic: &Traffic<'_>, opened: u64) -> bool {
-    let nodes = traffic.scenario.nodes_ever();
+    let nodes = traffic.scenario.total_nodes();
     // Halve the sum, because both ends count each connection.
     let open =
         |snapshot: &CounterSnapshot| snapshot.nodes.iter().map(|node| node.links_up as u64).sum::<u64>() / 2;
     let kept = open(&traffic.after.snapshot).saturating_sub(open(&traffic.before.snapshot));
-    connections_kept(nodes) + 1 >= nodes && 2 * kept > opened
+    idle_connections(nodes) + 1 >= nodes && 2 * kept > opened
 }
 
 /// Checks whether the modelled network is too slow for the probe timeout, and whether that had an effect. An
@@ -210,7 +213,7 @@ fn probe_timeout_too_short(traffic: &Traffic<'_>, false_suspicions: u64) -> Opti
     if probes == 0
         || needs_handshake
             && (2 * round_trip < timeout
-                || handshake_share(&traffic.counters_by_node) < NEW_PEERS_HANDSHAKE_SHARE)
+                || handshake_fraction(&traffic.counters_by_node) < NEW_PEERS_HANDSHAKE_FRACTION)
     {
         return None;
     }
@@ -223,7 +226,7 @@ fn probe_timeout_too_short(traffic: &Traffic<'_>, false_suspicions: u64) -> Opti
 }
 
 /// The share of handshakes in all QUIC bytes.
-fn handshake_share(counters_by_node: &[TrafficCounters]) -> f64 {
+fn handshake_fraction(counters_by_node: &[TrafficCounters]) -> f64 {
     let handshakes: u64 =
         counters_by_node.iter().map(|traffic_counters| traffic_counters.handshake_bytes).sum();
     let all: u64 = counters_by_node.iter().map(|traffic_counters| traffic_counters.quic_bytes).sum();

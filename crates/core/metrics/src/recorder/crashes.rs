@@ -4,12 +4,12 @@
 
 use rumormill_protocol::{NodeId, Time};
 
-use super::{Ending, Recorder};
+use super::{Recorder, RunOutcome};
 use crate::{
     AnomalyKind, Detection, Family, Record, VariantResult,
     collector::{Collector, DepartureKind, Details},
-    judge::judge_crashes,
     metrics,
+    validity::check_crashes,
 };
 
 impl Recorder<'_> {
@@ -26,7 +26,7 @@ impl Recorder<'_> {
     /// Ends the crash round, and adds it to the result and the record of the preceding run.
     pub fn finish_crashes(
         mut self,
-        ending: &Ending,
+        ending: &RunOutcome,
         wire_bytes_per_node_per_crash: Option<u64>,
         variant: &mut VariantResult,
         record: &mut Record,
@@ -34,12 +34,12 @@ impl Recorder<'_> {
         let traffic = self.end_traffic(&ending.snapshot);
         let mut details = Details::default();
         let mut round = self.variant(ending, &traffic, &mut details);
-        variant.verdict.merge(judge_crashes(&round, &self.conditions(&round, &traffic, ending)));
+        variant.verdict.merge(check_crashes(&round, &self.conditions(&round, &traffic, ending)));
         let agents = variant.fleet.iter_mut().flat_map(|fleet| &mut fleet.agents);
         for (agent, later) in agents.zip(round.fleet.take().into_iter().flat_map(|fleet| fleet.agents)) {
             agent.lost = later.lost;
             agent.lost_at_us = later.lost_at_us;
-            agent.lost_because = later.lost_because;
+            agent.lost_reason = later.lost_reason;
         }
         for metric in metrics().iter().filter(|metric| metric.family == Family::Detection) {
             if let Some(row) = metric.histogram
@@ -49,8 +49,8 @@ impl Recorder<'_> {
             }
         }
         round.anomalies.retain(|anomaly| {
-            use AnomalyKind::{CrashUnnoticed, FalsePositive, Split};
-            matches!(anomaly.kind, Split | FalsePositive | CrashUnnoticed)
+            use AnomalyKind::{FalsePositive, Split, UndetectedCrash};
+            matches!(anomaly.kind, Split | FalsePositive | UndetectedCrash)
         });
         round.anomalies.append(&mut variant.anomalies);
         variant.anomalies = self.worst_anomalies(round.anomalies);
@@ -58,10 +58,10 @@ impl Recorder<'_> {
             Detection { wire_bytes_per_node_per_crash, ..round.detection.with_alarms_of(&variant.detection) };
         variant.event_hash = round.event_hash;
         variant.packet_hash = round.packet_hash;
-        let opinions = record.opinions.get_or_insert_default();
-        opinions.left_out += self.collectors.opinions.left_out;
-        for opinion in self.collectors.opinions.changes {
-            opinions.add(opinion);
+        let status_changes = record.status_changes.get_or_insert_default();
+        status_changes.omitted += self.collectors.status_changes.omitted;
+        for opinion in self.collectors.status_changes.changes {
+            status_changes.add(opinion);
         }
     }
 }
@@ -74,8 +74,8 @@ impl Detection {
         self.false_positives_of_healthy_at_healthy += earlier.false_positives_of_healthy_at_healthy;
         if earlier.false_positives > self.false_positives {
             self.false_positives = earlier.false_positives;
-            self.false_positives_by_several = earlier.false_positives_by_several;
-            self.deaths_in_reach = earlier.deaths_in_reach;
+            self.false_positives_multi_observer = earlier.false_positives_multi_observer;
+            self.false_positive_details = earlier.false_positive_details;
             for (zone, earlier) in self.by_zone.values_mut().zip(earlier.by_zone.values()) {
                 zone.false_positive_pairs.clone_from(&earlier.false_positive_pairs);
             }

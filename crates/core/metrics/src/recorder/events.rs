@@ -24,7 +24,7 @@ impl Recorder<'_> {
         }
         match event {
             Event::Wrote { number, dot } => self.record_write(at, node, number, dot),
-            Event::Refused { number, refusal } => self.truth.writes.record_refusal(number, refusal),
+            Event::Rejected { number, rejection } => self.truth.writes.record_rejection(number, rejection),
             Event::Applied(dot) => self.record_arrival(dot, Arrival { node, at, delivery }, true),
             Event::Received(dot) => self.record_arrival(dot, Arrival { node, at, delivery }, false),
             Event::Lost(dot) => self.record_lost_write(at, node, dot),
@@ -38,10 +38,10 @@ impl Recorder<'_> {
             Event::LeaderChosen { .. } | Event::LeaderLost => {
                 self.leader_events.insert(node, TimedEvent { at, node, event, delivery });
             }
-            Event::Conflict(..) | Event::Settled { .. } => {}
+            Event::Conflict(..) | Event::Decided { .. } => {}
         }
         // A new node writes its own keys before it has contact with others.
-        if !matches!(event, Event::Wrote { .. } | Event::Refused { .. })
+        if !matches!(event, Event::Wrote { .. } | Event::Rejected { .. })
             && self.truth.catch_up.try_finish(node)
         {
             self.truth.generations.record_caught_up(node, at);

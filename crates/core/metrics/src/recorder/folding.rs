@@ -7,10 +7,10 @@ use crate::collector::Observation;
 
 /// A simulation does not fold until it has more open writes than this. So a short run evaluates all writes at its end,
 /// when it is known which nodes restarted after each write.
-const KEPT_WRITES: usize = 2_000;
+const RETAINED_WRITES: usize = 2_000;
 
 /// The same limit in pairs of a write and a node. The lower limit applies.
-const KEPT_PAIRS: usize = 4_000_000;
+const RETAINED_PAIRS: usize = 4_000_000;
 
 /// The number of new pairs between two folds. A fold takes a few milliseconds, in which real nodes get no writes.
 const PAIRS_PER_FOLD: usize = 65_536;
@@ -26,8 +26,8 @@ pub(super) struct FoldSchedule {
 
 impl FoldSchedule {
     pub(super) fn new(is_real_time: bool, nodes: usize) -> Self {
-        let new_writes_min = (PAIRS_PER_FOLD / nodes.max(1)).clamp(1, KEPT_WRITES);
-        let kept_writes = (KEPT_PAIRS / nodes.max(1)).clamp(1, KEPT_WRITES);
+        let new_writes_min = (PAIRS_PER_FOLD / nodes.max(1)).clamp(1, RETAINED_WRITES);
+        let kept_writes = (RETAINED_PAIRS / nodes.max(1)).clamp(1, RETAINED_WRITES);
         Self { open_writes_max: if is_real_time { new_writes_min } else { kept_writes }, new_writes_min }
     }
 }

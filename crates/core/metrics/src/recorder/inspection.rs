@@ -23,7 +23,7 @@ impl Recorder<'_> {
     /// Whether all live nodes know the current generation of these members.
     pub fn all_know_generations(&self, members: &[NodeId], inspections: &[Inspection]) -> bool {
         let up = inspections.iter().filter(|inspection| self.truth.generations.is_up_at_end(inspection.node));
-        let mut known = up.flat_map(|inspection| members.iter().zip(&inspection.lives));
+        let mut known = up.flat_map(|inspection| members.iter().zip(&inspection.generations));
         known.all(|(&member, &generation)| generation >= self.truth.generations.generation(member))
     }
 
@@ -54,7 +54,7 @@ impl Recorder<'_> {
                 continue;
             }
             for ((&member, &status), &generation) in
-                members.iter().zip(&inspection.statuses).zip(&inspection.lives)
+                members.iter().zip(&inspection.statuses).zip(&inspection.generations)
             {
                 let pair = Pair { observer, member };
                 self.observe(at, Observation::FinalView { pair, status, generation });

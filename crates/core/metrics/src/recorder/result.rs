@@ -7,14 +7,14 @@ use crate::{
     Anomaly, AnomalyKind, BootResult, Capabilities, FleetResult, Gap, MachineUsage, Phase, Recording,
     TimeSeries, TimedSnapshot, VariantResult,
     collector::{Details, End, Observation},
-    judge,
     time::micros,
     traffic::Traffic,
+    validate,
 };
 
 /// The facts about a run that only its driver knows.
 #[derive(Debug, Default)]
-pub struct Ending {
+pub struct RunOutcome {
     /// The name of the variant.
     pub name: String,
     /// The name of the protocol.
@@ -41,15 +41,15 @@ impl<'a> Recorder<'a> {
     /// Creates the result with its verdict, and the recorded data behind it. `series` is the course of the run.
     ///
     /// An interrupted run ends its measured phase now. If the interruption came before the measured phase, that phase is empty.
-    pub fn finish(mut self, ending: &Ending, series: TimeSeries) -> (VariantResult, Recording) {
+    pub fn finish(mut self, ending: &RunOutcome, series: TimeSeries) -> (VariantResult, Recording) {
         let traffic = self.end_traffic(&ending.snapshot);
         let mut details = Details::default();
         let mut variant = self.variant(ending, &traffic, &mut details);
-        variant.verdict = judge(&variant, &self.conditions(&variant, &traffic, ending));
+        variant.verdict = validate(&variant, &self.conditions(&variant, &traffic, ending));
         let recording = Recording {
             histograms: details.histograms,
             series,
-            opinions: self.collectors.opinions,
+            status_changes: self.collectors.status_changes,
             nodes: traffic.by_node(),
         };
         (variant, recording)
@@ -67,7 +67,7 @@ impl<'a> Recorder<'a> {
     /// The result without its verdict. Only the histograms remain in `details`.
     pub(super) fn variant(
         &self,
-        ending: &Ending,
+        ending: &RunOutcome,
         traffic: &Traffic<'_>,
         details: &mut Details,
     ) -> VariantResult {
@@ -96,8 +96,8 @@ impl<'a> Recorder<'a> {
         VariantResult {
             name: ending.name.clone(),
             protocol: ending.protocol.clone(),
-            follows: traits.follows.map(str::to_owned),
-            leaves_out: traits.leaves_out.map(str::to_owned),
+            model_of: traits.model_of.map(str::to_owned),
+            limitations: traits.limitations.map(str::to_owned),
             ip: scenario.network.ip,
             nodes: scenario.cluster.nodes as u64,
             measured_seconds: traffic.seconds(),

@@ -12,7 +12,7 @@ use std::{sync::LazyLock, time::Duration};
 
 use rumormill_net::{Inspection, NodeSnapshot};
 use rumormill_node::NodeSettings;
-use rumormill_protocol::{Dot, Event, Refusal, Status};
+use rumormill_protocol::{Dot, Event, RejectReason, Status};
 use rumormill_scenario::{FaultSettings, PlannedFault, Protocols, RUMORMILL, ScenarioBuilder};
 
 use super::*;
@@ -54,14 +54,22 @@ fn recorder(events: &[(u64, u32, Event)]) -> Recorder {
 }
 
 fn planned(kind: FaultKind, nodes: &[u32]) -> PlannedFault {
-    let lasts = match kind {
+    let duration = match kind {
         FaultKind::Crash | FaultKind::Leave | FaultKind::JoinStorm => None,
         FaultKind::Partition => Some(Duration::from_secs(5)),
         _ => Some(Duration::from_secs(1)),
     };
     let at = Duration::ZERO;
     let nodes = nodes.iter().copied().map(NodeId).collect();
-    PlannedFault { at, kind, lasts, settings: FaultSettings::default(), nodes, apart: None, recurrence: None }
+    PlannedFault {
+        at,
+        kind,
+        duration,
+        settings: FaultSettings::default(),
+        nodes,
+        apart: None,
+        recurrence: None,
+    }
 }
 
 /// A recorder for three nodes with these faults. The test starts the faults.
@@ -70,10 +78,15 @@ fn faulty(faults: &[(FaultKind, u32)]) -> Recorder {
     cluster(3, 0, faults)
 }
 
-/// A recorder for `residents` nodes of the boot and `newcomers` that join later, measured from 1 s to 11 s.
-fn cluster(residents: usize, newcomers: usize, faults: Vec<PlannedFault>) -> Recorder {
-    let truth =
-        GroundTruth::new(residents, newcomers, ms(1_000)..END, vec![BOOTED; residents + newcomers], faults);
+/// A recorder for `initial_nodes` nodes of the boot and `newcomers` that join later, measured from 1 s to 11 s.
+fn cluster(initial_nodes: usize, newcomers: usize, faults: Vec<PlannedFault>) -> Recorder {
+    let truth = GroundTruth::new(
+        initial_nodes,
+        newcomers,
+        ms(1_000)..END,
+        vec![BOOTED; initial_nodes + newcomers],
+        faults,
+    );
     Recorder::with_truth(&SCENARIO, InitialState::default(), truth)
 }
 
@@ -84,8 +97,8 @@ fn feed(recorder: &mut Recorder, events: &[(u64, u32, Event)]) {
 }
 
 /// A restarted or new node gets the initial writes of the nodes of the boot.
-fn apply_initial_writes(recorder: &mut Recorder, at: u64, node: u32, residents: u32) {
-    (0..residents).for_each(|writer| feed(recorder, &[(at, node, Event::Applied(dot(writer, 0)))]));
+fn apply_initial_writes(recorder: &mut Recorder, at: u64, node: u32, initial_nodes: u32) {
+    (0..initial_nodes).for_each(|writer| feed(recorder, &[(at, node, Event::Applied(dot(writer, 0)))]));
 }
 
 fn wrote(number: u64, dot: Dot) -> Event {
@@ -110,7 +123,7 @@ fn inspect_generations(
     let inspection = Inspection {
         node: NodeId(node),
         statuses: statuses.to_vec(),
-        lives: generations.to_vec(),
+        generations: generations.to_vec(),
         versions: vec![BOOTED + version],
     };
     recorder.inspected_members(ms(11_000), &[0, 1, 2].map(NodeId), std::slice::from_ref(&inspection));
@@ -124,7 +137,7 @@ fn result(recorder: &Recorder) -> VariantResult {
         ..CounterSnapshot::default()
     };
     let before = TimedSnapshot { at: ms(1_000), snapshot: snapshot.clone() };
-    let ending = Ending { snapshot: TimedSnapshot { at: END, snapshot }, ..Ending::default() };
+    let ending = RunOutcome { snapshot: TimedSnapshot { at: END, snapshot }, ..RunOutcome::default() };
     let traffic = Traffic::between(&SCENARIO, &recorder.truth, before, ending.snapshot.clone());
     recorder.variant(&ending, &traffic, &mut Details::default())
 }

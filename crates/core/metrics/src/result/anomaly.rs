@@ -43,11 +43,11 @@ pub enum AnomalyKind {
     /// A live node lost a write of another live node again, and no fault hit them.
     LostWrite,
     /// A live node does not consider a crashed node dead at the end.
-    CrashUnnoticed,
+    UndetectedCrash,
     /// A live node was declared dead, because a fault held up this node or the other one.
-    DeathByFault,
+    DeclaredDeadByFault,
     /// A live node was declared dead by nodes from which a partition separated it. A result has only the first case.
-    DeathByPartition,
+    DeclaredDeadByPartition,
     /// The restarted node that live nodes considered dead or gone for longest. In the end, all knew it again.
     RestartMissing,
     /// The write that took longest to reach all nodes.
@@ -60,14 +60,14 @@ impl Anomaly {
 
     /// Whether the cluster made a mistake that no fault of the scenario explains.
     pub fn is_bad(&self) -> bool {
-        self.kind < AnomalyKind::DeathByFault
+        self.kind < AnomalyKind::DeclaredDeadByFault
     }
 }
 
 impl AnomalyKind {
     /// Whether a live node was declared dead.
     pub const fn is_death(self) -> bool {
-        matches!(self, Self::FalsePositive | Self::DeathByFault | Self::DeathByPartition)
+        matches!(self, Self::FalsePositive | Self::DeclaredDeadByFault | Self::DeclaredDeadByPartition)
     }
 }
 
@@ -88,15 +88,15 @@ impl fmt::Display for Anomaly {
                 write!(out, "n{node} joined, and {who} did not know it until the end")
             }
             AnomalyKind::Split => write!(out, "n{node} was up, and {who} considered it dead until the end"),
-            AnomalyKind::FalsePositive | AnomalyKind::DeathByFault => {
+            AnomalyKind::FalsePositive | AnomalyKind::DeclaredDeadByFault => {
                 write!(out, "n{node} was up, and {who} declared it dead")
             }
-            AnomalyKind::DeathByPartition => {
+            AnomalyKind::DeclaredDeadByPartition => {
                 write!(out, "n{node} was up, and {who} declared it dead during a partition")
             }
             AnomalyKind::MissingWrite => write!(out, "{write} of n{node} never reached {who}"),
             AnomalyKind::LostWrite => write!(out, "{write} of n{node} disappeared from {who}"),
-            AnomalyKind::CrashUnnoticed => {
+            AnomalyKind::UndetectedCrash => {
                 write!(out, "n{node} crashed, and {who} did not know it until the end")
             }
             AnomalyKind::RestartMissing => {

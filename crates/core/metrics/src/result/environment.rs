@@ -11,7 +11,7 @@ pub struct Environment {
     /// Version of the compiler.
     pub rustc: String,
     /// Whether the program was built with optimisations. Without them, CPU times are not representative.
-    pub optimised: bool,
+    pub optimized: bool,
     /// Operating system and architecture.
     pub os: String,
     /// Kernel release.

@@ -18,7 +18,7 @@ pub struct FleetResult {
     pub actions_late_us_max: u64,
     /// The time that the coordinator needed to record the measured phase, divided by its length. Above 1, it falls behind.
     #[serde(default)]
-    pub coordinator_busy_share: f64,
+    pub coordinator_busy_fraction: f64,
     /// The test packets between all hosts. Missing if there were none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loss: Option<LostPackets>,
@@ -35,7 +35,7 @@ impl FleetResult {
 
     /// Whether the events came faster than the coordinator could record them.
     pub fn has_slow_coordinator(&self) -> bool {
-        self.coordinator_busy_share > 1.0
+        self.coordinator_busy_fraction > 1.0
     }
 }
 
@@ -77,14 +77,14 @@ pub struct AgentResult {
     pub lost_at_us: Option<u64>,
     /// The reason of the loss.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub lost_because: Option<String>,
+    pub lost_reason: Option<String>,
     /// Its host. Missing with `--processes`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub environment: Option<HostEnvironment>,
     /// Bytes that its nodes sent in the measured phase.
     pub wire_bytes: u64,
     /// The part of `wire_bytes` that reached the kernel, including duplicates of the modelled network.
-    pub handed_over_wire_bytes: u64,
+    pub submitted_wire_bytes: u64,
     /// Offset of its clock to the coordinator's clock: before the boot, in the measured phase and at the end.
     pub clock: Vec<ClockOffset>,
     /// How late its nodes woke up for their timers in the measured phase.
@@ -128,7 +128,7 @@ pub struct LostPackets {
     /// Packets that did not arrive.
     pub lost: u64,
     /// `lost` divided by `sent`.
-    pub share: f64,
+    pub fraction: f64,
 }
 
 impl LostPackets {
@@ -136,7 +136,7 @@ impl LostPackets {
     pub fn add(&mut self, sent: u64, received: u64) {
         self.sent = self.sent.saturating_add(sent);
         self.lost = self.lost.saturating_add(sent.saturating_sub(received));
-        self.share = self.lost as f64 / self.sent.max(1) as f64;
+        self.fraction = self.lost as f64 / self.sent.max(1) as f64;
     }
 }
 

@@ -7,5 +7,5 @@ use serde::{Deserialize, Serialize};
 pub struct Staleness {
     /// The share of reads that miss at least one write made before. Computed exactly, as an integral over
     /// time.
-    pub share: f64,
+    pub fraction: f64,
 }

@@ -29,14 +29,14 @@ pub struct Summary {
     /// The percentiles including events that had not happened when the run ended.
     /// Missing if all happened, and none took longer than the range of a histogram, which is one year.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub at_least: Option<AtLeast>,
+    pub at_least: Option<LowerBounds>,
 }
 
 /// Percentiles in microseconds that include missing events. An event that had not happened when the run ended
 /// counts with its waiting time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct AtLeast {
+pub struct LowerBounds {
     /// Number of missing events.
     pub missing: u64,
     /// Percentiles from this value on are lower bounds, because missing events decide them.
@@ -58,7 +58,7 @@ impl Summary {
     #[must_use]
     pub fn including_missing(&self) -> Self {
         match self.at_least {
-            Some(AtLeast { p50, p90, p99, p999, max, .. }) => Self { p50, p90, p99, p999, max, ..*self },
+            Some(LowerBounds { p50, p90, p99, p999, max, .. }) => Self { p50, p90, p99, p999, max, ..*self },
             None => *self,
         }
     }
@@ -89,7 +89,7 @@ impl Histogram {
         };
         let Summary { p50, p90, p99, p999, max, .. } = summary;
         let at_least =
-            (max >= MAX_US).then_some(AtLeast { missing: 0, from: MAX_US, p50, p90, p99, p999, max });
+            (max >= MAX_US).then_some(LowerBounds { missing: 0, from: MAX_US, p50, p90, p99, p999, max });
         Summary { at_least, ..summary }
     }
 }

@@ -24,17 +24,17 @@ pub struct TransportCounts {
     /// Packets received.
     pub packets_received: u64,
     /// Packets dropped because the sender's queue for `network.rate` was full.
-    pub crowded_out: u64,
-    /// Packets dropped because the receiver's queue for `network.down` was full.
+    pub uplink_drops: u64,
+    /// Packets dropped because the receiver's queue for `network.downlink_rate` was full.
     pub downlink_drops: u64,
     /// Packets that the operating system refused to send.
-    pub send_refused: u64,
+    pub send_errors: u64,
     /// Packets that the kernel dropped at the receiver because a socket buffer was full.
     pub kernel_drops: u64,
     /// Packets received that belong to no connection and open none.
-    pub garbage_packets: u64,
+    pub stray_packets: u64,
     /// Messages received that could not be decoded.
-    pub garbage_messages: u64,
+    pub malformed_messages: u64,
 }
 
 const fn is_zero(count: &u64) -> bool {
@@ -61,12 +61,12 @@ impl TransportCounts {
             offloaded_packets: total.offloaded_packets,
             foreign_packets: total.foreign_packets,
             packets_received: total.packets_received,
-            crowded_out: total.crowded_out,
+            uplink_drops: total.uplink_drops,
             downlink_drops: total.downlink_drops,
-            send_refused: total.send_refused,
+            send_errors: total.send_errors,
             kernel_drops,
-            garbage_packets: total.garbage_packets,
-            garbage_messages: total.garbage_messages,
+            stray_packets: total.stray_packets,
+            malformed_messages: total.malformed_messages,
         }
     }
 }

@@ -12,15 +12,15 @@ pub struct Verdict {
     /// The status.
     pub status: VerdictStatus,
     /// The reasons if the status is not valid. Empty otherwise.
-    pub reasons: Vec<Remark>,
+    pub reasons: Vec<Diagnostic>,
     /// Problems that the reader of the metrics should know, but that do not make them invalid.
-    pub warnings: Vec<Remark>,
+    pub warnings: Vec<Diagnostic>,
     /// Whether the run ended before everything was measured. Missing if it finished.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unfinished: bool,
     /// Whether the status is `saturated`, but the reasons affect only times. The bytes are then valid. Missing otherwise.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub only_times: bool,
+    pub latency_only: bool,
     /// The time that the machine can have added to the way of a message through the cluster, if this is the only
     /// reason. It spoils only times between 20 ms and four times this delay.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -30,11 +30,18 @@ pub struct Verdict {
 /// A reason or a warning, as a result keeps it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Remark {
-    /// The name of the problem for scripts, such as `busy-cores`. verdicts.md lists all codes. Later versions may add some.
+pub struct Diagnostic {
+    /// The name of the problem for scripts, such as `cpu-overload`. verdicts.md lists all codes. Later versions may add some.
     pub code: String,
     /// The problem and its remedy, for people.
     pub text: String,
+}
+
+impl Diagnostic {
+    /// Whether both report the same problem, possibly with different figures.
+    pub fn is_same_problem(&self, other: &Self) -> bool {
+        Problem::is_same((&self.code, &self.text), (&other.code, &other.text))
+    }
 }
 
 /// How far metrics can be trusted, from good to bad.
@@ -72,10 +79,10 @@ pub enum Basis {
 
 impl Basis {
     /// Whether metrics with this basis can be trusted. The arguments are those of a [`Verdict`].
-    pub const fn is_valid(self, status: VerdictStatus, only_times: bool) -> bool {
+    pub const fn is_valid(self, status: VerdictStatus, latency_only: bool) -> bool {
         match (status, self) {
             (VerdictStatus::Valid, _) | (VerdictStatus::Saturated, Self::Facts) => true,
-            (VerdictStatus::Saturated, Self::Bytes) => only_times,
+            (VerdictStatus::Saturated, Self::Bytes) => latency_only,
             (VerdictStatus::Saturated, Self::Times) | (VerdictStatus::Invalid, _) => false,
         }
     }
@@ -98,40 +105,40 @@ impl Verdict {
         let delay_us = match problem {
             Problem::DelayedTimes { delay_us, .. } => Some(delay_us),
             // The error of the clocks marks its times itself.
-            Problem::UncertainClocks { .. } => Some(0),
+            Problem::ClockUncertainty { .. } => Some(0),
             _ => None,
         };
         self.worsen(severity.status(), severity == Severity::Delayed, delay_us);
         self.unfinished |= problem.is_unfinished();
-        let remarks = if severity == Severity::Warning { &mut self.warnings } else { &mut self.reasons };
-        remarks.push(Remark { code: problem.code().to_owned(), text: problem.to_string() });
+        let diagnostics = if severity == Severity::Warning { &mut self.warnings } else { &mut self.reasons };
+        diagnostics.push(Diagnostic { code: problem.code().to_owned(), text: problem.to_string() });
     }
 
     /// Adds the verdict on another phase or run. Each problem is named once.
     pub fn merge(&mut self, later: Self) {
-        self.worsen(later.status, later.only_times, later.machine_delay_us);
+        self.worsen(later.status, later.latency_only, later.machine_delay_us);
         self.unfinished |= later.unfinished;
         for (known, mut new) in [(&mut self.reasons, later.reasons), (&mut self.warnings, later.warnings)] {
-            new.retain(|remark| known.iter().all(|other| other.code != remark.code));
+            new.retain(|diagnostic| known.iter().all(|other| !other.is_same_problem(diagnostic)));
             known.append(&mut new);
         }
     }
 
     /// The reasons, followed by the warnings.
-    pub fn remarks(&self) -> impl Iterator<Item = &Remark> {
+    pub fn diagnostics(&self) -> impl Iterator<Item = &Diagnostic> {
         self.reasons.iter().chain(&self.warnings)
     }
 
     /// Whether metrics with this basis can be trusted.
     pub const fn trusts(&self, basis: Basis) -> bool {
-        basis.is_valid(self.status, self.only_times)
+        basis.is_valid(self.status, self.latency_only)
     }
 
-    fn worsen(&mut self, status: VerdictStatus, only_times: bool, delay_us: Option<u64>) {
+    fn worsen(&mut self, status: VerdictStatus, latency_only: bool, delay_us: Option<u64>) {
         if !status.is_valid() {
             let earlier_us = if self.status.is_valid() { Some(0) } else { self.machine_delay_us };
             self.machine_delay_us = earlier_us.zip(delay_us).map(|(earlier, later)| earlier.max(later));
-            self.only_times = only_times && self.trusts(Basis::Bytes);
+            self.latency_only = latency_only && self.trusts(Basis::Bytes);
             self.status = self.status.max(status);
         }
     }

@@ -14,16 +14,16 @@ const THIRD_WRITES_MIN: usize = 15;
 /// The smallest rise of the median from the first third to the last one, in seconds.
 const RISE_SECONDS_MIN: f64 = 0.1;
 /// The smallest rise as a share of the first median.
-const RISE_SHARE_MIN: f64 = 0.1;
+const RISE_FRACTION_MIN: f64 = 0.1;
 
 /// The smallest growth, in seconds per second.
 const GROWTH_MIN: f64 = 0.01;
 
 /// The smallest share of the rise between two neighbouring thirds. A fault causes a single step.
-const STEP_SHARE_MIN: f64 = 0.2;
+const STEP_FRACTION_MIN: f64 = 0.2;
 
 /// The smallest share of the rise between the upper quartile of the first third and the lower quartile of the last one.
-const GAP_SHARE_MIN: f64 = 0.2;
+const GAP_FRACTION_MIN: f64 = 0.2;
 
 /// The latency of one write.
 #[derive(Clone, Copy, Debug)]
@@ -69,10 +69,10 @@ impl Backlog {
             return Self::default();
         }
         let growth = rise / (last.at - first.at);
-        let is_large = rise >= RISE_SECONDS_MIN.max(RISE_SHARE_MIN * first.median) && growth >= GROWTH_MIN;
+        let is_large = rise >= RISE_SECONDS_MIN.max(RISE_FRACTION_MIN * first.median) && growth >= GROWTH_MIN;
         let is_steady =
-            (middle.median - first.median).min(last.median - middle.median) >= STEP_SHARE_MIN * rise;
-        let exceeds_noise = last.lower - first.upper >= GAP_SHARE_MIN * rise;
+            (middle.median - first.median).min(last.median - middle.median) >= STEP_FRACTION_MIN * rise;
+        let exceeds_noise = last.lower - first.upper >= GAP_FRACTION_MIN * rise;
         Self { grows: is_large && is_steady && exceeds_noise, growth }
     }
 }

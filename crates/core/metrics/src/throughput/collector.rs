@@ -25,7 +25,7 @@ const COMMAND_DELAY_MAX: Duration = Duration::from_secs(1);
 const SAMPLED_MAX: usize = 4_096;
 
 /// If a smaller share of the pairs has arrived, the writes of the measured phase may be stuck behind those of the warm-up.
-const ARRIVED_SHARE_MIN: f64 = 0.99;
+const ARRIVED_FRACTION_MIN: f64 = 0.99;
 
 /// Counts offered, late and delivered writes.
 #[derive(Debug, Default)]
@@ -40,7 +40,7 @@ pub(crate) struct ThroughputCollector {
 #[derive(Clone, Debug, Default)]
 struct ThroughputTotals {
     writes: u64,
-    awaited_pairs: u64,
+    expected_deliveries: u64,
     deliveries: u64,
     superseded_pairs: u64,
     last_arrival: Time,
@@ -78,22 +78,22 @@ impl Collector for ThroughputCollector {
         let mut totals = self.totals.clone();
         writes.for_each_since(Time::ZERO, &generations.receivers(), |reach| totals.add(reach, measured));
         let seconds = (end.at.min(measured.end) - measured.start).as_secs_f64();
-        let awaited = totals.awaited_pairs as f64;
+        let awaited = totals.expected_deliveries as f64;
         let receivers = ratio(awaited, totals.writes as f64);
         let arrived = totals.deliveries + totals.superseded_pairs;
-        let arrived_share = ratio(arrived as f64, awaited);
-        let backlog = totals.backlog(measured.start, arrived_share < ARRIVED_SHARE_MIN);
+        let arrived_fraction = ratio(arrived as f64, awaited);
+        let backlog = totals.backlog(measured.start, arrived_fraction < ARRIVED_FRACTION_MIN);
         // Faults keep writes away from nodes, and a cluster with a long latency needs time to fill. Neither is a backlog.
         let is_comparable = end.scenario.plan.faults.iter().all(|fault| fault.kind == FaultKind::Crash)
             && end.at >= measured.end;
-        let is_slower_or_lossy = backlog.is_rising() || arrived_share < ARRIVED_SHARE_MIN;
+        let is_slower_or_lossy = backlog.is_rising() || arrived_fraction < ARRIVED_FRACTION_MIN;
         let falls_behind = is_comparable
             && is_slower_or_lossy
             && (totals.outstanding.falls_behind(awaited, receivers)
                 || totals.outstanding.ends_behind(awaited, receivers));
         let never_taken =
             writes.pending().filter(|request| is_late(request, end.at, end.truth)).count() as u64;
-        let has_recovered = arrived == totals.awaited_pairs && writes.pending().next().is_none();
+        let has_recovered = arrived == totals.expected_deliveries && writes.pending().next().is_none();
         let cpu_seconds = end.usage.cpu_seconds;
         Some(Throughput {
             offered_per_second: ratio(offered as f64, seconds),
@@ -101,8 +101,8 @@ impl Collector for ThroughputCollector {
             late_writes: self.late_writes + never_taken,
             dropped_writes: self.dropped_writes,
             deliveries: totals.deliveries,
-            superseded_share: ratio(totals.superseded_pairs as f64, awaited),
-            arrived_share,
+            superseded_fraction: ratio(totals.superseded_pairs as f64, awaited),
+            arrived_fraction,
             backlog_grows: (backlog.grows || falls_behind) && !totals.outstanding.is_absorbed(),
             backlog_growth: backlog.growth,
             recovery_us: has_recovered.then(|| micros(totals.last_arrival - measured.end)),
@@ -137,7 +137,7 @@ impl ThroughputTotals {
         let last = times.iter().copied().max().unwrap_or_default();
         if reach.counts() {
             self.writes += 1;
-            self.awaited_pairs += awaited as u64;
+            self.expected_deliveries += awaited as u64;
             self.deliveries += times.len() as u64 - superseded;
             self.superseded_pairs += superseded;
             self.last_arrival = self.last_arrival.max(last);
@@ -182,7 +182,7 @@ fn is_late(request: &WriteRequest, at: Time, truth: &GroundTruth) -> bool {
     let writer = request.writer;
     truth.writes.counts(request.at)
         && at - request.at > delay_max
-        && truth.generations.is_throughout(writer)
+        && truth.generations.is_always_up(writer)
         && !truth.faults.disturb(writer, writer, request.at)
         && !truth.faults.disturb(writer, writer, at)
 }

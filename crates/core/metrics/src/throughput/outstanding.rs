@@ -11,21 +11,21 @@ const POINTS: usize = 48;
 const QUARTER: usize = POINTS / 4;
 
 /// A cluster falls behind if it keeps at least this share of the offered writes.
-const BEHIND_SHARE: f64 = 0.05;
+const BEHIND_FRACTION: f64 = 0.05;
 /// The smallest backlog, in writes, with which a cluster falls behind.
 const BEHIND_WRITES_MIN: f64 = 10.0;
 
 /// The distance from the first quarter to the last one, as a share of the phase.
-const RISE_SPAN_SHARE: f64 = 0.75;
+const RISE_SPAN_FRACTION: f64 = 0.75;
 
 /// The smallest share of the rise between two neighbouring quarters.
-const STEP_SHARE_MIN: f64 = 0.1;
+const STEP_FRACTION_MIN: f64 = 0.1;
 
 /// A rise at the end counts if it exceeds the limits above, and the peak of the first half, by this factor.
 const STEEP_FACTOR: f64 = 4.0;
 
 /// A backlog is absorbed if it has fallen to this share of its peak at the end.
-const ABSORBED_SHARE: f64 = 0.5;
+const ABSORBED_FRACTION: f64 = 0.5;
 
 /// The pairs of a write and a receiver that were offered in each part of the phase, minus those that arrived or were superseded.
 #[derive(Clone, Debug)]
@@ -61,8 +61,8 @@ impl Outstanding {
     pub(super) fn falls_behind(&self, offered_pairs: f64, receivers: f64) -> bool {
         let floors: Vec<_> = self.counts().chunks(QUARTER).map(lowest).collect();
         let rise = floors[3] - floors[0];
-        rise > (BEHIND_SHARE * RISE_SPAN_SHARE * offered_pairs).max(BEHIND_WRITES_MIN * receivers)
-            && floors.windows(2).all(|pair| pair[1] - pair[0] >= STEP_SHARE_MIN * rise)
+        rise > (BEHIND_FRACTION * RISE_SPAN_FRACTION * offered_pairs).max(BEHIND_WRITES_MIN * receivers)
+            && floors.windows(2).all(|pair| pair[1] - pair[0] >= STEP_FRACTION_MIN * rise)
     }
 
     /// Whether the count rises steeply in the last parts, as after a late stage with too many writes.
@@ -70,13 +70,14 @@ impl Outstanding {
         let counts = self.counts();
         let usual = counts[..POINTS / 2].iter().copied().fold(BEHIND_WRITES_MIN * receivers, f64::max);
         let rises = counts[POINTS - QUARTER / 3..].is_sorted_by(|earlier, later| earlier < later);
-        rises && counts[POINTS - 1] > (STEEP_FACTOR * usual).max(STEEP_FACTOR * BEHIND_SHARE * offered_pairs)
+        rises
+            && counts[POINTS - 1] > (STEEP_FACTOR * usual).max(STEEP_FACTOR * BEHIND_FRACTION * offered_pairs)
     }
 
     /// Whether the cluster has worked off most of its largest backlog by the end.
     pub(super) fn is_absorbed(&self) -> bool {
         let counts = self.counts();
-        lowest(&counts[POINTS - QUARTER / 2..]) <= ABSORBED_SHARE * counts.into_iter().fold(0.0, f64::max)
+        lowest(&counts[POINTS - QUARTER / 2..]) <= ABSORBED_FRACTION * counts.into_iter().fold(0.0, f64::max)
     }
 }
 

@@ -27,7 +27,7 @@ pub(crate) struct Meter {
 #[derive(Debug)]
 struct Totals {
     traffic_counters: TrafficCounters,
-    across_zones_bytes: u64,
+    cross_zone_bytes: u64,
     applied_writes: u64,
 }
 
@@ -74,7 +74,7 @@ impl Meter {
         let before = &self.totals;
         self.parts.push(PartCounts {
             traffic_counters: now.traffic_counters.since(&before.traffic_counters),
-            across_zones_bytes: now.across_zones_bytes - before.across_zones_bytes,
+            cross_zone_bytes: now.cross_zone_bytes - before.cross_zone_bytes,
             node_seconds: truth.generations.seconds(time).iter().sum(),
             applied_writes: applied - before.applied_writes,
         });
@@ -109,7 +109,7 @@ impl Meter {
 
 impl Totals {
     fn new(snapshot: &CounterSnapshot, zones: &ZoneMap, applied: u64) -> Self {
-        let mut across_zones_bytes = 0;
+        let mut cross_zone_bytes = 0;
         for (id, node) in (0..).zip(&snapshot.nodes) {
             let node_zone = zones.zone_index(NodeId(id)).map(usize::from);
             let to_others = node
@@ -118,8 +118,8 @@ impl Totals {
                 .iter()
                 .enumerate()
                 .filter(|(zone, _)| Some(*zone) != node_zone);
-            across_zones_bytes += to_others.map(|(_, bytes)| bytes).sum::<u64>();
+            cross_zone_bytes += to_others.map(|(_, bytes)| bytes).sum::<u64>();
         }
-        Self { traffic_counters: snapshot.total(), across_zones_bytes, applied_writes: applied }
+        Self { traffic_counters: snapshot.total(), cross_zone_bytes, applied_writes: applied }
     }
 }

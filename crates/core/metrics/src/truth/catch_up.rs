@@ -56,7 +56,7 @@ impl CatchUp {
     }
 
     /// A writer leaves the cluster. Its data may expire, so no node needs it from now on.
-    pub(crate) fn record_goodbye(&mut self, writer: NodeId) {
+    pub(crate) fn record_leave(&mut self, writer: NodeId) {
         self.spread.remove(&writer);
         for missing_data in self.lagging_nodes.values_mut() {
             missing_data.writes.remove(&writer);

@@ -11,7 +11,7 @@ pub(crate) struct Disappeared {
     /// All pairs of a write and a node that lost it.
     pairs: BTreeSet<(Dot, NodeId)>,
     /// The pairs whose node still lacks the write.
-    lacking_pairs: BTreeSet<(Dot, NodeId)>,
+    missing_pairs: BTreeSet<(Dot, NodeId)>,
     /// By write of a healthy node, the healthy nodes that lost it, in the order of time.
     healthy_losses: BTreeMap<Dot, Vec<(Time, NodeId)>>,
 }
@@ -19,7 +19,7 @@ pub(crate) struct Disappeared {
 impl Disappeared {
     /// A node lost a write. `is_healthy` tells whether no fault hits the node and the writer.
     pub(crate) fn record_loss(&mut self, at: Time, node: NodeId, write: Dot, is_healthy: bool) {
-        self.lacking_pairs.insert((write, node));
+        self.missing_pairs.insert((write, node));
         if self.pairs.insert((write, node)) && is_healthy {
             self.healthy_losses.entry(write).or_default().push((at, node));
         }
@@ -27,7 +27,7 @@ impl Disappeared {
 
     /// A node has a write. Returns whether it had lost the write before.
     pub(crate) fn record_return(&mut self, node: NodeId, write: Dot) -> bool {
-        self.lacking_pairs.remove(&(write, node))
+        self.missing_pairs.remove(&(write, node))
     }
 
     /// The number of pairs of a write and a node that lost it.

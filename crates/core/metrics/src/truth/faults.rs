@@ -53,9 +53,9 @@ impl Faults {
     /// [`RECOVERY_TIME`] ago.
     pub(crate) fn disturb(&self, node: NodeId, observer: NodeId, at: Time) -> bool {
         self.all.iter().any(|fault| {
-            let under_way = fault.began_at.is_some_and(|began| at >= began)
+            let in_flight = fault.began_at.is_some_and(|began| at >= began)
                 && fault.ended_at.is_none_or(|ended| at < ended + RECOVERY_TIME);
-            under_way
+            in_flight
                 && fault.disturbs()
                 && fault.planned.hits(node, observer)
                 && fault.began_at.is_some_and(|began| fault.planned.disturbs(node, at - began, RECOVERY_TIME))

@@ -13,7 +13,7 @@ use crate::CensoredHistogram;
 #[derive(Debug)]
 pub(crate) struct Generations {
     /// Number of nodes that start with the run. Others join later.
-    residents: usize,
+    initial_nodes: usize,
     /// Number of all nodes, later joiners included.
     nodes: usize,
     /// Nodes that are up for only a part of the run.
@@ -59,12 +59,12 @@ impl Generation {
 }
 
 impl Generations {
-    /// Creates the generations of `residents` nodes of the boot and `newcomers` that join later.
-    pub(crate) fn new(residents: usize, newcomers: usize) -> Self {
-        let nodes = residents + newcomers;
-        let late = (residents..nodes).map(|number| NodeId(number as u32));
+    /// Creates the generations of `initial_nodes` nodes of the boot and `newcomers` that join later.
+    pub(crate) fn new(initial_nodes: usize, newcomers: usize) -> Self {
+        let nodes = initial_nodes + newcomers;
+        let late = (initial_nodes..nodes).map(|number| NodeId(number as u32));
         Self {
-            residents,
+            initial_nodes,
             nodes,
             transient: late
                 .map(|node| {
@@ -74,13 +74,13 @@ impl Generations {
                     )
                 })
                 .collect(),
-            up: residents,
+            up: initial_nodes,
         }
     }
 
     /// Number of nodes that start with the run. Others join later.
-    pub(crate) const fn residents(&self) -> usize {
-        self.residents
+    pub(crate) const fn initial_nodes(&self) -> usize {
+        self.initial_nodes
     }
 
     /// Number of all nodes, later joiners included.
@@ -114,7 +114,7 @@ impl Generations {
         // Nodes that begin together need not know each other.
         let later = self.transient.values().filter_map(|transient| transient.latest.as_ref());
         let later = later.filter(|generation| generation.until.is_none() && generation.at < at).count();
-        let heard = Pending::new(at, self.count_throughout() + later);
+        let heard = Pending::new(at, self.count_always_up() + later);
         if let Some(transient) = self.transient.get_mut(&node) {
             self.up += 1;
             transient.middle_generations.extend(transient.latest.take());
@@ -168,9 +168,8 @@ impl Generations {
     /// Permanent nodes that do not know about the latest generation of `member`.
     pub(crate) fn unaware_observers(&self, member: NodeId) -> impl Iterator<Item = NodeId> {
         self.latest(member).into_iter().flat_map(move |generation| {
-            self.ids().filter(move |&node| {
-                !generation.informed_observers.has_seen(node) && self.is_throughout(node)
-            })
+            self.ids()
+                .filter(move |&node| !generation.informed_observers.has_seen(node) && self.is_always_up(node))
         })
     }
 
@@ -205,12 +204,12 @@ impl Generations {
     }
 
     /// Whether the node is up for the whole run so far.
-    pub(crate) fn is_throughout(&self, node: NodeId) -> bool {
+    pub(crate) fn is_always_up(&self, node: NodeId) -> bool {
         !self.transient.contains_key(&node)
     }
 
     /// Number of nodes that are up for the whole run so far.
-    pub(crate) fn count_throughout(&self) -> usize {
+    pub(crate) fn count_always_up(&self) -> usize {
         self.nodes - self.transient.len()
     }
 
@@ -251,7 +250,7 @@ impl Generations {
 
     /// By node number, whether the node is up for the whole run so far.
     pub(crate) fn up_throughout_by_node(&self) -> Vec<bool> {
-        self.ids().map(|node| self.is_throughout(node)).collect()
+        self.ids().map(|node| self.is_always_up(node)).collect()
     }
 
     /// All generations of all nodes, as receivers of writes.
@@ -379,7 +378,7 @@ mod tests {
             [0, 1, 2, 3, 4].map(|node| generations.is_up_at_end(NodeId(node))),
             [true, true, false, false, false]
         );
-        assert_eq!(generations.count_throughout(), 1);
+        assert_eq!(generations.count_always_up(), 1);
     }
 
     #[test]

@@ -25,16 +25,16 @@ impl Joins {
 
     /// A new node joins.
     pub(crate) fn record_join(&mut self, at: Time, node: NodeId, generations: &Generations) {
-        let knows = Pending::new(at, generations.count_throughout());
+        let knows = Pending::new(at, generations.count_always_up());
         self.0.insert(node, Join { at, knows, gone: false });
     }
 
-    /// A node went down for any reason. `was_throughout` tells whether it was up for the whole run until now.
-    pub(crate) fn record_down(&mut self, at: Time, node: NodeId, was_throughout: bool) {
+    /// A node went down for any reason. `was_always_up` tells whether it was up for the whole run until now.
+    pub(crate) fn record_down(&mut self, at: Time, node: NodeId, was_always_up: bool) {
         if let Some(join) = self.0.get_mut(&node) {
             join.gone = true;
         }
-        if was_throughout {
+        if was_always_up {
             for join in self.0.values_mut().filter(|join| !join.gone) {
                 join.knows.stop_awaiting(at, node);
             }
@@ -50,7 +50,7 @@ impl Joins {
         generations: &Generations,
     ) {
         if let Some(join) = self.0.get_mut(&observer) {
-            join.knows.mark_seen(at, member, generations.is_throughout(member));
+            join.knows.mark_seen(at, member, generations.is_always_up(member));
         }
     }
 

@@ -29,7 +29,7 @@ struct WriterKeys {
     stops_ahead: usize,
     /// The time at which the node last went down.
     stopped_at: Option<Time>,
-    has_said_goodbye: bool,
+    has_announced_leave: bool,
     ended: Vec<GenerationWrites>,
     current: GenerationWrites,
     /// The protocol may drop the keys of the generations before this one.
@@ -126,10 +126,10 @@ impl ExpectedKeys {
     }
 
     /// A node that has just gone down has said goodbye.
-    pub(crate) fn record_goodbye(&mut self, node: NodeId) {
+    pub(crate) fn record_leave(&mut self, node: NodeId) {
         let Some(writer) = self.writers.get_mut(node.index()) else { return };
-        writer.has_said_goodbye = true;
-        if self.expiry.after_goodbye.is_some() {
+        writer.has_announced_leave = true;
+        if self.expiry.after_leave.is_some() {
             writer.first_kept_generation = writer.ended.len();
         }
     }
@@ -156,7 +156,7 @@ impl ExpectedKeys {
             return self.expiry.after_restart && writer.current.last == 0;
         }
         let has_passed = |kept_for| at >= stopped_at + kept_for;
-        writer.has_said_goodbye && self.expiry.after_goodbye.is_some_and(has_passed)
+        writer.has_announced_leave && self.expiry.after_leave.is_some_and(has_passed)
     }
 
     /// The number of keys of live writers that a survivor has had, and that the report lacks.

@@ -63,7 +63,7 @@ impl Receivers {
     }
 
     /// Whether a node is up for the whole run.
-    pub(crate) fn is_throughout(&self, node: NodeId) -> bool {
+    pub(crate) fn is_always_up(&self, node: NodeId) -> bool {
         self.all[node.index()].up == (Time::ZERO..Receiver::NEVER)
     }
 }

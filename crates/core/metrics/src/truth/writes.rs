@@ -6,7 +6,7 @@ mod reach;
 
 use std::{collections::BTreeMap, ops::Range, time::Duration};
 
-use rumormill_protocol::{Dot, Key, NodeId, NodeSet, Refusal, Time, is_shared};
+use rumormill_protocol::{Dot, Key, NodeId, NodeSet, RejectReason, Time, is_shared};
 
 use super::receivers::Receivers;
 use crate::bits::Bits;
@@ -43,7 +43,7 @@ pub(crate) struct Writes {
     /// The time of each node's last goodbye.
     goodbyes: BTreeMap<NodeId, Time>,
     /// Writes that count but were refused, by reason.
-    refusals: BTreeMap<Refusal, u64>,
+    rejections: BTreeMap<RejectReason, u64>,
     /// Writes that count but were never made, because the node went down first.
     unmade: u64,
     /// Whether latencies start when the origin has the write, instead of at the scheduled time.
@@ -84,7 +84,7 @@ struct OpenWrite {
     /// Whether a live node had it at the end.
     is_held: bool,
     /// Whether a live node lacked it at the end.
-    is_lacked: bool,
+    is_missing: bool,
 }
 
 /// The state of a write after an arrival.
@@ -119,7 +119,7 @@ impl Writes {
             latest_by_key: BTreeMap::new(),
             forgotten: BTreeMap::new(),
             goodbyes: BTreeMap::new(),
-            refusals: BTreeMap::new(),
+            rejections: BTreeMap::new(),
             unmade: 0,
             from_origin: false,
             is_unordered: false,
@@ -153,7 +153,7 @@ impl Writes {
     }
 
     /// Returns the number of the requested write.
-    pub(crate) fn intend(&mut self, request: WriteRequest) -> u64 {
+    pub(crate) fn schedule_write(&mut self, request: WriteRequest) -> u64 {
         self.last_number += 1;
         if self.counts(request.at) {
             self.offered_count += 1;
@@ -199,16 +199,16 @@ impl Writes {
     }
 
     /// A node refused a requested write.
-    pub(crate) fn record_refusal(&mut self, number: u64, why: Refusal) {
+    pub(crate) fn record_rejection(&mut self, number: u64, why: RejectReason) {
         let request = self.pending.remove(&number);
         if request.is_some_and(|request| self.counts(request.at)) {
-            *self.refusals.entry(why).or_default() += 1;
+            *self.rejections.entry(why).or_default() += 1;
         }
     }
 
     /// The most frequent reason why nodes refused writes.
-    pub(crate) fn refusal(&self) -> Option<Refusal> {
-        self.refusals.iter().max_by_key(|(_, count)| **count).map(|(&why, _)| why)
+    pub(crate) fn rejection(&self) -> Option<RejectReason> {
+        self.rejections.iter().max_by_key(|(_, count)| **count).map(|(&why, _)| why)
     }
 
     /// The number of counted writes that nodes were asked to make.
@@ -217,12 +217,12 @@ impl Writes {
     }
 
     /// The number of counted writes that nodes refused.
-    pub(crate) fn count_refused(&self) -> u64 {
-        self.refusals.values().sum()
+    pub(crate) fn count_rejected(&self) -> u64 {
+        self.rejections.values().sum()
     }
 
     /// The number of counted writes that nodes have neither made nor refused.
-    pub(crate) fn count_unmade(&self) -> u64 {
+    pub(crate) fn count_unissued(&self) -> u64 {
         self.unmade + self.pending().count() as u64
     }
 
@@ -238,7 +238,7 @@ impl Writes {
     }
 
     /// A node leaves the cluster, and its protocol lets the keys of such nodes expire.
-    pub(crate) fn record_goodbye(&mut self, node: NodeId, at: Time) {
+    pub(crate) fn record_leave(&mut self, node: NodeId, at: Time) {
         self.goodbyes.insert(node, at);
     }
 
@@ -306,7 +306,7 @@ impl Writes {
             if dot.counter <= version {
                 write.is_held = true;
             } else {
-                write.is_lacked = true;
+                write.is_missing = true;
             }
         }
     }
@@ -355,9 +355,9 @@ impl Writes {
     }
 
     /// The number of counted writes of ordered logs that are forgotten, but that a live node lacked in the final inspection.
-    pub(crate) fn count_forgotten_and_lacked(&self, receivers: &Receivers) -> u64 {
+    pub(crate) fn count_forgotten_missing(&self, receivers: &Receivers) -> u64 {
         let writers = self.forgotten.iter().filter(|(writer, _)| !self.goodbyes.contains_key(writer));
-        writers.map(|(&writer, writes)| writes.count_lacked(receivers.is_throughout(writer))).sum()
+        writers.map(|(&writer, writes)| writes.count_missing(receivers.is_always_up(writer))).sum()
     }
 
     /// Whether the writer has made a later write than this one, or has been asked to.

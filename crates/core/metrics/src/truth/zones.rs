@@ -8,7 +8,7 @@ pub(crate) struct ZoneMap {
     /// The index of the zone in `names`, by node number.
     by_node: Vec<u8>,
     /// The number of nodes that start with the run. Others join later.
-    pub(crate) residents: usize,
+    pub(crate) initial_nodes: usize,
 }
 
 impl ZoneMap {
@@ -16,7 +16,7 @@ impl ZoneMap {
         Self {
             names: scenario.zones.iter().map(|zone| zone.name.clone()).collect(),
             by_node: scenario.zone_of_nodes(),
-            residents: scenario.cluster.nodes,
+            initial_nodes: scenario.cluster.nodes,
         }
     }
 

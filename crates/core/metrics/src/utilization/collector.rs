@@ -1,6 +1,6 @@
 //! Computes the utilization from the counters of the measured phase. It needs no observations, so it is no `Collector`.
 
-use rumormill_net::{Access, TrafficCounters};
+use rumormill_net::{LinkCapacity, TrafficCounters};
 use rumormill_protocol::{IpVersion, NodeId, NodeSet};
 use rumormill_scenario::Scenario;
 
@@ -8,7 +8,7 @@ use super::{Busiest, Utilization};
 use crate::{collector::End, traffic::Traffic};
 
 /// A node that was up for a smaller share of the phase is never the busiest one, because its rates say little.
-const SHORTEST_SHARE: f64 = 0.1;
+const SHORTEST_FRACTION: f64 = 0.1;
 
 /// The use of a link or a CPU by one node.
 struct Usage {
@@ -42,7 +42,7 @@ pub(crate) fn finish(end: &End<'_>) -> Utilization {
 
 /// The nodes that were up for long enough, with their counters and these seconds.
 fn lasting_nodes<'a>(traffic: &'a Traffic<'_>) -> impl Iterator<Item = (NodeId, &'a TrafficCounters, f64)> {
-    let shortest = traffic.seconds() * SHORTEST_SHARE;
+    let shortest = traffic.seconds() * SHORTEST_FRACTION;
     let nodes = (0..).map(NodeId).zip(&traffic.counters_by_node).zip(&traffic.live_seconds);
     nodes
         .filter(move |&(_, &seconds)| seconds > shortest)
@@ -59,23 +59,23 @@ fn busiest(traffic: &Traffic<'_>, usage: impl Fn(NodeId, &TrafficCounters) -> Us
         let Usage { amount, busy_seconds } = usage(node, counters);
         total_amount += amount as f64;
         total_seconds += seconds;
-        let Some(share) = busy_seconds.map(|busy| busy / seconds) else { continue };
-        if fullest.is_none_or(|(_, largest)| share > largest) {
-            fullest = Some((node, share));
+        let Some(fraction) = busy_seconds.map(|busy| busy / seconds) else { continue };
+        if fullest.is_none_or(|(_, largest)| fraction > largest) {
+            fullest = Some((node, fraction));
             its_rate = amount as f64 / seconds;
         }
     }
-    let (node, share) = fullest?;
-    let times_mean = if total_amount > 0.0 { its_rate * total_seconds / total_amount } else { 1.0 };
+    let (node, fraction) = fullest?;
+    let imbalance = if total_amount > 0.0 { its_rate * total_seconds / total_amount } else { 1.0 };
     // Received bytes count when they enter the queue, and modelled acknowledgements pass no queue. So a share can exceed 1.
-    Some(Busiest { node: node.0, share: share.min(1.0), times_mean })
+    Some(Busiest { node: node.0, fraction: fraction.min(1.0), imbalance })
 }
 
 /// The limits of all links, in bits per second.
 struct LinkRates {
     ip: IpVersion,
-    default_access: Access,
-    groups: Vec<(NodeSet, Access)>,
+    default_access: LinkCapacity,
+    groups: Vec<(NodeSet, LinkCapacity)>,
     /// By the number of the node. Empty without zones.
     zone_by_node: Vec<u8>,
     /// By the zones of the sender and of the receiver. A path with a rate is a link of its own at each sender.
@@ -86,7 +86,7 @@ impl LinkRates {
     fn from_scenario(scenario: &Scenario) -> Self {
         let network = &scenario.network;
         let groups = scenario.rates().map(|(nodes, [up, down])| {
-            (nodes, Access { up: up.bits_per_second, down: down.bits_per_second })
+            (nodes, LinkCapacity { up: up.bits_per_second, down: down.bits_per_second })
         });
         let zones = scenario.zones.len();
         let mut paths = Vec::new();
@@ -96,14 +96,17 @@ impl LinkRates {
         }
         Self {
             ip: network.ip,
-            default_access: Access { up: network.rate.bits_per_second, down: network.down.bits_per_second },
+            default_access: LinkCapacity {
+                up: network.rate.bits_per_second,
+                down: network.downlink_rate.bits_per_second,
+            },
             groups: groups.collect(),
             zone_by_node: if zones > 0 { scenario.zone_of_nodes() } else { Vec::new() },
             paths,
         }
     }
 
-    fn access(&self, node: NodeId) -> Access {
+    fn access(&self, node: NodeId) -> LinkCapacity {
         let group = self.groups.iter().find(|(nodes, _)| nodes.contains(node));
         group.map_or(self.default_access, |(_, access)| *access)
     }

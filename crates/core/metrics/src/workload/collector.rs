@@ -82,7 +82,7 @@ impl Collector for WorkloadCollector {
             state_bytes_per_node: state_bytes,
             writes_per_node_per_second: writes as f64 / node_seconds,
             write_bytes: self.sizes.mean(),
-            changed_share_per_second: state_bytes
+            changed_fraction_per_second: state_bytes
                 .map(|bytes| (changed_bytes as f64 / node_seconds / bytes).min(1.0)),
         })
     }

@@ -23,8 +23,8 @@ fn dials_until(links: &mut Links<u32, &'static str>, until: Time) -> Vec<f64> {
     let mut now = Time::ZERO;
     let mut dials = Vec::new();
     loop {
-        let dialled = actions(links).iter().filter(|action| matches!(action, LinkAction::Dial(_))).count();
-        dials.extend(std::iter::repeat_n(now.nanos() as f64 / 1e9, dialled));
+        let dialed = actions(links).iter().filter(|action| matches!(action, LinkAction::Dial(_))).count();
+        dials.extend(std::iter::repeat_n(now.nanos() as f64 / 1e9, dialed));
         match links.poll_timeout() {
             Some(timeout) if timeout <= until => now = timeout,
             _ => return dials,
@@ -70,7 +70,8 @@ fn a_released_connection_closes_unless_it_is_requested() {
     assert_eq!(actions(&mut links), []);
     links.unpin(at(1), NodeId(1));
     links.release(NodeId(1));
-    let closed = [LinkAction::Close(1, CloseReason::Unwanted), LinkAction::Tell(NodeId(1), LinkEvent::Down)];
+    let closed =
+        [LinkAction::Close(1, CloseReason::Unwanted), LinkAction::Notify(NodeId(1), LinkEvent::Down)];
     assert_eq!(actions(&mut links), closed);
 }
 
@@ -80,10 +81,10 @@ fn a_failed_dial_is_reported_once_and_drops_waiting_messages() {
     links.wait(at(0), NodeId(1), 10, "a");
     links.wait(at(0), NodeId(1), 10, "b");
     assert_eq!(actions(&mut links), [LinkAction::Dial(NodeId(1))]);
-    links.dialling(NodeId(1), 7);
+    links.dialing(NodeId(1), 7);
     links.handle_timeout(at(3));
     let given_up =
-        [LinkAction::Close(7, CloseReason::TimedOut), LinkAction::Tell(NodeId(1), LinkEvent::DialFailed)];
+        [LinkAction::Close(7, CloseReason::TimedOut), LinkAction::Notify(NodeId(1), LinkEvent::DialFailed)];
     assert_eq!(actions(&mut links), given_up);
     assert_eq!(links.dropped(), 2);
     // The peer is not needed any more.
@@ -121,10 +122,10 @@ fn at_most_four_dials_are_in_progress() {
     links.connected(at(1), NodeId(2), 2, ME);
     assert_eq!(
         actions(&mut links),
-        [LinkAction::Tell(NodeId(2), LinkEvent::Up), LinkAction::Dial(NodeId(4))]
+        [LinkAction::Notify(NodeId(2), LinkEvent::Up), LinkAction::Dial(NodeId(4))]
     );
     links.dial_failed(at(1), NodeId(0));
-    let next = [LinkAction::Tell(NodeId(0), LinkEvent::DialFailed), LinkAction::Dial(NodeId(5))];
+    let next = [LinkAction::Notify(NodeId(0), LinkEvent::DialFailed), LinkAction::Dial(NodeId(5))];
     assert_eq!(actions(&mut links), next);
 }
 
@@ -137,7 +138,7 @@ fn an_accepted_connection_cancels_a_queued_dial() {
     links.connected(at(0), NodeId(2), 7, NodeId(2));
     links.dial_failed(at(0), NodeId(1));
     let heard =
-        [LinkAction::Tell(NodeId(2), LinkEvent::Up), LinkAction::Tell(NodeId(1), LinkEvent::DialFailed)];
+        [LinkAction::Notify(NodeId(2), LinkEvent::Up), LinkAction::Notify(NodeId(1), LinkEvent::DialFailed)];
     assert_eq!(actions(&mut links), heard);
 }
 
@@ -155,7 +156,7 @@ fn both_ends_keep_the_connection_from_the_lower_id() {
             assert_eq!(actions(&mut links), [LinkAction::Dial(other)]);
             // The key of a connection is the node that dialled it.
             links.connected(at(1), other, first.0, first);
-            assert_eq!(actions(&mut links), [LinkAction::Tell(other, LinkEvent::Up)]);
+            assert_eq!(actions(&mut links), [LinkAction::Notify(other, LinkEvent::Up)]);
             links.connected(at(1), other, second.0, second);
             let heard = actions(&mut links);
             if first == low {
@@ -163,8 +164,8 @@ fn both_ends_keep_the_connection_from_the_lower_id() {
             } else {
                 let replaced = [
                     LinkAction::Close(high.0, CloseReason::Duplicate),
-                    LinkAction::Tell(other, LinkEvent::Down),
-                    LinkAction::Tell(other, LinkEvent::Up),
+                    LinkAction::Notify(other, LinkEvent::Down),
+                    LinkAction::Notify(other, LinkEvent::Up),
                 ];
                 assert_eq!(heard, replaced);
             }
@@ -191,7 +192,7 @@ fn a_lost_connection_is_reported_and_dialled_again_if_requested() {
     links.connected(at(0), NodeId(1), 1, ME);
     actions(&mut links);
     links.lost(at(10), NodeId(1), 1);
-    assert_eq!(actions(&mut links), [LinkAction::Tell(NodeId(1), LinkEvent::Down)]);
+    assert_eq!(actions(&mut links), [LinkAction::Notify(NodeId(1), LinkEvent::Down)]);
     links.handle_timeout(at(12));
     assert_eq!(actions(&mut links), [LinkAction::Dial(NodeId(1))]);
 }
@@ -207,7 +208,8 @@ fn only_connections_that_were_not_requested_close_when_idle() {
     links.handle_timeout(at(34));
     assert_eq!(actions(&mut links), []);
     links.handle_timeout(at(35));
-    let closed = [LinkAction::Close(2, CloseReason::Unwanted), LinkAction::Tell(NodeId(2), LinkEvent::Down)];
+    let closed =
+        [LinkAction::Close(2, CloseReason::Unwanted), LinkAction::Notify(NodeId(2), LinkEvent::Down)];
     assert_eq!(actions(&mut links), closed);
     links.handle_timeout(at(10_000));
     assert_eq!(links.up(), 1);
@@ -228,9 +230,9 @@ fn the_least_recently_used_connection_is_closed_first() {
     actions(&mut links);
     links.connected(at(6), NodeId(3), 3, NodeId(3));
     let heard = [
-        LinkAction::Tell(NodeId(3), LinkEvent::Up),
+        LinkAction::Notify(NodeId(3), LinkEvent::Up),
         LinkAction::Close(1, CloseReason::Unwanted),
-        LinkAction::Tell(NodeId(1), LinkEvent::Down),
+        LinkAction::Notify(NodeId(1), LinkEvent::Down),
     ];
     assert_eq!(actions(&mut links), heard);
 }
@@ -241,7 +243,7 @@ fn connections_in_use_are_not_closed_for_others() {
     for peer in 0..50 {
         links.connected(at(1), NodeId(peer), peer, NodeId(peer));
     }
-    assert!(actions(&mut links).iter().all(|action| matches!(action, LinkAction::Tell(_, LinkEvent::Up))));
+    assert!(actions(&mut links).iter().all(|action| matches!(action, LinkAction::Notify(_, LinkEvent::Up))));
     let settled = at(1) + LinkConfig::default().settled;
     assert_eq!(links.poll_timeout(), Some(settled));
     let before = at(1) + Duration::from_millis(999);
@@ -265,7 +267,7 @@ fn a_full_table_rejects_new_peers() {
     links.wait(at(0), NodeId(4), 1, "a");
     links.connected(at(0), NodeId(5), 5, NodeId(5));
     let heard =
-        [LinkAction::Tell(NodeId(3), LinkEvent::DialFailed), LinkAction::Close(5, CloseReason::Unwanted)];
+        [LinkAction::Notify(NodeId(3), LinkEvent::DialFailed), LinkAction::Close(5, CloseReason::Unwanted)];
     assert_eq!(actions(&mut links), heard);
     assert_eq!((links.dropped(), links.pending()), (1, 1));
 }

@@ -2,12 +2,12 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use rumormill_protocol::{NodeId, Time};
 
-use super::{Carrier, Impairment, NetworkConfig, Uplink};
+use super::{Impairment, NetworkConfig, PacketProtocol, Uplink};
 use crate::TrafficCounters;
 
 /// Maximum number of packets in flight per sender, including duplicates. They take up to 20 MB. Further
 /// packets are lost.
-pub const PACKETS_UNDER_WAY_MAX: usize = 16_384;
+pub const PACKETS_IN_FLIGHT_MAX: usize = 16_384;
 
 /// The packets of one sender in flight, with its [`Uplink`]. `P` is the type of a packet.
 ///
@@ -19,14 +19,14 @@ pub const PACKETS_UNDER_WAY_MAX: usize = 16_384;
 pub struct Egress<P> {
     uplink: Uplink,
     /// Packets by arrival time. Packets with the same time are in the order of sending.
-    under_way: BTreeMap<(Time, u64), P>,
+    in_flight: BTreeMap<(Time, u64), P>,
     sent: u64,
 }
 
 impl<P: Clone> Egress<P> {
     /// See [`Uplink::new`].
     pub fn new(config: impl Into<Arc<NetworkConfig>>, sender: NodeId, seed: u64) -> Self {
-        Self { uplink: Uplink::new(config, sender, seed), under_way: BTreeMap::new(), sent: 0 }
+        Self { uplink: Uplink::new(config, sender, seed), in_flight: BTreeMap::new(), sent: 0 }
     }
 
     /// See [`Uplink::impair`].
@@ -34,20 +34,20 @@ impl<P: Clone> Egress<P> {
         self.uplink.impair(fault, impairment);
     }
 
-    /// See [`Uplink::repair`].
-    pub fn repair(&mut self, fault: u32) {
-        self.uplink.repair(fault);
+    /// See [`Uplink::heal`].
+    pub fn heal(&mut self, fault: u32) {
+        self.uplink.heal(fault);
     }
 
     /// Whether a packet would arrive immediately, after all earlier packets.
     pub fn is_perfect(&self) -> bool {
-        self.uplink.is_perfect() && self.under_way.is_empty()
+        self.uplink.is_perfect() && self.in_flight.is_empty()
     }
 
     /// Sends a packet with this many bytes of UDP payload. `to` is `None` if the destination is not a node of
     /// the cluster.
     pub fn send(&mut self, now: Time, to: Option<NodeId>, bytes: usize, packet: P) {
-        let fate = self.uplink.send(now, to, Carrier::Udp, bytes);
+        let fate = self.uplink.send(now, to, PacketProtocol::Udp, bytes);
         let copy = fate.copy.map(|at| (at, packet.clone()));
         if fate.arrival.is_some_and(|at| !self.launch(at, packet)) {
             self.uplink.lose(bytes);
@@ -59,13 +59,13 @@ impl<P: Clone> Egress<P> {
 
     /// The next packet that has arrived by `now`.
     pub fn poll_due(&mut self, now: Time) -> Option<P> {
-        let first = self.under_way.first_entry().filter(|first| first.key().0 <= now)?;
+        let first = self.in_flight.first_entry().filter(|first| first.key().0 <= now)?;
         Some(first.remove())
     }
 
     /// The next arrival time.
     pub fn poll_timeout(&self) -> Option<Time> {
-        self.under_way.first_key_value().map(|(&(arrival, _), _)| arrival)
+        self.in_flight.first_key_value().map(|(&(arrival, _), _)| arrival)
     }
 
     /// See [`Uplink::withdraw`].
@@ -75,7 +75,7 @@ impl<P: Clone> Egress<P> {
 
     /// Reports that the operating system did not accept a packet to `to`. [`poll_due`](Self::poll_due) had returned the packet.
     pub fn refused(&mut self, to: Option<NodeId>, bytes: usize) {
-        self.uplink.record_refusal(to, bytes);
+        self.uplink.record_send_error(to, bytes);
     }
 
     /// See [`Uplink::add_traffic_to`].
@@ -85,10 +85,10 @@ impl<P: Clone> Egress<P> {
 
     /// Puts a packet in flight until `arrival`. Returns whether there was room for it.
     fn launch(&mut self, arrival: Time, packet: P) -> bool {
-        if self.under_way.len() >= PACKETS_UNDER_WAY_MAX {
+        if self.in_flight.len() >= PACKETS_IN_FLIGHT_MAX {
             return false;
         }
-        self.under_way.insert((arrival, self.sent), packet);
+        self.in_flight.insert((arrival, self.sent), packet);
         self.sent += 1;
         true
     }

@@ -4,13 +4,13 @@ use rumormill_protocol::Random;
 /// Bursts of packet loss (Gilbert model). The model has one state in which all packets are lost, and one
 /// without loss. The state can change between two packets.
 #[derive(Debug)]
-pub(super) struct Bursts {
+pub(super) struct BurstLoss {
     enter: f64,
     leave: f64,
     is_in_burst: bool,
 }
 
-impl Bursts {
+impl BurstLoss {
     /// Creates the model. `loss` is the long-term share of lost packets, and `burst` the mean length of a
     /// burst. Bursts are at least as long as those of independent losses. The first state is random with the
     /// long-term probabilities.

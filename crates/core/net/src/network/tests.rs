@@ -2,7 +2,7 @@ use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{IpVersion, NodeId, NodeSet, Time};
 
-use super::{Carrier, Egress, Impairment, NetworkConfig, PACKETS_UNDER_WAY_MAX, Uplink};
+use super::{Egress, Impairment, NetworkConfig, PACKETS_IN_FLIGHT_MAX, PacketProtocol, Uplink};
 use crate::TrafficCounters;
 
 const PEER: Option<NodeId> = Some(NodeId(1));
@@ -212,7 +212,7 @@ fn a_rate_limit_queues_packets_and_drops_those_without_room() {
             (packets, 1_000 * packets),
             "queued packets do not count"
         );
-        assert_eq!((sent.offered_packets, sent.crowded_out), (1_000, 1_000 - 255));
+        assert_eq!((sent.offered_packets, sent.uplink_drops), (1_000, 1_000 - 255));
     }
 }
 
@@ -234,7 +234,7 @@ fn flights_share_the_rate_packet_by_packet() {
 fn a_message_is_as_late_as_its_slowest_packet() {
     let config = NetworkConfig { latency: ms(20), jitter: ms(10), ..NetworkConfig::default() };
     let mut uplink = Uplink::new(config, NodeId(0), 7);
-    let (arrival, lost) = uplink.send_many(Time::ZERO, PEER, Carrier::Udp, 1_000, 1_000_000);
+    let (arrival, lost) = uplink.send_many(Time::ZERO, PEER, PacketProtocol::Udp, 1_000, 1_000_000);
     // The probability that all packets arrive before this time is 0.99¹⁰⁰⁰ = 0.00004.
     let late = Time::ZERO + Duration::from_micros(29_900);
     assert!(lost == 0 && arrival > Some(late), "{arrival:?}");
@@ -262,7 +262,7 @@ fn the_queue_of_a_high_rate_has_room_for_one_second() {
 #[test]
 fn packets_in_flight_are_limited() {
     let mut egress = network(NetworkConfig { latency: ms(1_000), ..NetworkConfig::default() });
-    (0..PACKETS_UNDER_WAY_MAX + 10).for_each(|number| egress.send(Time::ZERO, PEER, 1_000, number));
+    (0..PACKETS_IN_FLIGHT_MAX + 10).for_each(|number| egress.send(Time::ZERO, PEER, 1_000, number));
     assert_eq!(sent(&egress, Time(u64::MAX), 0).lost_packets, 10);
 }
 
@@ -282,11 +282,11 @@ fn a_fault_affects_only_its_destinations_until_its_end() {
     assert!(!egress.is_perfect());
     let late = Time::ZERO + ms(30);
     assert_eq!(send(&mut egress, Time::ZERO), [(late, 1), (late, 3)]);
-    egress.repair(3);
+    egress.heal(3);
     let later = late + ms(30);
     assert_eq!(send(&mut egress, late), [(later, 0), (later, 1), (later, 2), (later, 3)]);
-    egress.repair(4);
-    egress.repair(99);
+    egress.heal(4);
+    egress.heal(99);
     assert!(egress.is_perfect());
 }
 
@@ -295,7 +295,7 @@ fn delayed_packets_are_not_overtaken_after_a_fault() {
     let mut egress = network(NetworkConfig::default());
     egress.impair(1, Impairment { delay: ms(50), ..Impairment::default() });
     egress.send(Time::ZERO, PEER, 10, 0);
-    egress.repair(1);
+    egress.heal(1);
     assert!(!egress.is_perfect(), "a packet is in flight");
     egress.send(Time::ZERO + ms(10), PEER, 10, 1);
     let mut arrived = Vec::new();
@@ -309,7 +309,7 @@ fn a_refused_packet_does_not_count_as_sent() {
     let mut egress = network(NetworkConfig { latency: ms(1), ..NetworkConfig::default() });
     egress.refused(None, 1_000);
     let sent = sent(&egress, Time::ZERO, 3);
-    assert_eq!((sent.packets, sent.quic_bytes, sent.send_refused), (2, 2_000, 1));
+    assert_eq!((sent.packets, sent.quic_bytes, sent.send_errors), (2, 2_000, 1));
 }
 
 #[test]
@@ -338,8 +338,8 @@ fn a_limit_for_udp_packets_does_not_affect_tcp() {
     let mut uplink = Uplink::new(NetworkConfig::default(), NodeId(0), 1);
     uplink.impair(1, Impairment { udp_bytes_max: Some(1_200), ..Impairment::default() });
     let mut arrives = |carrier, bytes| uplink.send(Time::ZERO, PEER, carrier, bytes).arrival.is_some();
-    assert!(arrives(Carrier::Udp, 1_200) && arrives(Carrier::Tcp, 1_500));
-    assert!(!arrives(Carrier::Udp, 1_201));
+    assert!(arrives(PacketProtocol::Udp, 1_200) && arrives(PacketProtocol::Tcp, 1_500));
+    assert!(!arrives(PacketProtocol::Udp, 1_201));
 }
 
 #[test]

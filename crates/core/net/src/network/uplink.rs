@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     NetworkConfig, Path,
-    floors::Floors,
-    line::RateLimit,
-    loss::{Bursts, chance},
+    arrival_order::ArrivalOrder,
+    loss::{BurstLoss, chance},
+    rate_limit::RateLimit,
 };
 use crate::TrafficCounters;
 
@@ -23,7 +23,7 @@ pub struct Uplink {
     config: Arc<NetworkConfig>,
     perfect: bool,
     random: Random,
-    bursts: Bursts,
+    bursts: BurstLoss,
     line: Option<RateLimit>,
     /// By the zone of the receiver. Empty without zones.
     routes: Vec<Route>,
@@ -31,7 +31,7 @@ pub struct Uplink {
     zone: usize,
     /// The active network faults, by number.
     impairments: BTreeMap<u32, Impairment>,
-    floors: Floors,
+    arrival_order: ArrivalOrder,
     /// See [`delay_until`](Self::delay_until).
     ready_at: Time,
     counters: LossCounters,
@@ -42,7 +42,7 @@ pub struct Uplink {
 struct Route {
     path: Path,
     /// Set if the path has another loss rate than the network.
-    bursts: Option<Bursts>,
+    bursts: Option<BurstLoss>,
     /// Set if the path has its own rate limit.
     line: Option<RateLimit>,
     /// Bytes sent so far, including IP and UDP headers.
@@ -57,15 +57,15 @@ struct LossCounters {
     /// Packets that the sender counted as sent, but that never left it.
     withdrawn_packets: u64,
     withdrawn_quic_bytes: u64,
-    crowded_out: u64,
+    uplink_drops: u64,
     copied_packets: u64,
     copied_quic_bytes: u64,
-    send_refused: u64,
+    send_errors: u64,
 }
 
 /// The result for one packet. By default, it is lost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Fate {
+pub struct PacketOutcome {
     /// Arrival time. `None` if the packet is lost.
     pub arrival: Option<Time>,
     /// Arrival time of a duplicate, if there is one.
@@ -74,7 +74,7 @@ pub struct Fate {
 
 /// The protocol of a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Carrier {
+pub enum PacketProtocol {
     /// UDP, also below QUIC.
     Udp,
     /// The IP fragments of one UDP datagram.
@@ -109,7 +109,7 @@ impl Uplink {
     pub fn new(config: impl Into<Arc<NetworkConfig>>, sender: NodeId, seed: u64) -> Self {
         let config = config.into();
         let mut random = generator(seed);
-        let bursts = Bursts::new(config.loss, config.burst, &mut random);
+        let bursts = BurstLoss::new(config.loss, config.burst, &mut random);
         let line = |rate: Option<u64>| rate.map(|rate| RateLimit::new(rate, config.ip));
         let mut routes = Vec::new();
         let mut zone = 0;
@@ -120,7 +120,7 @@ impl Uplink {
                 let route_bursts = if path.loss == config.loss {
                     None
                 } else {
-                    Some(Bursts::new(path.loss, config.burst, &mut random))
+                    Some(BurstLoss::new(path.loss, config.burst, &mut random))
                 };
                 Route { path, bursts: route_bursts, line: line(path.rate_bits_per_second), wire_bytes: 0 }
             }));
@@ -134,7 +134,7 @@ impl Uplink {
             config,
             random,
             impairments: BTreeMap::new(),
-            floors: Floors::default(),
+            arrival_order: ArrivalOrder::default(),
             ready_at: Time::ZERO,
             counters: LossCounters::default(),
         }
@@ -146,7 +146,7 @@ impl Uplink {
     }
 
     /// Removes a fault. Packets that it delayed stay late, and later packets do not overtake them.
-    pub fn repair(&mut self, fault: u32) {
+    pub fn heal(&mut self, fault: u32) {
         self.impairments.remove(&fault);
     }
 
@@ -162,20 +162,32 @@ impl Uplink {
 
     /// Sends a packet with this many bytes of UDP payload. For TCP, the payload includes the headers beyond the length of
     /// UDP's. `to` is `None` if the destination is not a node of the cluster.
-    pub fn send(&mut self, now: Time, to: Option<NodeId>, carrier: Carrier, bytes: usize) -> Fate {
-        let fate = self.draw_fate(now, to, carrier, bytes);
+    pub fn send(
+        &mut self,
+        now: Time,
+        to: Option<NodeId>,
+        carrier: PacketProtocol,
+        bytes: usize,
+    ) -> PacketOutcome {
+        let fate = self.draw_outcome(now, to, carrier, bytes);
         // This needs no random numbers, so later packets travel as they would without the decision.
         match self.forced_outcome(now, to) {
             Some(ForcedOutcome::Arrives) if fate.arrival.is_none() => {
-                Fate { arrival: Some(now + self.path_to(self.zone_of(to)).latency), copy: None }
+                PacketOutcome { arrival: Some(now + self.path_to(self.zone_of(to)).latency), copy: None }
             }
-            Some(ForcedOutcome::Lost) => Fate::default(),
+            Some(ForcedOutcome::Lost) => PacketOutcome::default(),
             _ => fate,
         }
     }
 
     /// Queues and counts a packet, and draws its loss and delay. Ignores forced outcomes.
-    fn draw_fate(&mut self, now: Time, to: Option<NodeId>, carrier: Carrier, bytes: usize) -> Fate {
+    fn draw_outcome(
+        &mut self,
+        now: Time,
+        to: Option<NodeId>,
+        carrier: PacketProtocol,
+        bytes: usize,
+    ) -> PacketOutcome {
         let zone = self.zone_of(to);
         let ready_at = now.max(self.ready_at);
         let departure = match self.rate_limit_mut(zone) {
@@ -183,14 +195,14 @@ impl Uplink {
             None => Some(ready_at),
         };
         let Some(departure) = departure else {
-            self.counters.crowded_out += 1;
+            self.counters.uplink_drops += 1;
             self.withdraw(1, bytes);
-            return Fate::default();
+            return PacketOutcome::default();
         };
         self.count(zone, 1, bytes);
         if self.draw_loss(zone, to, carrier, bytes) {
             self.lose(bytes);
-            return Fate::default();
+            return PacketOutcome::default();
         }
         let is_duplicated = chance(self.config.duplicate, &mut self.random);
         let path = self.path_to(zone);
@@ -201,7 +213,7 @@ impl Uplink {
             self.counters.copied_packets += 1;
             self.counters.copied_quic_bytes += bytes as u64;
         }
-        Fate { arrival, copy }
+        PacketOutcome { arrival, copy }
     }
 
     /// Sends several packets one after the other. `bytes` is their total UDP payload. Returns the latest
@@ -210,7 +222,7 @@ impl Uplink {
         &mut self,
         now: Time,
         to: Option<NodeId>,
-        carrier: Carrier,
+        carrier: PacketProtocol,
         packets: usize,
         bytes: usize,
     ) -> (Option<Time>, usize) {
@@ -227,11 +239,11 @@ impl Uplink {
         let mut lost = 0;
         for number in 0..packets {
             let size = match carrier {
-                Carrier::Fragments { full_bytes } => {
+                PacketProtocol::Fragments { full_bytes } => {
                     bytes.saturating_sub(number * full_bytes).min(full_bytes)
                 }
                 // The last packet also has the remainder of the division.
-                Carrier::Udp | Carrier::Tcp => {
+                PacketProtocol::Udp | PacketProtocol::Tcp => {
                     bytes / packets + if number + 1 == packets { bytes % packets } else { 0 }
                 }
             };
@@ -254,14 +266,14 @@ impl Uplink {
         if has_room {
             self.count(zone, 1, bytes);
         } else {
-            self.counters.crowded_out += 1;
+            self.counters.uplink_drops += 1;
         }
         has_room
     }
 
     /// Number of packets that exceeded the rate limit.
-    pub const fn crowded_out(&self) -> u64 {
-        self.counters.crowded_out
+    pub const fn uplink_drops(&self) -> u64 {
+        self.counters.uplink_drops
     }
 
     /// Whether the sender has a rate limit, for all packets or for those to one zone.
@@ -287,17 +299,17 @@ impl Uplink {
     pub fn turns(&self, flights: impl Iterator<Item = (NodeId, usize, usize)>) -> Vec<(Duration, Duration)> {
         // One list per zone with its own rate limit. The last list has the flights that share the sender's
         // limit.
-        let mut shares = vec![Vec::new(); self.routes.len() + 1];
+        let mut fractions = vec![Vec::new(); self.routes.len() + 1];
         let mut turns = Vec::new();
         for (to, packets, bytes) in flights {
             let zone = self.zone_of(Some(to));
             let has_own = self.routes.get(zone).is_some_and(|route| route.line.is_some());
-            shares[if has_own { zone } else { self.routes.len() }].push((turns.len(), (packets, bytes)));
+            fractions[if has_own { zone } else { self.routes.len() }].push((turns.len(), (packets, bytes)));
             turns.push((Duration::ZERO, Duration::ZERO));
         }
         let lines = self.routes.iter().map(|route| &route.line).chain([&self.line]);
-        for (line, share) in lines.zip(shares) {
-            let (places, flights): (Vec<usize>, Vec<_>) = share.into_iter().unzip();
+        for (line, fraction) in lines.zip(fractions) {
+            let (places, flights): (Vec<usize>, Vec<_>) = fraction.into_iter().unzip();
             let times = line.as_ref().map(|line| line.turns(&flights));
             for (index, time) in places.into_iter().zip(times.into_iter().flatten()) {
                 turns[index] = time;
@@ -325,8 +337,8 @@ impl Uplink {
     }
 
     /// Records that the operating system did not accept a packet for `to`.
-    pub(super) fn record_refusal(&mut self, to: Option<NodeId>, bytes: usize) {
-        self.counters.send_refused += 1;
+    pub(super) fn record_send_error(&mut self, to: Option<NodeId>, bytes: usize) {
+        self.counters.send_errors += 1;
         self.withdraw(1, bytes);
         let zone = self.zone_of(to);
         let wire_bytes = bytes as u64 + self.config.ip.header_bytes();
@@ -360,10 +372,10 @@ impl Uplink {
             traffic_counters.quic_bytes.saturating_sub(self.counters.withdrawn_quic_bytes + quic_bytes);
         traffic_counters.lost_packets += self.counters.lost_packets;
         traffic_counters.lost_quic_bytes += self.counters.lost_quic_bytes;
-        traffic_counters.crowded_out += self.counters.crowded_out;
+        traffic_counters.uplink_drops += self.counters.uplink_drops;
         traffic_counters.copied_packets += self.counters.copied_packets;
         traffic_counters.copied_quic_bytes += self.counters.copied_quic_bytes;
-        traffic_counters.send_refused += self.counters.send_refused;
+        traffic_counters.send_errors += self.counters.send_errors;
     }
 
     /// The zone of a receiver. Unknown receivers count as nodes of the sender's zone.
@@ -394,13 +406,14 @@ impl Uplink {
         }
     }
 
-    fn draw_loss(&mut self, zone: usize, to: Option<NodeId>, carrier: Carrier, bytes: usize) -> bool {
+    fn draw_loss(&mut self, zone: usize, to: Option<NodeId>, carrier: PacketProtocol, bytes: usize) -> bool {
         let loss = self.path_to(zone).loss;
         let route_bursts = self.routes.get_mut(zone).and_then(|route| route.bursts.as_mut());
         let mut lost = loss > 0.0 && route_bursts.unwrap_or(&mut self.bursts).next(&mut self.random);
         for impairment in self.impairments.values().filter(|impairment| impairment.affects(to)) {
             lost |= chance(impairment.loss, &mut self.random);
-            lost |= carrier != Carrier::Tcp && impairment.udp_bytes_max.is_some_and(|most| bytes > most);
+            lost |=
+                carrier != PacketProtocol::Tcp && impairment.udp_bytes_max.is_some_and(|most| bytes > most);
         }
         lost
     }
@@ -423,19 +436,19 @@ impl Uplink {
         let impaired = self.impairments.values().filter(|impairment| impairment.affects(to));
         let delay = impaired.fold(Duration::ZERO, |delay, impairment| delay.saturating_add(impairment.delay));
         let mut arrival =
-            self.floors.earliest_arrival(now, to).max(departure + delay + self.draw_travel_time(path));
+            self.arrival_order.earliest_arrival(now, to).max(departure + delay + self.draw_travel_time(path));
         if chance(self.config.reorder, &mut self.random) {
             arrival += self.draw_travel_time(path).max(HOLD_BACK_MIN);
         } else if arrival > departure {
-            self.floors.raise(now, to, arrival);
+            self.arrival_order.raise(now, to, arrival);
         }
         arrival
     }
 
     fn draw_travel_time(&mut self, path: Path) -> Duration {
         let jitter = u64::try_from(path.jitter.as_nanos()).unwrap_or(u64::MAX);
-        let share = if jitter == 0 { 0 } else { self.random.random_range(0..jitter) };
-        path.latency.saturating_add(Duration::from_nanos(share))
+        let fraction = if jitter == 0 { 0 } else { self.random.random_range(0..jitter) };
+        path.latency.saturating_add(Duration::from_nanos(fraction))
     }
 }
 

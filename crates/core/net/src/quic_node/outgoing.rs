@@ -57,7 +57,7 @@ impl QuicNode {
             match action {
                 LinkAction::Dial(peer) => self.dial(now, peer),
                 LinkAction::Close(handle, reason) => self.close(now, handle, reason),
-                LinkAction::Tell(peer, link) => {
+                LinkAction::Notify(peer, link) => {
                     if link == LinkEvent::Up {
                         self.send_waiting(now, peer);
                     }
@@ -117,16 +117,16 @@ impl QuicNode {
         }
         let address = self.directory.address(peer);
         let instant = self.clock.instant(now);
-        let dialled = address.and_then(|address| {
+        let dialed = address.and_then(|address| {
             self.endpoint.connect(instant, self.client.clone(), address, &server_name(peer)).ok()
         });
-        let Some((handle, quic)) = dialled else {
+        let Some((handle, quic)) = dialed else {
             self.links.dial_failed(now, peer);
             return;
         };
         self.traffic_counters.dials += 1;
-        self.connections.insert(handle, Connection::new(quic, Stage::Dialling(peer)));
-        self.links.dialling(peer, handle);
+        self.connections.insert(handle, Connection::new(quic, Stage::Dialing(peer)));
+        self.links.dialing(peer, handle);
     }
 
     /// Closes an established connection because of an error, and tells the connection policy.
@@ -141,7 +141,7 @@ impl QuicNode {
     /// Closes a connection. The connection policy has removed it or will do so next.
     pub(super) fn close(&mut self, now: Time, handle: ConnectionHandle, reason: CloseReason) {
         let Some(connection) = self.connections.get_mut(handle) else { return };
-        if matches!(connection.stage, Stage::Dialling(_) | Stage::Accepting(_)) {
+        if matches!(connection.stage, Stage::Dialing(_) | Stage::Accepting(_)) {
             self.traffic_counters.handshakes_failed += 1;
         }
         connection.close(self.clock.instant(now), reason);

@@ -16,31 +16,31 @@ use rustls::{
 use webpki::ring::ED25519;
 
 /// The number of remembered signatures. With more, all are forgotten.
-const REMEMBERED_MAX: usize = 1 << 18;
+const CACHED_MAX: usize = 1 << 18;
 
 type Fingerprint = [u8; SHA256_OUTPUT_LEN];
 
-static REMEMBERED_ED25519: Remembering = Remembering { valid: Mutex::new(BTreeSet::new()) };
+static REMEMBERED_ED25519: CachingVerifier = CachingVerifier { valid: Mutex::new(BTreeSet::new()) };
 
 /// `algorithms` with another check of certificates. The schemes that a handshake offers stay the same.
-pub(super) fn remembering(algorithms: WebPkiSupportedAlgorithms) -> WebPkiSupportedAlgorithms {
+pub(super) fn caching_verifier(algorithms: WebPkiSupportedAlgorithms) -> WebPkiSupportedAlgorithms {
     static FOR_CERTIFICATES: [&dyn SignatureVerificationAlgorithm; 1] = [&REMEMBERED_ED25519];
     WebPkiSupportedAlgorithms { all: &FOR_CERTIFICATES, ..algorithms }
 }
 
 /// Ed25519 that remembers valid signatures.
 #[derive(Debug)]
-struct Remembering {
+struct CachingVerifier {
     valid: Mutex<BTreeSet<Fingerprint>>,
 }
 
-impl Remembering {
+impl CachingVerifier {
     fn valid(&self) -> MutexGuard<'_, BTreeSet<Fingerprint>> {
         self.valid.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl SignatureVerificationAlgorithm for Remembering {
+impl SignatureVerificationAlgorithm for CachingVerifier {
     fn verify_signature(
         &self,
         public_key: &[u8],
@@ -53,7 +53,7 @@ impl SignatureVerificationAlgorithm for Remembering {
         }
         ED25519.verify_signature(public_key, message, signature)?;
         let mut valid = self.valid();
-        if valid.len() >= REMEMBERED_MAX {
+        if valid.len() >= CACHED_MAX {
             valid.clear();
         }
         valid.insert(fingerprint);

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::certificate_checks::remembering;
+use super::certificate_checks::caching_verifier;
 use crate::{Credentials, node_named, server_name};
 use ::ring::{hkdf, hmac};
 use quinn_proto::{
@@ -46,7 +46,7 @@ pub struct Authority {
 
 /// An [`Authority`] in a form that can be sent to other processes of the run.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct Seal {
+pub struct SerializedAuthority {
     /// Secret from which the keys for tokens and stateless resets are derived.
     pub secret: [u8; 32],
     /// Private key of the authority in PKCS #8 format.
@@ -111,19 +111,19 @@ impl Authority {
     ///
     /// # Errors
     /// If the cryptography fails.
-    pub fn seal() -> Result<Seal, IdentityError> {
+    pub fn to_serialized() -> Result<SerializedAuthority, IdentityError> {
         let mut secret = [0; 32];
         provider().secure_random.fill(&mut secret).map_err(rustls::Error::from)?;
         let key = KeyPair::generate_for(&PKCS_ED25519)?;
         let certificate = Self::params().self_signed(&key)?.der().to_vec();
-        Ok(Seal { secret, key: key.serialize_der(), certificate })
+        Ok(SerializedAuthority { secret, key: key.serialize_der(), certificate })
     }
 
-    /// The authority of a [`seal`](Self::seal).
+    /// The authority of a [`to_serialized`](Self::to_serialized).
     ///
     /// # Errors
     /// If the seal is not valid.
-    pub fn from_seal(seal: &Seal) -> Result<Self, IdentityError> {
+    pub fn from_serialized(seal: &SerializedAuthority) -> Result<Self, IdentityError> {
         let key = PrivatePkcs8KeyDer::from(seal.key.as_slice());
         let key = KeyPair::from_pkcs8_der_and_sign_algo(&key, &PKCS_ED25519)?;
         Self::assemble(&seal.secret, key, seal.certificate.clone().into())
@@ -229,7 +229,7 @@ fn serial_number(node: NodeId) -> SerialNumber {
 fn provider() -> CryptoProvider {
     let defaults = ring::default_provider();
     CryptoProvider {
-        signature_verification_algorithms: remembering(defaults.signature_verification_algorithms),
+        signature_verification_algorithms: caching_verifier(defaults.signature_verification_algorithms),
         cipher_suites: vec![ring::cipher_suite::TLS13_AES_128_GCM_SHA256],
         kx_groups: vec![ring::kx_group::X25519],
         ..defaults

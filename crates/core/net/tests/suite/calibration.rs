@@ -15,7 +15,7 @@ const VERSION: u32 = 1;
 
 /// Everything that QUIC observes of a handshake.
 #[derive(Debug, PartialEq, Eq)]
-struct Story {
+struct Script {
     steps: Vec<Step>,
     /// Number of bytes that the client and the server read.
     read: [usize; 2],
@@ -42,7 +42,7 @@ struct KeySizes {
 }
 
 struct Ends {
-    dialler: Credentials,
+    dialer: Credentials,
     name: String,
     acceptor: Credentials,
     /// Transport parameters of the client and the server.
@@ -51,22 +51,22 @@ struct Ends {
 
 impl Ends {
     /// Runs a handshake whose flights are split into pieces of at most `piece` bytes.
-    fn shake(&self, piece: usize) -> Story {
-        let client = self.dialler.client.clone().start_session(VERSION, &self.name, &self.params[0]);
+    fn shake(&self, piece: usize) -> Script {
+        let client = self.dialer.client.clone().start_session(VERSION, &self.name, &self.params[0]);
         let server = self.acceptor.server.crypto.clone().start_session(VERSION, &self.params[1]);
         let mut ends = [client.expect("a valid name"), server];
-        let mut story = Story { steps: Vec::new(), read: [0; 2], end: Ok(()) };
+        let mut script = Script { steps: Vec::new(), read: [0; 2], end: Ok(()) };
         let mut pieces = VecDeque::new();
-        write_all(&mut ends, 0, piece, &mut pieces, &mut story.steps);
+        write_all(&mut ends, 0, piece, &mut pieces, &mut script.steps);
         while let Some((to, bytes)) = pieces.pop_front() {
-            story.read[to] += bytes.len();
+            script.read[to] += bytes.len();
             if let Err(error) = ends[to].read_handshake(&bytes) {
-                story.end = Err(error);
+                script.end = Err(error);
                 break;
             }
-            write_all(&mut ends, to, piece, &mut pieces, &mut story.steps);
+            write_all(&mut ends, to, piece, &mut pieces, &mut script.steps);
         }
-        story
+        script
     }
 }
 
@@ -97,7 +97,7 @@ fn write_all(
     }
 }
 
-impl Story {
+impl Script {
     /// Sizes of the flights in order.
     fn flights(&self) -> Vec<usize> {
         self.steps.iter().map(|step| step.bytes).filter(|&bytes| bytes > 0).collect()
@@ -130,11 +130,11 @@ fn params(idle_ms: u32, id: &[u8]) -> TransportParameters {
 }
 
 /// The same two ends with real and with null credentials.
-fn both(authority: &Authority, dialler: NodeId, dialled: NodeId, acceptor: NodeId) -> [Ends; 2] {
+fn both(authority: &Authority, dialer: NodeId, dialed: NodeId, acceptor: NodeId) -> [Ends; 2] {
     let real = |node| authority.credentials(node).expect("the cryptography works");
     let params = [params(30_000, &[1; 8]), params(30_000, &[2; 8])];
-    [[real(dialler), real(acceptor)], [null::credentials(dialler), null::credentials(acceptor)]]
-        .map(|[dialler, acceptor]| Ends { dialler, name: server_name(dialled), acceptor, params })
+    [[real(dialer), real(acceptor)], [null::credentials(dialer), null::credentials(acceptor)]]
+        .map(|[dialer, acceptor]| Ends { dialer, name: server_name(dialed), acceptor, params })
 }
 
 fn authority() -> Authority {

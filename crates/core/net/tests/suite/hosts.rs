@@ -176,7 +176,7 @@ fn the_traffic_counters_counts_every_byte_once_at_its_sender() {
             received.0 + traffic_counters.wire_bytes_received,
             received.1 + traffic_counters.packets_received,
         );
-        assert_eq!(traffic_counters.garbage_packets, 0);
+        assert_eq!(traffic_counters.stray_packets, 0);
     }
     assert_eq!(sent, received, "no packet was lost");
     assert!(world.hosts[1].traffic_counters().ack_bytes > 0);
@@ -191,7 +191,7 @@ fn invalid_messages_are_counted_and_too_many_close_the_connection() {
     let before = world.scripts[1].inputs().len();
     world.inject(1, &[0; 50]);
     world.inject(1, &[0xc3; 1_300]);
-    assert_eq!(world.hosts[1].traffic_counters().garbage_packets, 2);
+    assert_eq!(world.hosts[1].traffic_counters().stray_packets, 2);
     assert_eq!(world.scripts[1].inputs().len(), before);
     for (round, downs) in [(50, 0), (50, 0), (1, 1)] {
         let before = world.link_events(1, 0, LinkEvent::Down);
@@ -199,7 +199,7 @@ fn invalid_messages_are_counted_and_too_many_close_the_connection() {
         world.run_until(world.now + Duration::from_millis(500));
         assert_eq!(world.link_events(1, 0, LinkEvent::Down) - before, downs);
     }
-    assert_eq!(world.hosts[1].traffic_counters().garbage_messages, 101);
+    assert_eq!(world.hosts[1].traffic_counters().malformed_messages, 101);
 }
 
 #[test]

@@ -69,7 +69,7 @@ fn record(crypto: Crypto, seed: u64, loss_percent: u64) -> Record {
 /// Removes counters that can differ. A late packet of a cancelled handshake may look like a new connection by
 /// chance, because TLS output is random.
 fn comparable(mut traffic_counters: TrafficCounters) -> TrafficCounters {
-    traffic_counters.garbage_packets += std::mem::take(&mut traffic_counters.handshakes_failed);
+    traffic_counters.stray_packets += std::mem::take(&mut traffic_counters.handshakes_failed);
     traffic_counters
 }
 

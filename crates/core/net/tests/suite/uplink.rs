@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rumormill_net::{Carrier, NetworkConfig, Path, TrafficCounters, Uplink, Zones};
+use rumormill_net::{NetworkConfig, PacketProtocol, Path, TrafficCounters, Uplink, Zones};
 use rumormill_protocol::{NodeId, Time};
 
 const LATENCY: Duration = Duration::from_millis(20);
@@ -18,7 +18,7 @@ fn the_packets_of_each_sender_are_delayed_by_latency_and_jitter() {
         for number in 0..packets {
             // The intervals are long, so that no packet waits for an earlier one.
             let now = Time::ZERO + Duration::from_millis(100) * number;
-            let fate = uplink.send(now, Some(NodeId(sender + 1)), Carrier::Udp, 1_000);
+            let fate = uplink.send(now, Some(NodeId(sender + 1)), PacketProtocol::Udp, 1_000);
             delays += fate.arrival.expect("nothing is lost") - now;
         }
         // The standard deviation of the mean is 10 ms / √12 / √2,000 = 65 µs.
@@ -37,7 +37,7 @@ fn packets_without_room_in_the_queue_do_not_count_for_the_zone_of_their_receiver
     let mut uplink = Uplink::new(config, NodeId(0), 1);
     for receiver in [1, 2] {
         for _ in 0..1_000 {
-            uplink.send(Time::ZERO, Some(NodeId(receiver)), Carrier::Udp, 1_000);
+            uplink.send(Time::ZERO, Some(NodeId(receiver)), PacketProtocol::Udp, 1_000);
         }
     }
     let mut traffic_counters =
@@ -45,5 +45,5 @@ fn packets_without_room_in_the_queue_do_not_count_for_the_zone_of_their_receiver
     uplink.add_traffic_to(Time(u64::MAX), &mut traffic_counters);
     // A packet has 28 bytes of headers. The queue to the other zone has room for 262,144 bytes, which are 255 packets.
     assert_eq!(traffic_counters.wire_bytes_to_zones, [1_000 * 1_028, 255 * 1_028]);
-    assert_eq!((traffic_counters.packets, traffic_counters.crowded_out), (1_255, 745));
+    assert_eq!((traffic_counters.packets, traffic_counters.uplink_drops), (1_255, 745));
 }

@@ -111,7 +111,7 @@ impl World {
             endpoint: crypto.endpoint,
             credentials: crypto.credentials,
             identify: crypto.identify,
-            book: (0..nodes).map(address).collect(),
+            address_book: (0..nodes).map(address).collect(),
         };
         let ids = (0..nodes as u32).map(NodeId);
         let hosts = ids.map(|id| QuicNode::new(&template, Generation::first(id), Time::ZERO)).collect();

@@ -1,16 +1,16 @@
 use rumormill_metrics::{Record, VariantResult};
 
 use super::{
-    Chart, Size, colour, drawn_variants,
+    Chart, Size, color, drawn_variants,
     frame::{Axis, Frame, percent, time},
     legend,
     scale::Scale,
-    variant_colours,
+    variant_colors,
 };
 use crate::export::curve::curve;
 
 /// The axis begins at the time when the first variant reached this share.
-const FIRST_SHARE: f64 = 0.005;
+const FIRST_FRACTION: f64 = 0.005;
 
 /// The share of nodes that have a write, over the time since the write.
 pub(crate) fn convergence(variants: &[VariantResult], records: &[Record]) -> Option<Chart> {
@@ -18,8 +18,8 @@ pub(crate) fn convergence(variants: &[VariantResult], records: &[Record]) -> Opt
     let mut first = f64::INFINITY;
     let mut last = 0.0;
     for (.., curve) in &curves {
-        // Before a curve reaches `FIRST_SHARE`, the chart would be empty.
-        if let Some((begun, _)) = curve.iter().find(|(_, share)| *share >= FIRST_SHARE) {
+        // Before a curve reaches `FIRST_FRACTION`, the chart would be empty.
+        if let Some((begun, _)) = curve.iter().find(|(_, fraction)| *fraction >= FIRST_FRACTION) {
             first = begun.min(first);
         }
         last = curve.last().map_or(last, |(end, _)| end.max(last));
@@ -33,7 +33,7 @@ pub(crate) fn convergence(variants: &[VariantResult], records: &[Record]) -> Opt
     let mut frame = Frame::new(&x, &y, Size::SMALL);
     for (index, _, curve) in &curves {
         let shown = curve.iter().copied().filter(|&(seconds, _)| seconds >= first * 0.9);
-        frame.path(&format!("line {}", colour(variant_colours(variants)[*index])), shown);
+        frame.path(&format!("line {}", color(variant_colors(variants)[*index])), shown);
     }
     Some(Chart {
         kind: "delivery",

@@ -4,7 +4,7 @@ use rumormill_metrics::{Histogram, Metric, Statistic, bandwidth, convergence, de
 use rumormill_protocol::{Unit, units};
 
 use super::{
-    Chart, Size, VARIANTS_MAX, colour, colours,
+    Chart, Size, VARIANTS_MAX, color, colors,
     frame::{rate, time},
     rows::{BOLD, truncate_name},
     scale::Scale,
@@ -64,14 +64,13 @@ impl Headline {
 /// The chart, which is higher than `size` if its rows need it. `None` if no variant has samples.
 pub(super) fn distribution(distribution: Distribution, report: &Report, size: Size) -> Option<Chart> {
     let all = &report.summary.rows;
-    let colours = colours(all.iter().map(|row| row.variant.as_str()));
+    let colors = colors(all.iter().map(|row| row.variant.as_str()));
     let median = distribution.metric().at(Statistic::P50).metric();
 
     let mut rows = Vec::new();
-    for ((summary, histograms), colour) in all.iter().zip(&report.histograms).zip(colours).take(VARIANTS_MAX)
-    {
+    for ((summary, histograms), color) in all.iter().zip(&report.histograms).zip(colors).take(VARIANTS_MAX) {
         if summary.values.get(&median).is_some() {
-            rows.push(Row { colour, summary, histogram: histograms.get(distribution.metric()) });
+            rows.push(Row { color, summary, histogram: histograms.get(distribution.metric()) });
         }
     }
 
@@ -101,7 +100,7 @@ pub(super) fn distribution(distribution: Distribution, report: &Report, size: Si
 }
 
 struct Row<'a> {
-    colour: usize,
+    color: usize,
     summary: &'a summary::Row,
     /// `None` if no event had happened when the run ended.
     histogram: Option<&'a Histogram>,
@@ -181,7 +180,7 @@ impl Plot {
         let bins = bins(histogram, self.scale, (self.svg.width() / BIN_WIDTH) as usize);
         let step = self.svg.width() / bins.len() as f64;
         let samples_max = bins.iter().map(|bin| bin.samples).max().unwrap_or(0).max(1) as f64;
-        let class = format!("fill {}", colour(row.colour));
+        let class = format!("fill {}", color(row.color));
         for (position, bin) in bins.iter().enumerate().filter(|(_, bin)| bin.samples > 0) {
             let height = ((self.row_height - TEXT_HEIGHT) * bin.samples as f64 / samples_max).max(1.5);
             let up_to = self.distribution.unit().show(bin.up_to);

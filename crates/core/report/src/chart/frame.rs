@@ -131,7 +131,7 @@ pub(super) const fn in_unit(unit: Unit) -> (f64, fn(f64) -> String) {
         Unit::Seconds => (1.0, time),
         // A mean of counts can be a fraction.
         Unit::Count => (1.0, |mean| if mean < 10.0 { plain(mean) } else { count(mean) }),
-        Unit::Share => (1.0, percent),
+        Unit::Fraction => (1.0, percent),
         Unit::Plain | Unit::Precise => {
             (1.0, |value| if value < 1_000.0 { plain(value) } else { count(value.round()) })
         }

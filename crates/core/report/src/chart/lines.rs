@@ -3,7 +3,7 @@
 use rumormill_protocol::Unit;
 
 use super::{
-    Chart, Drawing, Size, TICKS, VARIANTS_MAX, colour, colours,
+    Chart, Drawing, Size, TICKS, VARIANTS_MAX, color, colors,
     frame::{Axis, Frame, in_unit},
     group_by,
     rows::BOLD,
@@ -19,7 +19,7 @@ use crate::{
 const LOG_SCALE_RATIO: f64 = 20.0;
 
 /// The names of the lines may take this share of the width. Longer ones go into a legend.
-const LABEL_SHARE_MAX: f64 = 0.36;
+const LABEL_FRACTION_MAX: f64 = 0.36;
 const LABEL_HEIGHT: f64 = 15.0;
 
 /// Length of the arrow of a lower bound.
@@ -176,11 +176,11 @@ impl LineChart {
             .lines
             .iter()
             .take(VARIANTS_MAX)
-            .zip(colours(self.lines.iter().map(|line| line.name.as_str())))
+            .zip(colors(self.lines.iter().map(|line| line.name.as_str())))
             .collect();
         let label_width =
             lines.iter().map(|(line, _)| text_width(&line.name) * BOLD + 4.0).fold(0.0, f64::max);
-        let has_labels = label_width <= LABEL_SHARE_MAX * size.width
+        let has_labels = label_width <= LABEL_FRACTION_MAX * size.width
             && LABEL_HEIGHT * (lines.len() + 5) as f64 <= size.height;
         let x = Axis { scale: self.x_scale, label: short_number, name: &self.x_name };
         let mut frame = Frame::with_ticks(
@@ -195,7 +195,7 @@ impl LineChart {
         }
         for (line, (_, number)) in self.companions.iter().zip(&lines) {
             frame.path(
-                &format!("range {}", colour(*number)),
+                &format!("range {}", color(*number)),
                 line.points.iter().map(|point| (point.x, point.value.number * factor)),
             );
         }
@@ -206,7 +206,7 @@ impl LineChart {
         if has_labels {
             add_labels(&mut frame, &lines, factor);
         } else {
-            legend.extend(lines.iter().map(|(line, number)| (colour(*number), line.name.clone())));
+            legend.extend(lines.iter().map(|(line, number)| (color(*number), line.name.clone())));
         }
         Some(Chart {
             kind: self.kind,
@@ -220,9 +220,9 @@ impl LineChart {
     /// Draws a line with its marks and intervals. Returns the colour, the place and the text of each lower bound.
     fn draw_line(&self, frame: &mut Frame, line: &Line, number: usize) -> Vec<(String, (f64, f64), String)> {
         let (factor, _) = in_unit(self.unit);
-        let colour = colour(number);
+        let color = color(number);
         frame.path(
-            &format!("line {colour}"),
+            &format!("line {color}"),
             line.points.iter().map(|point| (point.x, point.value.number * factor)),
         );
         let mut bounds = Vec::new();
@@ -231,13 +231,13 @@ impl LineChart {
             let [bottom, middle, top] =
                 [low, point.value.number, high].map(|y| frame.to_pixels((point.x, y * factor)));
             if low < high {
-                frame.svg.interval(&format!("range {colour}"), bottom, top);
+                frame.svg.interval(&format!("range {color}"), bottom, top);
             }
             let value = point.value.show(self.unit);
             let is_open = point.value.is_lower_bound || point.has_failed;
             frame.svg.marker(number, is_open, middle, &format!("{}: {value}", line.name), &point.attributes);
             if point.value.is_lower_bound {
-                bounds.push((colour.clone(), middle, value));
+                bounds.push((color.clone(), middle, value));
             }
         }
         bounds
@@ -271,7 +271,7 @@ fn add_labels(frame: &mut Frame, lines: &[(&Line, usize)], factor: f64) {
         let lowest = frame.bottom() - 4.0 - LABEL_HEIGHT * (labels.len() - 1 - position) as f64;
         let y = end.max(free_from_y).min(lowest);
         frame.svg.text(
-            &format!("tag {}", colour(**number)),
+            &format!("tag {}", color(**number)),
             Anchor::Start,
             (frame.right() + 8.0, y + 4.0),
             &line.name,
@@ -285,9 +285,9 @@ fn add_bounds(svg: &mut Svg, mut bounds: Vec<(String, (f64, f64), String)>) {
     // The highest values come first, because nothing is above them.
     bounds.sort_by(|a, b| a.1.1.total_cmp(&b.1.1));
     let mut written: Vec<(f64, f64, f64)> = Vec::new();
-    for (colour, (x, y), value) in bounds {
+    for (color, (x, y), value) in bounds {
         let top = y - ARROW_GAP - ARROW_LENGTH;
-        svg.arrow(&format!("range {colour}"), (x, y - ARROW_GAP), (x, top));
+        svg.arrow(&format!("range {color}"), (x, y - ARROW_GAP), (x, top));
         let half_width = text_width(&value) / 2.0;
         let touches = |&(at, line, other): &(f64, f64, f64)| {
             (x - at).abs() < half_width + other && (top - line).abs() < ARROW_DISTANCE_MIN

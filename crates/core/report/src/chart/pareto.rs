@@ -9,11 +9,11 @@ use crate::summary::{Parameter, Row, Status, Value};
 pub(super) struct Panel {
     /// The values of the parameters that are no settings, such as `packet loss 5 %`. Empty without any.
     pub(super) conditions: String,
-    pub(super) contenders: Vec<Contender>,
+    pub(super) all_series: Vec<Series>,
 }
 
 /// A variant or a protocol, with all its settings.
-pub(super) struct Contender {
+pub(super) struct Series {
     pub(super) name: String,
     pub(super) is_model: bool,
     /// In the order of the first metric.
@@ -34,7 +34,7 @@ pub(super) struct Setting {
 /// The parameters that move a point in its chart. These are the settings of the nodes, or the only parameter of a single variant.
 pub(super) fn setting_parameters<'a>(sweep: &'a Sweep<'_>) -> Vec<&'a Parameter> {
     let is_only = sweep.parameters.len() == 1 && !sweep.has_variants;
-    let moves = |parameter: &&Parameter| !names_contender(parameter) && (is_only || is_setting(parameter));
+    let moves = |parameter: &&Parameter| !names_series(parameter) && (is_only || is_setting(parameter));
     sweep.parameters.iter().filter(moves).collect()
 }
 
@@ -44,17 +44,17 @@ pub(super) fn has_order(sweep: &Sweep<'_>, metrics: &[Metric; 2]) -> bool {
 }
 
 fn is_setting(parameter: &Parameter) -> bool {
-    parameter.is_of_nodes() || parameter.is_of_epidemic()
+    parameter.is_node_setting() || parameter.is_of_epidemic()
 }
 
-fn names_contender(parameter: &Parameter) -> bool {
+fn names_series(parameter: &Parameter) -> bool {
     ["protocol", "spread"].contains(&parameter.key.as_str())
 }
 
 /// The rows in which both metrics are valid, by their conditions.
 pub(super) fn panels(sweep: &Sweep<'_>, metrics: &[Metric; 2]) -> Vec<Panel> {
     let settings = setting_parameters(sweep);
-    let unnamed: Vec<_> = sweep.parameters.iter().filter(|parameter| !names_contender(parameter)).collect();
+    let unnamed: Vec<_> = sweep.parameters.iter().filter(|parameter| !names_series(parameter)).collect();
     let conditions_of = |row: &Row| {
         let others = unnamed.iter().filter(|parameter| settings.iter().all(|own| own.key != parameter.key));
         others.map(|parameter| parameter.phrase(&row.point)).collect::<Vec<_>>().join(", ")
@@ -64,15 +64,14 @@ pub(super) fn panels(sweep: &Sweep<'_>, metrics: &[Metric; 2]) -> Vec<Panel> {
     let mut panels = Vec::new();
     for (conditions, rows) in group_by(measured, |(row, _)| conditions_of(row)) {
         let named = group_by(rows, |(row, _)| sweep.name(row, &unnamed)).into_iter();
-        let contenders = named
-            .map(|(name, rows)| Contender::new(name, rows, metrics, has_order(sweep, metrics)))
-            .collect();
-        panels.push(Panel { conditions, contenders });
+        let all_series =
+            named.map(|(name, rows)| Series::new(name, rows, metrics, has_order(sweep, metrics))).collect();
+        panels.push(Panel { conditions, all_series });
     }
     panels
 }
 
-impl Contender {
+impl Series {
     fn new(name: String, rows: Vec<(&Row, Setting)>, metrics: &[Metric; 2], has_order: bool) -> Self {
         let is_model =
             rows.iter().filter_map(|(row, _)| row.cluster()).any(|cluster| cluster.model_of.is_some());
@@ -97,7 +96,7 @@ impl Setting {
         Some(Self {
             label: labels.join(", "),
             values: [row.values.valid(x)?, row.values.valid(y)?],
-            is_default: parameters.iter().any(|parameter| parameter.is_of_nodes())
+            is_default: parameters.iter().any(|parameter| parameter.is_node_setting())
                 && row.cluster().is_some_and(|cluster| {
                     !cluster.settings.iter().any(|setting| setting.starts_with("node."))
                 }),

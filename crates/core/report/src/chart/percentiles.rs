@@ -2,18 +2,18 @@ use rumormill_metrics::{Percentiles, Record, VariantResult};
 use rumormill_protocol::units;
 
 use super::{
-    Chart, FLAT_FACTOR, POINTS_MAX, Size, colour, drawn_variants,
+    Chart, FLAT_FACTOR, POINTS_MAX, Size, color, drawn_variants,
     frame::{Axis, Frame, percent, time},
     legend,
     scale::Scale,
-    variant_colours,
+    variant_colors,
 };
 
 /// The maximum number of nines on an axis, as in 99.9999 %.
 const NINES_MAX: f64 = 6.0;
 
 /// Times below this percentile are drawn at the lower edge.
-const FIRST_SHARE: f64 = 0.05;
+const FIRST_FRACTION: f64 = 0.05;
 /// From this ratio of the longest to the shortest time on, the vertical axis is logarithmic.
 const LOG_SCALE_RATIO: f64 = 20.0;
 
@@ -31,7 +31,7 @@ pub(crate) fn percentiles(
     }
     let nines = (count_max as f64).log10().ceil().clamp(2.0, NINES_MAX);
     let smallest =
-        lines.iter().map(|(.., line)| line.quantile(FIRST_SHARE)).min().unwrap_or(0).max(1) as f64 / 1e6;
+        lines.iter().map(|(.., line)| line.quantile(FIRST_FRACTION)).min().unwrap_or(0).max(1) as f64 / 1e6;
     let largest = lines.iter().map(|(.., line)| line.quantile(1.0)).max().unwrap_or(1) as f64 / 1e6;
     let x = Axis { scale: Scale::Nines(nines), label: percent, name: "percentile" };
     let y = Axis { scale: Scale::fitting(smallest, largest, LOG_SCALE_RATIO), label: time, name: "at most" };
@@ -40,31 +40,25 @@ pub(crate) fn percentiles(
         // A line ends at the highest percentile for which it has a time.
         let last = Scale::Nines(nines).position(1.0 - 1.0 / line.count() as f64);
         let points = (0..=POINTS_MAX).map(|step| {
-            let share = Scale::Nines(nines).value(last * step as f64 / POINTS_MAX as f64);
-            (share, line.quantile(share) as f64 / 1e6)
+            let fraction = Scale::Nines(nines).value(last * step as f64 / POINTS_MAX as f64);
+            (fraction, line.quantile(fraction) as f64 / 1e6)
         });
-        frame
-            .path(&format!("line {}", colour(variant_colours(variants)[*index])), points.collect::<Vec<_>>());
+        frame.path(&format!("line {}", color(variant_colors(variants)[*index])), points.collect::<Vec<_>>());
         let summary = metric.summary(variant);
-        for (share, key, us) in [
+        for (fraction, key, us) in [
             (0.5, "p50", summary.p50),
             (0.9, "p90", summary.p90),
             (0.99, "p99", summary.p99),
             (0.999, "p999", summary.p999),
         ] {
-            if share <= Scale::Nines(nines).value(last) {
+            if fraction <= Scale::Nines(nines).value(last) {
                 let data = format!(
                     r#"data-variant="{index}" data-path="{}.{key}" data-value="{us}""#,
                     metric.path()
                 );
                 let title = format!("{}, {key}: {}", variant.name, units::duration_us(us));
-                let at = frame.to_pixels((share, us as f64 / 1e6));
-                frame.svg.dot(
-                    &format!("dot {}", colour(variant_colours(variants)[*index])),
-                    at,
-                    &title,
-                    &data,
-                );
+                let at = frame.to_pixels((fraction, us as f64 / 1e6));
+                frame.svg.dot(&format!("dot {}", color(variant_colors(variants)[*index])), at, &title, &data);
             }
         }
     }

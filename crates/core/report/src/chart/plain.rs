@@ -6,7 +6,7 @@ pub(super) const FONTS: &str = "Inter, Helvetica, Arial, 'Liberation Sans', 'Dej
 
 /// The colours `s0` to `s15`, as a page has them in light mode.
 #[rustfmt::skip]
-const COLOURS: [&str; super::VARIANTS_MAX] = [
+const COLORS: [&str; super::VARIANTS_MAX] = [
     "#2b62b0", "#d4621e", "#12866a", "#8a47b0", "#c0356b", "#7c6a10", "#2f8298", "#6b7078",
     "#b0289c", "#5c8a14", "#8a5430", "#c22f2f", "#4b3fc4", "#b07d00", "#0b5d66", "#3d4650",
 ];
@@ -64,7 +64,7 @@ pub(super) fn inline_styles(svg: &str) -> String {
 
 fn attributes(classes: &str) -> String {
     let variant = classes.split(' ').find_map(|class| class.strip_prefix('s')?.parse::<usize>().ok());
-    let colour = COLOURS[variant.unwrap_or(0) % COLOURS.len()];
+    let color = COLORS[variant.unwrap_or(0) % COLORS.len()];
     let dashes = DASHES[variant.unwrap_or(0) % DASHES.len()];
     // The last class decides, as in a style sheet.
     let known = CLASSES.iter().chain(&VARIANT_CLASSES);
@@ -75,7 +75,7 @@ fn attributes(classes: &str) -> String {
     } else {
         attributes.replace("DASHES", dashes)
     };
-    attributes.replace("COLOUR", colour).replace("INK", INK).replace("SOFT", SOFT)
+    attributes.replace("COLOUR", color).replace("INK", INK).replace("SOFT", SOFT)
 }
 
 #[cfg(test)]

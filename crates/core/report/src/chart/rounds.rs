@@ -1,7 +1,7 @@
 use rumormill_metrics::{EpidemicResult, Milestone};
 
 use super::{
-    Chart, Size, colour,
+    Chart, Size, color,
     frame::{Axis, Frame, percent, plain},
     scale::Scale,
 };
@@ -17,17 +17,17 @@ pub(super) fn rounds(epidemic: &EpidemicResult, size: Size) -> Option<Chart> {
     let y = Axis { scale: Scale::Linear(0.0, 1.0), label: percent, name: "nodes that know" };
     let mut frame = Frame::new(&x, &y, size);
 
-    frame.path(&format!("line {}", colour(0)), curve(epidemic));
-    for Milestone { key, share, rounds, theory } in epidemic.milestones() {
+    frame.path(&format!("line {}", color(0)), curve(epidemic));
+    for Milestone { key, fraction, rounds, theory } in epidemic.milestones() {
         if rounds.reached > 0 {
             let rounds = rounds.mean;
             let data = format!(r#"data-path="epidemic.{key}.mean" data-value="{rounds}""#);
-            let title = format!("{} after {} rounds", percent(share), plain(rounds));
-            let at = frame.to_pixels((rounds, share));
-            frame.svg.dot(&format!("dot {}", colour(0)), at, &title, &data);
+            let title = format!("{} after {} rounds", percent(fraction), plain(rounds));
+            let at = frame.to_pixels((rounds, fraction));
+            frame.svg.dot(&format!("dot {}", color(0)), at, &title, &data);
         }
         if let Some(rounds) = theory {
-            let at = frame.to_pixels((rounds, share));
+            let at = frame.to_pixels((rounds, fraction));
             frame.svg.dot("theory-dot", at, &format!("theory: {} rounds", plain(rounds)), "");
         }
     }

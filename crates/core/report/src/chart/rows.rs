@@ -1,7 +1,7 @@
 //! Bars with a common axis. Each has its name and its value above it.
 
 use super::{
-    Size, TICKS, colour,
+    Size, TICKS, color,
     scale::Scale,
     svg::{Anchor, Svg, text_width},
 };
@@ -21,7 +21,7 @@ const ARROW_LENGTH: f64 = 14.0;
 /// A bar, with its values in the unit of the axis.
 pub(super) struct Row {
     /// The number of its colour.
-    pub(super) colour: usize,
+    pub(super) color: usize,
     pub(super) name: String,
     pub(super) text: String,
     pub(super) value: f64,
@@ -67,7 +67,7 @@ pub(super) fn rows(
         let middle = top + 20.0 + thickness / 2.0;
         draw_labels(&mut svg, top, &row.name, &row.text);
         let title = format!("{}: {}", row.name, row.text);
-        svg.rect(&format!("fill {}", colour(row.colour)), (0.0, top + 20.0), (end, thickness), &title);
+        svg.rect(&format!("fill {}", color(row.color)), (0.0, top + 20.0), (end, thickness), &title);
         let low = x(row.low);
         let high = x(row.high);
         if low < high {

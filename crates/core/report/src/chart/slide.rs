@@ -36,7 +36,7 @@ pub fn slide(layout: &Layout, title: Option<&str>, drawings: &[Drawing<'_>]) -> 
     let mut conditions: Vec<_> =
         layout.conditions.iter().map(|fact| format!("{}: {}", fact.label, fact.text)).collect();
     if !layout.warnings.is_empty() {
-        let codes: Vec<_> = layout.warnings.iter().map(|warning| warning.code.as_str()).collect();
+        let codes = distinct(layout.warnings.iter().map(|warning| warning.code.as_str()));
         conditions.push(format!("warnings: {}", codes.join(", ")));
     }
     if layout.status >= Status::Fail {

@@ -2,7 +2,7 @@ use std::fmt::Write;
 
 use rumormill_protocol::is_hidden;
 
-use super::colour;
+use super::color;
 
 /// Approximate width of a character in labels.
 const CHARACTER_PX: f64 = 7.4;
@@ -125,18 +125,18 @@ impl Svg {
         ));
     }
 
-    pub(super) fn circle(&mut self, class: &str, centre: (f64, f64), radius: f64) {
+    pub(super) fn circle(&mut self, class: &str, center: (f64, f64), radius: f64) {
         self.put(&format!(
             r#"<circle class="{class}" cx="{}" cy="{}" r="{radius}"/>"#,
-            px(centre.0),
-            px(centre.1)
+            px(center.0),
+            px(center.1)
         ));
     }
 
     /// Marks the mean of a variant. Each variant has its own shape, because charts are often printed without colours.
     /// Lower bounds are open shapes.
     pub(super) fn marker(&mut self, variant: usize, is_bound: bool, at: (f64, f64), title: &str, data: &str) {
-        let class = format!("{} {}", if is_bound { "dot" } else { "spot" }, colour(variant));
+        let class = format!("{} {}", if is_bound { "dot" } else { "spot" }, color(variant));
         let corners = SHAPES[variant % SHAPES.len()];
         if corners.is_empty() {
             return self.dot(&class, at, title, data);

@@ -3,7 +3,7 @@
 use rumormill_metrics::{Level, Metric, Threshold};
 
 use super::{
-    Chart, Drawing, Line, LineChart, Mark, Size, VARIANTS_MAX, colours, escape,
+    Chart, Drawing, Line, LineChart, Mark, Size, VARIANTS_MAX, colors, escape,
     frame::in_unit,
     group_by, is_flat,
     rows::{self, rows},
@@ -138,13 +138,12 @@ impl<'a> Sweep<'a> {
         });
 
         let mut bars = Vec::new();
-        for ((_, members), colour) in series.iter().zip(colours(series.iter().map(|(name, _)| name.as_str())))
-        {
+        for ((_, members), color) in series.iter().zip(colors(series.iter().map(|(name, _)| name.as_str()))) {
             for row in members {
                 let Some(value) = row.values.valid(metric) else { continue };
                 let [low, high] = value.range().map(|end| end * factor);
                 bars.push(rows::Row {
-                    colour,
+                    color,
                     name: self.name(row, &[]),
                     text: value.show(metric.unit),
                     value: value.number * factor,

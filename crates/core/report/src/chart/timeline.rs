@@ -2,13 +2,13 @@ use rumormill_metrics::{FaultReport, Record, Span, VariantResult, causes};
 
 use super::{
     Chart, Drawn, POINTS_MAX, Size, VARIANTS_MAX,
-    bytes::{CAUSE_COLOURS, OTHERS, cause_colour, legend_of_causes},
-    colour, drawn_variants,
+    bytes::{CAUSE_COLORS, OTHERS, cause_color, legend_of_causes},
+    color, drawn_variants,
     frame::{Axis, Frame, bytes, count, percent, seconds, time},
     legend,
     scale::Scale,
     svg::{Anchor, text_width},
-    variant_colours,
+    variant_colors,
 };
 
 /// Reliability gets a panel if writes reached a smaller fraction of the live nodes at some time.
@@ -111,7 +111,7 @@ fn sample_points((.., spans): &TimelineSeries<'_>, value: fn(&Span) -> f64) -> V
 
 /// The share of live nodes that writes reached. Empty if they always reached nearly all.
 fn reliability((_, variant, _): &TimelineSeries<'_>) -> Vec<(f64, f64)> {
-    if !variant.convergence.lowest_reliability.is_some_and(|lowest| lowest < OUTAGE_RELIABILITY) {
+    if !variant.convergence.min_reliability.is_some_and(|lowest| lowest < OUTAGE_RELIABILITY) {
         return Vec::new();
     }
     variant.convergence.over_time.iter().map(|part| (part.from_us as f64 / 1e6, part.reliability)).collect()
@@ -133,7 +133,7 @@ fn over_time(panel: &Panel, variants: &[VariantResult], all_series: &[TimelineSe
     let scale = (panel.scale)(smallest, values.fold(0.0, f64::max));
     let mut frame = time_frame(&Axis { scale, label: panel.label, name: panel.name }, all_series);
     for (series, line) in all_series.iter().zip(lines) {
-        frame.path(&format!("line {}", colour(variant_colours(variants)[series.0])), line);
+        frame.path(&format!("line {}", color(variant_colors(variants)[series.0])), line);
     }
     Some(Chart {
         kind: "timeline",
@@ -147,7 +147,7 @@ fn over_time(panel: &Panel, variants: &[VariantResult], all_series: &[TimelineSe
 /// The bytes of each variant by cause, as stacked areas.
 pub(crate) fn causes_over_time(variants: &[VariantResult], records: &[Record]) -> Vec<Chart> {
     let causes: Vec<_> =
-        causes(&variants[..variants.len().min(VARIANTS_MAX)]).into_iter().take(CAUSE_COLOURS - 1).collect();
+        causes(&variants[..variants.len().min(VARIANTS_MAX)]).into_iter().take(CAUSE_COLORS - 1).collect();
     all_series(variants, records).iter().map(|series| stacked_chart(series, &causes)).collect()
 }
 
@@ -175,7 +175,7 @@ fn stacked_chart(series: &TimelineSeries<'_>, causes: &[String]) -> Chart {
         let top = edge_points(&frame, spans.iter().map(|span| span.time_seconds), &pair[1]);
         let title = causes.get(layer).map_or(OTHERS, String::as_str);
         if pair[1] != pair[0] {
-            frame.svg.area(&format!("fill {}", cause_colour(layer)), &top, &bottom, title);
+            frame.svg.area(&format!("fill {}", cause_color(layer)), &top, &bottom, title);
         }
     }
     Chart {
@@ -286,13 +286,13 @@ fn downsample(spans: &[Span], count_max: usize) -> Vec<Span> {
                 merged.lag_p99_us = chunk.iter().map(|span| span.lag_p99_us).max()?;
                 merged.convergence_p99_us = chunk.iter().map(|span| span.convergence_p99_us).max()?;
                 for span in chunk {
-                    let share = (span.run_seconds - start_seconds) / chunk_seconds;
+                    let fraction = (span.run_seconds - start_seconds) / chunk_seconds;
                     start_seconds = span.run_seconds;
-                    merged.wire_bytes_per_second += span.wire_bytes_per_second * share;
+                    merged.wire_bytes_per_second += span.wire_bytes_per_second * fraction;
                     for (cause, rate) in &span.by_cause_bytes_per_second {
                         match merged.by_cause_bytes_per_second.iter_mut().find(|(name, _)| name == cause) {
-                            Some((_, sum)) => *sum += rate * share,
-                            None => merged.by_cause_bytes_per_second.push((cause.clone(), rate * share)),
+                            Some((_, sum)) => *sum += rate * fraction,
+                            None => merged.by_cause_bytes_per_second.push((cause.clone(), rate * fraction)),
                         }
                     }
                 }

@@ -3,10 +3,10 @@
 use rumormill_metrics::Metric;
 
 use super::{
-    Chart, Drawing, Size, Sweep, VARIANTS_MAX, colour, colours,
+    Chart, Drawing, Size, Sweep, VARIANTS_MAX, color, colors,
     frame::{Axis, Frame, in_unit},
     group_by,
-    pareto::{Contender, Panel, Setting, has_order, panels, setting_parameters},
+    pareto::{Panel, Series, Setting, has_order, panels, setting_parameters},
     scale::Scale,
     svg::{Anchor, Svg, text_width},
     sweep::STDDEV_CAPTION,
@@ -31,29 +31,29 @@ struct Shared {
     metrics: [Metric; 2],
     scales: [Scale; 2],
     /// The name of each contender that is drawn, with the number of its colour.
-    colours: Vec<(String, usize)>,
+    colors: Vec<(String, usize)>,
     caption: String,
 }
 
 /// A chart for each combination of the parameters that are no settings. There is none with fewer than two valid rows.
 pub(crate) fn trade_off_charts<'a>(sweep: &Sweep<'_>, metrics: &[Metric; 2]) -> Vec<Drawing<'a>> {
     let panels = panels(sweep, metrics);
-    let contenders: Vec<_> = panels.iter().flat_map(|panel| &panel.contenders).collect();
-    let settings: Vec<_> = contenders.iter().flat_map(|contender| &contender.settings).collect();
+    let all_series: Vec<_> = panels.iter().flat_map(|panel| &panel.all_series).collect();
+    let settings: Vec<_> = all_series.iter().flat_map(|contender| &contender.settings).collect();
     if settings.len() < 2 {
         return Vec::new();
     }
     let names: Vec<_> =
-        group_by(&contenders, |contender| contender.name.clone()).into_iter().map(|(name, _)| name).collect();
-    let mut caption = caption(sweep, metrics, &contenders, &settings);
+        group_by(&all_series, |contender| contender.name.clone()).into_iter().map(|(name, _)| name).collect();
+    let mut caption = caption(sweep, metrics, &all_series, &settings);
     if names.len() > VARIANTS_MAX {
         caption += &format!(" The chart has the first {VARIANTS_MAX} of {} variants.", names.len());
     }
-    let numbers = colours(names.iter().take(VARIANTS_MAX).map(String::as_str));
+    let numbers = colors(names.iter().take(VARIANTS_MAX).map(String::as_str));
     let shared = Shared {
         metrics: metrics.clone(),
         scales: [0, 1].map(|axis| scale(&settings, axis, &metrics[axis])),
-        colours: names.into_iter().zip(numbers).collect(),
+        colors: names.into_iter().zip(numbers).collect(),
         caption,
     };
     let drawing = |panel: Panel| -> Drawing<'a> {
@@ -82,7 +82,7 @@ fn scale(settings: &[&Setting], axis: usize, metric: &Metric) -> Scale {
 fn caption(
     sweep: &Sweep<'_>,
     metrics: &[Metric; 2],
-    contenders: &[&Contender],
+    all_series: &[&Series],
     settings: &[&Setting],
 ) -> String {
     let has = |kind: fn(&Setting) -> bool| settings.iter().any(|setting| kind(setting));
@@ -100,7 +100,7 @@ fn caption(
         (has_order(sweep, metrics), "A line joins the best settings of a variant, and the others are pale."),
         (!nouns.is_empty(), labels.as_str()),
         (has(|setting| setting.is_default), "A ring marks the default."),
-        (contenders.iter().any(|contender| contender.is_model), "A dashed line marks a model."),
+        (all_series.iter().any(|contender| contender.is_model), "A dashed line marks a model."),
         (has(|setting| setting.has_failed), failed.as_str()),
         (has(Setting::is_bound), "An arrow marks a lower bound."),
         (has(|setting| setting.values.iter().any(|value| value.stddev.is_some())), STDDEV_CAPTION),
@@ -112,10 +112,10 @@ fn caption(
 impl Shared {
     fn draw(&self, panel: &Panel, size: Size) -> Chart {
         let drawn: Vec<_> = self
-            .colours
+            .colors
             .iter()
             .filter_map(|(name, number)| {
-                Some((panel.contenders.iter().find(|own| own.name == *name)?, *number))
+                Some((panel.all_series.iter().find(|own| own.name == *name)?, *number))
             })
             .collect();
         let key = key(&drawn, size.width);
@@ -163,7 +163,7 @@ impl Shared {
         let (x, y) = self.place(frame, setting);
         let [across, up] = [0, 1]
             .map(|axis| setting.values[axis].range().map(|end| end * in_unit(self.metrics[axis].unit).0));
-        let thin = format!("range {}", colour(number));
+        let thin = format!("range {}", color(number));
         let mut pale = Svg::new(frame.svg.width(), frame.svg.height());
         if setting.values[0].is_lower_bound {
             pale.arrow(&thin, (x, y), (x + RING_RADIUS + ARROW_LENGTH, y));
@@ -187,7 +187,7 @@ impl Shared {
     }
 
     /// Writes the label of each setting beside its mark, unless it would touch another mark or label.
-    fn add_labels(&self, frame: &mut Frame, drawn: &[(&Contender, usize)]) {
+    fn add_labels(&self, frame: &mut Frame, drawn: &[(&Series, usize)]) {
         let mut marks = Vec::new();
         for (contender, number) in drawn {
             marks.extend(
@@ -201,31 +201,31 @@ impl Shared {
         {
             let half_width = 0.4 * text_width(&setting.label);
             let distance = RING_RADIUS + half_width + 1.0;
-            let is_free = |centre: &f64| {
-                (frame.left() + half_width..frame.right() - half_width).contains(centre)
+            let is_free = |center: &f64| {
+                (frame.left() + half_width..frame.right() - half_width).contains(center)
                     && taken.iter().all(|(other, half)| {
-                        (centre - other.0).abs() >= half_width + half || (y - other.1).abs() >= LABEL_HEIGHT
+                        (center - other.0).abs() >= half_width + half || (y - other.1).abs() >= LABEL_HEIGHT
                     })
             };
-            if let Some(centre) = [x + distance, x - distance].into_iter().find(is_free) {
+            if let Some(center) = [x + distance, x - distance].into_iter().find(is_free) {
                 frame.svg.text(
-                    &format!("hint {}", colour(number)),
+                    &format!("hint {}", color(number)),
                     Anchor::Middle,
-                    (centre, y - 2.0),
+                    (center, y - 2.0),
                     &setting.label,
                 );
-                taken.push(((centre, y), half_width));
+                taken.push(((center, y), half_width));
             }
         }
     }
 }
 
-fn line_class(contender: &Contender, number: usize) -> String {
-    format!("{} {}", if contender.is_model { "dashed" } else { "solid" }, colour(number))
+fn line_class(contender: &Series, number: usize) -> String {
+    format!("{} {}", if contender.is_model { "dashed" } else { "solid" }, color(number))
 }
 
 /// The line, the mark and the name of each contender, in rows of this width.
-fn key(drawn: &[(&Contender, usize)], width: f64) -> Svg {
+fn key(drawn: &[(&Series, usize)], width: f64) -> Svg {
     let mut places = Vec::new();
     let mut x = 0.0;
     let mut y = KEY_ROW_HEIGHT / 2.0;

@@ -12,15 +12,15 @@ const POINTS: usize = 160;
 /// Shortest length of a curve, in case all nodes had all writes immediately.
 const SHORTEST_SECONDS: f64 = 1e-5;
 
-const HEAD: &str = "variant,seconds,share";
+const HEAD: &str = "variant,seconds,fraction";
 
 /// The curve of a variant: seconds since the write, and the share of the other nodes that had it. `None` if
 /// there is no distribution, or if the number of missing deliveries is unknown.
 pub(crate) fn curve(variant: &VariantResult, record: &Record) -> Option<Vec<(f64, f64)>> {
     let times = record.histograms.get(convergence::DELIVERY)?;
     let convergence = &variant.convergence;
-    let awaited = match convergence.awaited_pairs {
-        0 if convergence.unconverged_writes > 0 => return None,
+    let awaited = match convergence.expected_deliveries {
+        0 if convergence.undelivered_writes > 0 => return None,
         0 => times.count(),
         awaited => awaited,
     };
@@ -38,8 +38,8 @@ pub(crate) fn curve(variant: &VariantResult, record: &Record) -> Option<Vec<(f64
 
 pub(crate) fn write(variant: &VariantResult, record: &Record) -> Option<String> {
     let mut table = format!("{HEAD}\n");
-    for (seconds, share) in curve(variant, record)? {
-        table += &format!("{},{seconds:.6},{share:.6}\n", field(&variant.name));
+    for (seconds, fraction) in curve(variant, record)? {
+        table += &format!("{},{seconds:.6},{fraction:.6}\n", field(&variant.name));
     }
     Some(table)
 }

@@ -1,26 +1,26 @@
 //! `events.csv`: what nodes believe about each other, with one line for each change.
 //!
-//! `time_s` counts from the start of the measured phase. From then on, `node` believes that the node `about` is
+//! `time_s` counts from the start of the measured phase. From then on, `node` believes that the node `member` is
 //! `alive`, `suspect`, `dead` or `left`. If a variant has too many changes, its last line counts the omitted changes.
 
-use rumormill_metrics::{Opinion, Record, VariantResult};
+use rumormill_metrics::{Record, StatusChange, VariantResult};
 
 use super::csv::field;
 
-const HEAD: &str = "variant,time_s,node,believes,about\n";
+const HEAD: &str = "variant,time_s,node,status,member\n";
 
 pub(crate) fn write(variant: &VariantResult, record: &Record) -> Option<String> {
     let mut table = HEAD.to_owned();
     let name = field(&variant.name);
-    let opinions = record.opinions.as_ref()?;
+    let status_changes = record.status_changes.as_ref()?;
 
-    for Opinion { at_us, node, believes, about } in &opinions.changes {
+    for StatusChange { at_us, node, status, member } in &status_changes.changes {
         let seconds = at_us / 1_000_000;
         let rest_us = at_us % 1_000_000;
-        table += &format!("{name},{seconds}.{rest_us:06},{node},{believes},{about}\n");
+        table += &format!("{name},{seconds}.{rest_us:06},{node},{status},{member}\n");
     }
-    if opinions.left_out > 0 {
-        table += &format!("{name},,,{} later events are left out,\n", opinions.left_out);
+    if status_changes.omitted > 0 {
+        table += &format!("{name},,,{} later events are left out,\n", status_changes.omitted);
     }
     Some(table)
 }

@@ -44,7 +44,7 @@ pub(crate) fn write(
         histograms.iter().map(|(metric, histogram)| (metric.path(), [Duration::ZERO, lasted], histogram));
     let stages = stages.iter().zip(&histograms.stages);
     let stages = stages.map(|(stage, histogram)| {
-        (STAGE_TAG, [stage.from_us, stage.lasts_us].map(Duration::from_micros), histogram)
+        (STAGE_TAG, [stage.from_us, stage.duration_us].map(Duration::from_micros), histogram)
     });
     for (tag, [start, length], histogram) in whole.chain(stages) {
         let written = writer.write_histogram(&histogram.with_full_range(), start, length, Tag::new(tag));

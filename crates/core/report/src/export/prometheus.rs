@@ -68,7 +68,8 @@ pub(crate) fn write(result: &RunResult) -> String {
             // Metrics of single nodes and faults have no short name.
             for metric in section.metrics.iter().filter(|metric| !metric.name.is_empty()) {
                 let Some(value) = metric.value(variant) else { continue };
-                let quantile = metric.statistic.and_then(Statistic::quantile).map(|share| share.to_string());
+                let quantile =
+                    metric.statistic.and_then(Statistic::quantile).map(|fraction| fraction.to_string());
                 let (path, label) = family(metric, quantile.as_deref());
                 let (name, value) = name_and_value(path, value);
                 let help = format!("{}: {path} of result.json.", section.title);

@@ -69,7 +69,7 @@ pub(crate) fn runs(summary: &Summary) -> String {
     let lines = summary.runs.iter().map(|run| {
         let mut fields = vec![run.seed.to_string(), field(run.event_hash.as_deref().unwrap_or_default())];
         fields.extend(numbers(&run.values, &metrics));
-        let warnings = run.warnings.iter().map(|warning| warning.code.as_str()).collect();
+        let warnings = distinct(run.warnings.iter().map(|warning| warning.code.as_str()));
         Line { point: &run.point, variant: &run.variant, fields, status: run.status(), warnings }
     });
 

@@ -88,8 +88,8 @@ fn legend(entries: &[(String, String)]) -> Markup {
     html! {
         @if !entries.is_empty() {
             ul class="legend" {
-                @for (colour, meaning) in entries {
-                    li { (swatch(colour)) (meaning) }
+                @for (color, description) in entries {
+                    li { (swatch(color)) (description) }
                 }
             }
         }
@@ -97,6 +97,6 @@ fn legend(entries: &[(String, String)]) -> Markup {
 }
 
 /// A small square in the colour of a CSS class.
-fn swatch(colour: &str) -> Markup {
-    html! { span class={ "swatch " (colour) } {} }
+fn swatch(color: &str) -> Markup {
+    html! { span class={ "swatch " (color) } {} }
 }

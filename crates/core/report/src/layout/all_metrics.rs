@@ -1,6 +1,6 @@
 //! Everything that was measured, for `--all-metrics` and the end of the HTML report.
 
-use rumormill_metrics::{Environment, Level, Metric, Shortcut, VariantResult, all_sections, sections};
+use rumormill_metrics::{Environment, Level, Metric, Optimization, VariantResult, all_sections, sections};
 use rumormill_protocol::units;
 
 use super::{Block, Fact, Table, marked, zones};
@@ -71,7 +71,7 @@ fn details(run: &VariantResult) -> Vec<Fact> {
 
     let bandwidth = &run.bandwidth;
     if let Some(counted) = bandwidth.kernel_wire_bytes {
-        let sent = units::count(bandwidth.handed_over_wire_bytes);
+        let sent = units::count(bandwidth.submitted_wire_bytes);
         lines.push(format!(
             "kernel check: nodes sent {sent} B, the kernel counted {} B",
             units::count(counted)
@@ -85,7 +85,7 @@ fn details(run: &VariantResult) -> Vec<Fact> {
     );
     lines.extend(run.content.not_checked.map(|reason| format!("no consistency check: {reason}")));
     lines.extend(run.congestion_control.as_ref().map(|name| format!("TCP congestion control: {name}")));
-    lines.extend(Shortcut::sentence(&run.shortcuts));
+    lines.extend(Optimization::sentence(&run.optimizations));
 
     if let Some(fleet) = &run.fleet {
         lines.push(format!(
@@ -103,7 +103,7 @@ fn machine(machine: &Environment) -> String {
     let Environment { cpu_model, os, kernel, version, commit, rustc, .. } = machine;
     let cores = machine.usable_cores();
     let memory = units::bytes(machine.memory_bytes as f64);
-    let build = if machine.optimised { "" } else { ", unoptimized" };
+    let build = if machine.optimized { "" } else { ", unoptimized" };
     format!(
         "{cpu_model}, {cores} cores, {memory}, {os} {kernel}; rumormill {version} ({commit}), {rustc}{build}"
     )

@@ -46,7 +46,7 @@ pub fn describe_clusters(clusters: &[&Cluster]) -> Vec<Fact> {
         Fact::new("program", programs.join(", ")),
         Fact::new("model of", models.join(", ")),
     ];
-    let caveats = distinct(clusters.iter().filter_map(|cluster| cluster.leaves_out.as_ref()));
+    let caveats = distinct(clusters.iter().filter_map(|cluster| cluster.limitations.as_ref()));
     facts.extend(caveats.into_iter().map(|text| Fact::new("caveat", text)));
     facts.retain(|fact| !fact.text.is_empty());
     facts

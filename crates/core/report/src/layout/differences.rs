@@ -39,8 +39,8 @@ fn cells(difference: &Difference, mark: &str) -> Vec<String> {
         (None, None) => NO_VALUE,
     };
     vec![
-        difference.share().map_or_else(|| "from 0".to_owned(), units::change) + mark,
-        difference.allowed_share().map_or_else(|| NO_VALUE.to_owned(), units::percent),
+        difference.fraction().map_or_else(|| "from 0".to_owned(), units::change) + mark,
+        difference.allowed_fraction().map_or_else(|| NO_VALUE.to_owned(), units::percent),
         agreement.to_owned(),
     ]
 }

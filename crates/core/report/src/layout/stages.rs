@@ -33,7 +33,7 @@ pub(super) fn table(summary: &Summary) -> Option<Table> {
         table.column(heading, stages.iter().copied().map(cell));
     };
 
-    add(["", "length"], |stage| Some(time(stage.lasts_us as f64 / 1e6)));
+    add(["", "length"], |stage| Some(time(stage.duration_us as f64 / 1e6)));
     add(["offered", "writes/s"], |stage| Some(units::significant(stage.offered_per_second)));
     add(["delivered", "writes/s"], |stage| Some(units::significant(stage.delivered_per_second)));
     add(["convergence", "p50"], |stage| latency(stage, stage.convergence_us.including_missing().p50, 1));

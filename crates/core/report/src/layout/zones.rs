@@ -118,6 +118,6 @@ fn false_positives(variant: &VariantResult, observer: &str, member: &str) -> Opt
     let value = *zone.false_positive_pairs.get(member)?;
     // A node does not observe itself, so there are fewer pairs inside a zone.
     let all = zone.nodes * observers.get(member)?.nodes.saturating_sub(u64::from(observer == member));
-    let text = Unit::Share.show(value as f64 / all.max(1) as f64);
+    let text = Unit::Fraction.show(value as f64 / all.max(1) as f64);
     Some(Cell { text, value })
 }

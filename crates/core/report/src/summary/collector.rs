@@ -15,7 +15,7 @@ use super::{
 
 /// The metrics that count lost data. A protocol can save any amount of bandwidth by losing data.
 const LOSSES: [&str; 6] =
-    ["undelivered", "undelivered-new", "disappeared", "refused", "lost-keys", "diverged"];
+    ["undelivered", "undelivered-new", "disappeared", "rejected-writes", "lost-keys", "diverged"];
 
 /// The variants that ratios refer to.
 #[derive(Clone, Copy, Debug)]
@@ -163,7 +163,7 @@ impl Collector {
 
     /// Records that the run with this index ended with an error instead of a result.
     pub fn add_failure(&mut self, index: usize) {
-        self.runs[index].verdict = Verdict::from_iter([Problem::FailedVariant]);
+        self.runs[index].verdict = Verdict::from_iter([Problem::RunFailed]);
     }
 
     /// Records how the backends at a point differ.
@@ -196,7 +196,7 @@ impl Collector {
         let listed: Vec<_> =
             listed.chain(&self.extra_metrics).chain(self.thresholds.iter().map(Threshold::metric)).collect();
         for (run, data) in summary.runs.iter_mut().zip(&self.runs) {
-            run.warnings = data.verdict.remarks().cloned().collect();
+            run.warnings = data.verdict.diagnostics().cloned().collect();
             for metric in &listed {
                 run.values.set(metric, data.values.as_ref().and_then(|values| values.get(metric)));
             }
@@ -210,15 +210,21 @@ impl Collector {
             row.status =
                 data.runs.iter().map(|&index| summary.runs[index].status()).max().unwrap_or_default();
 
-            let codes: BTreeSet<_> =
-                runs.clone().flat_map(|run| run.verdict.remarks()).map(|remark| &remark.code).collect();
+            let codes: BTreeSet<_> = runs
+                .clone()
+                .flat_map(|run| run.verdict.diagnostics())
+                .map(|diagnostic| &diagnostic.code)
+                .collect();
             row.warnings = codes.into_iter().cloned().collect();
             verdicts.extend(runs.map(|run| (row.name(), &run.verdict)));
         }
         summary.warnings = merge_warnings(&verdicts);
 
-        summary.thresholds =
-            self.thresholds.iter().map(|threshold| thresholds::judge(threshold, &mut summary.rows)).collect();
+        summary.thresholds = self
+            .thresholds
+            .iter()
+            .map(|threshold| thresholds::evaluate(threshold, &mut summary.rows))
+            .collect();
         summary.status = summary.rows.iter().map(|row| row.status).max().unwrap_or(Status::Invalid);
 
         if let Some(reference) = self.reference

@@ -18,7 +18,7 @@ const UNLISTED: [&str; 14] = [
     "cluster.keys_per_node",
     "cluster.value_bytes",
     "network.between",
-    "network.down",
+    "network.downlink_rate",
     "network.jitter",
     "network.latency",
     "network.loss",
@@ -59,7 +59,7 @@ pub struct Cluster {
     /// The implementation that the nodes imitate, if they are our model of it.
     pub model_of: Option<String>,
     /// What the model leaves out.
-    pub leaves_out: Option<String>,
+    pub limitations: Option<String>,
     /// The modeled network. In real time, the real network's latency and loss come on top.
     pub network: Network,
     /// The measured workload.
@@ -174,8 +174,8 @@ impl Cluster {
             agents: run.fleet.as_ref().map_or(0, |fleet| fleet.agents.len() as u64),
             program: run.program_version.as_ref().map(|version| format!("{} {version}", run.protocol)),
             // For a library, this field holds its command line, which may contain secrets.
-            model_of: if run.is_library() { None } else { run.follows.clone() },
-            leaves_out: run.leaves_out.clone(),
+            model_of: if run.is_library() { None } else { run.model_of.clone() },
+            limitations: run.limitations.clone(),
             network: Network::new(&scenario_toml.parse().unwrap_or_default()),
             workload: Workload {
                 writes_per_second: run.throughput.map_or(0.0, |throughput| throughput.offered_per_second),
@@ -211,8 +211,10 @@ impl Network {
             latency_seconds: distinct(values("latency").map(seconds)),
             jitter_seconds: distinct(values("jitter").map(seconds)),
             loss: distinct(values("loss").map(|loss| loss.and_then(Value::as_float).unwrap_or(0.0))),
-            up_bits_per_second: distinct(values("rate").chain(of_groups("up")).map(bits_per_second)),
-            down_bits_per_second: distinct(values("down").chain(of_groups("down")).map(bits_per_second)),
+            up_bits_per_second: distinct(values("rate").chain(of_groups("uplink_rate")).map(bits_per_second)),
+            down_bits_per_second: distinct(
+                values("downlink_rate").chain(of_groups("downlink_rate")).map(bits_per_second),
+            ),
         }
     }
 }

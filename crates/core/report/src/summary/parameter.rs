@@ -26,7 +26,8 @@ const NOUNS: [(&str, &str); 13] = [
 ];
 
 /// Keys whose values are shares from 0 to 1.
-const SHARES: [&str; 6] = ["loss", "duplicate", "reorder", "deletes", "shared", "gossip_factor"];
+const FRACTIONS: [&str; 6] =
+    ["loss", "duplicate", "reorder", "delete_fraction", "hot_key_fraction", "gossip_factor"];
 
 /// A key with at least two values.
 #[derive(Clone, Debug)]
@@ -52,7 +53,7 @@ impl<'a> Quantity<'a> {
         let (digits, suffix) = value.split_at(value.find(['%', '/']).unwrap_or(value.len()));
         if let Some(number) = digits.parse().ok().filter(|number: &f64| number.is_finite()) {
             let show = match last_key_segment(key) {
-                name if SHARES.contains(&name) => percent,
+                name if FRACTIONS.contains(&name) => percent,
                 name if name.ends_with("bytes") => bytes,
                 _ => short_number,
             };
@@ -110,7 +111,7 @@ impl Parameter {
     }
 
     /// Whether the key is a setting of the protocol.
-    pub(crate) fn is_of_nodes(&self) -> bool {
+    pub(crate) fn is_node_setting(&self) -> bool {
         self.key.starts_with("node.")
     }
 

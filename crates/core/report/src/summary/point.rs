@@ -31,12 +31,12 @@ impl Point {
             if redact_setting(&setting) == setting {
                 return value.clone();
             }
-            let list = distinct(matrix.cells.iter().map(|cell| &cell.values[axis].1));
+            let list = distinct(matrix.points.iter().map(|point| &point.values[axis].1));
             format!("#{}", 1 + list.iter().take_while(|other| **other != value).count())
         };
 
-        let cells = matrix.cells.iter().map(|cell| cell.values.iter().enumerate());
-        cells
+        let points = matrix.points.iter().map(|point| point.values.iter().enumerate());
+        points
             .map(|pairs| pairs.map(|(axis, (key, value))| (key, public_value(axis, key, value))).collect())
             .collect()
     }
@@ -85,7 +85,7 @@ fn is_same_number(key: &str, value: &str, wanted: &str) -> bool {
     let Some(own) = Quantity::read(key, value).filter(|own| own.suffix.is_empty()) else { return false };
     let with_unit =
         Quantity::read(key, wanted).filter(|other| other.suffix.is_empty()).map(|other| other.number);
-    let others = [Unit::Count, Unit::Share, Unit::Bytes].map(|unit| unit.parse(wanted).ok());
+    let others = [Unit::Count, Unit::Fraction, Unit::Bytes].map(|unit| unit.parse(wanted).ok());
     others
         .into_iter()
         .chain([with_unit])

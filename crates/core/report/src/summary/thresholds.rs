@@ -79,7 +79,7 @@ impl fmt::Display for Check {
 }
 
 /// Judges the aggregate of each selected row and updates its status. A missing or invalid value fails.
-pub(super) fn judge(threshold: &Threshold, rows: &mut [Row]) -> ThresholdResult {
+pub(super) fn evaluate(threshold: &Threshold, rows: &mut [Row]) -> ThresholdResult {
     let metric = threshold.metric();
     let mut checks = Vec::new();
     for row in rows.iter_mut().filter(|row| row.point.is_selected(&row.variant, threshold.selector())) {

@@ -71,7 +71,7 @@ impl Value {
         let shown = self.show(unit);
         // A relative deviation after a percentage would read as percentage points.
         match self.stddev {
-            Some(stddev) if self.number > 0.0 && !self.is_lower_bound && unit != Unit::Share => {
+            Some(stddev) if self.number > 0.0 && !self.is_lower_bound && unit != Unit::Fraction => {
                 let percent = 100.0 * stddev / self.number;
                 format!("{shown} ±{percent:.*}%", usize::from((0.05..0.95).contains(&percent)))
             }

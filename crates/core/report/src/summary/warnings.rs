@@ -1,4 +1,4 @@
-//! Merges the warnings of many runs, so that each code is reported once.
+//! Merges the warnings of many runs, so that each problem is reported once.
 
 use rumormill_metrics::{Problem, Verdict};
 use serde::{Deserialize, Serialize};
@@ -18,21 +18,28 @@ pub struct Warning {
     pub rows: Vec<String>,
 }
 
-/// One warning per code, starting with those that invalidate a run. `runs` pairs each verdict with its row's name.
+impl Warning {
+    /// Whether this warning already covers the problem with this code and message.
+    pub fn reports(&self, code: &str, text: &str) -> bool {
+        Problem::is_same((&self.code, &self.text), (code, text))
+    }
+}
+
+/// One warning per problem, starting with those that invalidate a run. `runs` pairs each verdict with its row's name.
 pub fn merge_warnings(runs: &[(String, &Verdict)]) -> Vec<Warning> {
     let reasons = runs.iter().map(|(row, verdict)| (row, &verdict.reasons, true));
     let warnings = runs.iter().map(|(row, verdict)| (row, &verdict.warnings, false));
 
     let mut merged: Vec<Warning> = Vec::new();
-    for (row, remarks, invalidates) in reasons.chain(warnings) {
-        for remark in remarks {
+    for (row, diagnostics, invalidates) in reasons.chain(warnings) {
+        for diagnostic in diagnostics {
             // A run can report a code several times, for example once per lost host.
-            let same_code = remarks.iter().filter(|other| other.code == remark.code);
-            let text = same_code.map(|other| other.text.as_str()).collect::<Vec<_>>().join(" ");
+            let same_problem = diagnostics.iter().filter(|other| other.is_same_problem(diagnostic));
+            let text = same_problem.map(|other| other.text.as_str()).collect::<Vec<_>>().join(" ");
 
-            let Some(known) = merged.iter_mut().find(|known| known.code == remark.code) else {
+            let Some(known) = merged.iter_mut().find(|known| known.reports(&diagnostic.code, &text)) else {
                 merged.push(Warning {
-                    code: remark.code.clone(),
+                    code: diagnostic.code.clone(),
                     invalidates,
                     text,
                     varies: false,
@@ -51,5 +58,5 @@ pub fn merge_warnings(runs: &[(String, &Verdict)]) -> Vec<Warning> {
 
 /// Whether this code says that sync rounds were left out, which makes a strategy look cheaper than it is.
 pub fn is_sync_behind(code: &str) -> bool {
-    code == Problem::SyncBehind { share: 0.0 }.code()
+    code == Problem::SyncBehind { fraction: 0.0 }.code()
 }

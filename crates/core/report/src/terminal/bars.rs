@@ -3,10 +3,10 @@ const FULL_BAR_COLUMNS: usize = 50;
 
 /// A bar for a share of the maximum, with a resolution of one eighth of a column. Every share above 0 is
 /// visible.
-pub(crate) fn bar(share: f64) -> String {
+pub(crate) fn bar(fraction: f64) -> String {
     const EIGHTHS: [&str; 8] = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
-    let eighths = (share * (FULL_BAR_COLUMNS * 8) as f64).round() as usize;
-    let eighths = if share > 0.0 { eighths.max(1) } else { eighths };
+    let eighths = (fraction * (FULL_BAR_COLUMNS * 8) as f64).round() as usize;
+    let eighths = if fraction > 0.0 { eighths.max(1) } else { eighths };
     "█".repeat(eighths / 8) + EIGHTHS[eighths % 8]
 }
 

@@ -1,11 +1,11 @@
 //! Checks that each metric of the catalog appears in all tables and files of its level. So a new metric
 //! needs only a line in the catalog.
 
-use rumormill_diff::{ComparedCell, Comparison, Criteria, Sides};
+use rumormill_diff::{ComparedPoint, Comparison, Criteria, Sides};
 use rumormill_metrics::{
-    Busiest, Conflicts, ConsensusResult, DeathsInReach, ElectionResult, EpidemicResult, LastTimes, Level,
-    Measurement, Metric, QueueDepths, Reduction, Staleness, Throughput, Utilization, VariantResult,
-    cause_path, metrics,
+    Busiest, Conflicts, ConsensusResult, CriticalPath, ElectionResult, EpidemicResult, FalsePositiveDetails,
+    IntervalAdjustment, Level, Measurement, Metric, QueueDepths, Staleness, Throughput, Utilization,
+    VariantResult, cause_path, metrics,
 };
 use rumormill_report::{
     Detail, Report, run_files,
@@ -55,11 +55,11 @@ fn exposed(path: &str) -> String {
 
 #[test]
 fn each_metric_appears_in_all_tables_and_files_of_its_level() {
-    let reduction = Reduction {
-        asked_interval_us: 0,
+    let interval_adjustment = IntervalAdjustment {
+        requested_interval_us: 0,
         used_interval_us: 0,
-        asked_bytes_per_second: 0.0,
-        fitting_bytes_per_second: 0.0,
+        requested_bytes_per_second: 0.0,
+        capacity_bytes_per_second: 0.0,
     };
     let busiest = Some(Busiest::default());
     let mut cluster = VariantResult {
@@ -81,9 +81,9 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
     };
     (cluster.boot.mode, cluster.membership.observers) = ("join".into(), 1);
     (cluster.churn.joined, cluster.churn.restarts) = (1, 1);
-    cluster.bandwidth.reduction = Some(reduction);
-    cluster.convergence.last_times = Some(LastTimes::default());
-    cluster.detection.deaths_in_reach = Some(DeathsInReach::default());
+    cluster.bandwidth.interval_adjustment = Some(interval_adjustment);
+    cluster.convergence.critical_path = Some(CriticalPath::default());
+    cluster.detection.false_positive_details = Some(FalsePositiveDetails::default());
     let cluster = run("delta", 0.0).with(|variant| *variant = cluster).measurement();
     let epidemic = epidemic(EpidemicResult { repetitions: 1_000, ..EpidemicResult::default() });
     for (template, is_epidemic) in [(cluster, false), (epidemic, true)] {
@@ -99,7 +99,7 @@ fn each_metric_appears_in_all_tables_and_files_of_its_level() {
         let prometheus =
             prometheus.map(|file| String::from_utf8(file.content).expect("text")).unwrap_or_default();
 
-        let [old, new] = runs.map(|run| ComparedCell::group([(Point::default(), run)]));
+        let [old, new] = runs.map(|run| ComparedPoint::group([(Point::default(), run)]));
         let found = Comparison::of_settings(&Sides { old, new }, &Criteria::default(), &Default::default())
             .expect("both results are valid");
         let table = found.markdown(&found.report(Invocation::default()).summary);

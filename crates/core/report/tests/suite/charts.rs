@@ -142,10 +142,10 @@ fn the_best_settings_are_the_pareto_front_of_the_valid_and_finished_runs() {
 
 #[test]
 fn more_is_better_on_the_axis_of_reliability() {
-    let runs = [(1.0, 0.5), (2.0, 0.9), (3.0, 0.8)].map(|(wire, share)| {
+    let runs = [(1.0, 0.5), (2.0, 0.9), (3.0, 0.8)].map(|(wire, fraction)| {
         run("delta", wire)
             .at(&format!("node.fanout={wire}"))
-            .with(|variant| variant.convergence.reliability = Some(share))
+            .with(|variant| variant.convergence.reliability = Some(fraction))
     });
     let chart = trade_off_chart(&runs, "reliability").expect("a chart");
     assert_eq!(attributes(&chart, "data-best"), ["true", "true", "false"]);
@@ -158,7 +158,7 @@ fn settings_compete_only_within_their_protocol_and_network() {
         trade("protocol=foca, network.loss=0.05", 2.0, 2.0),
         trade("protocol=serf, network.loss=0", 3.0, 3.0),
     ];
-    runs[2].result.variants[0].follows = Some("serf 0.10".into());
+    runs[2].result.variants[0].model_of = Some("serf 0.10".into());
     assert_eq!(trade_off_chart(&runs[..1], "convergence"), None);
     let chart = trade_off_chart(&runs, "convergence").expect("a chart");
     assert_eq!(attributes(&chart, "data-best"), ["true"; 3]);

@@ -10,7 +10,7 @@ use rumormill_report::{
 };
 
 use crate::support::{
-    BUSY, OVERFLOW, Run, SATURATED, column, file, judge, metric, plan, render, report, row, run,
+    BUSY, OVERFLOW, Run, SATURATED, column, evaluate, file, metric, plan, render, report, row, run,
 };
 
 /// A metric of the first row.
@@ -30,7 +30,7 @@ fn statuses(report: &Report) -> Vec<Status> {
 fn error_counts_are_summed_even_over_invalid_runs() {
     let errors = |count| {
         run("delta", 1.0).with(|variant| {
-            variant.convergence.unconverged_writes = count;
+            variant.convergence.undelivered_writes = count;
             variant.content.lost_keys = Some(2 * count);
             variant.content.diverged = Some(3 * count);
             variant.detection.false_positives = 4 * count;
@@ -84,7 +84,7 @@ fn tail_percentiles_come_from_the_merged_histogram_or_else_the_worst_run() {
 #[test]
 fn one_lower_bound_makes_the_aggregate_a_lower_bound() {
     let runs = [run("delta", 1.0).writes(&[(1, 100)]), run("delta", 1.0).unfinished_write(500)];
-    let report = judge(&runs, "convergence < 1s");
+    let report = evaluate(&runs, "convergence < 1s");
     let values = ["convergence", "convergence-p99"].map(|name| value(&report, name));
     assert_eq!(values.map(|value| (value.number, value.is_lower_bound)), [(300.0, true), (500.0, true)]);
     assert_eq!(report.summary.status, Fail);
@@ -122,13 +122,13 @@ fn sweep() -> [Run; 4] {
 #[test]
 fn a_row_that_lost_data_fell_behind_or_is_invalid_has_no_ratio_and_no_headline() {
     let defects: [fn(&mut VariantResult); 9] = [
-        |variant| variant.convergence.unconverged_writes = 1,
+        |variant| variant.convergence.undelivered_writes = 1,
         |variant| variant.convergence.missed_by_new_nodes = Some(1),
         |variant| variant.convergence.disappeared = Some(1),
-        |variant| variant.convergence.refused_writes = 1,
+        |variant| variant.convergence.rejected_writes = 1,
         |variant| variant.content.lost_keys = Some(1),
         |variant| variant.content.diverged = Some(1),
-        |variant| variant.verdict.add(Problem::SyncBehind { share: 0.5 }),
+        |variant| variant.verdict.add(Problem::SyncBehind { fraction: 0.5 }),
         |variant| variant.verdict.add(SATURATED),
         |variant| variant.verdict.add(BUSY),
     ];
@@ -152,7 +152,7 @@ fn a_row_that_lost_data_fell_behind_or_is_invalid_has_no_ratio_and_no_headline()
 #[test]
 fn thresholds_judge_the_aggregate() {
     let runs = [100.0, 300.0]
-        .map(|bandwidth| run("delta", bandwidth).with(|variant| variant.convergence.unconverged_writes = 1));
+        .map(|bandwidth| run("delta", bandwidth).with(|variant| variant.convergence.undelivered_writes = 1));
     assert_eq!(report(&runs).summary.status, Status::Ok);
     for (threshold, status, value) in [
         ("bandwidth <= 200B/s", Pass, Some(200.0)),
@@ -160,7 +160,7 @@ fn thresholds_judge_the_aggregate() {
         ("undelivered <= 1", Fail, Some(2.0)),
         ("detection < 1s", Fail, None),
     ] {
-        let summary = judge(&runs, threshold).summary;
+        let summary = evaluate(&runs, threshold).summary;
         let result = &summary.thresholds[0];
         assert_eq!(
             (summary.status, result.passed, result.checks[0].value),
@@ -169,7 +169,7 @@ fn thresholds_judge_the_aggregate() {
         );
     }
 
-    let summary = judge(&[run("delta", 1.0).problem(SATURATED)], "bandwidth < 1kB/s").summary;
+    let summary = evaluate(&[run("delta", 1.0).problem(SATURATED)], "bandwidth < 1kB/s").summary;
     assert_eq!((summary.status, summary.thresholds[0].passed), (Invalid, false));
 }
 
@@ -182,7 +182,7 @@ fn a_threshold_must_pass_in_every_row_that_it_selects() {
         ("{nodes=1k}", [skipped, Fail, skipped, Pass], Fail),
         ("{variant=full,cluster.nodes=100}", [Pass, skipped, skipped, skipped], Pass),
     ] {
-        let report = judge(&sweep(), &format!("bandwidth{selector} < 500B/s"));
+        let report = evaluate(&sweep(), &format!("bandwidth{selector} < 500B/s"));
         assert_eq!((statuses(&report), report.summary.status), (rows.into(), status), "{selector}");
     }
 }
@@ -202,7 +202,7 @@ fn a_selector_that_matches_no_row_is_rejected() {
 
 #[test]
 fn each_warning_appears_once_in_every_output_and_marks_its_rows() {
-    let behind = |share| Problem::SyncBehind { share };
+    let behind = |fraction| Problem::SyncBehind { fraction };
     let report = report(&[
         run("full", 1.0).problem(behind(0.5)),
         run("full", 1.0).problem(behind(0.6)),
@@ -253,7 +253,7 @@ fn each_warning_appears_once_in_every_output_and_marks_its_rows() {
 fn a_p99_with_too_few_samples_is_left_out_of_the_table_only() {
     let runs = [("few", 500), ("few", 499), ("enough", 500), ("enough", 500)]
         .map(|(name, count)| run(name, 1.0).writes(&[(count - 50, 100), (50, 700)]));
-    let report = judge(&runs, "convergence-p99 < 1s");
+    let report = evaluate(&runs, "convergence-p99 < 1s");
     let text = render(&report, Detail::Summary);
     assert_eq!([row(&text, "few")[3], row(&text, "enough")[3]], ["–", "700 µs"]);
 
@@ -281,10 +281,7 @@ fn missing_and_failed_runs_invalidate_only_their_rows() {
 
     let table = file(&report, "summary.csv");
     assert_eq!(column(&table, "bandwidth"), ["100", "100", ""]);
-    assert_eq!(
-        column(&table, "warnings"),
-        [Problem::MissingVariant.code(), "", Problem::FailedVariant.code()]
-    );
+    assert_eq!(column(&table, "warnings"), [Problem::MissingVariant.code(), "", Problem::RunFailed.code()]);
     assert_eq!(column(&file(&report, "runs.csv"), "status"), ["INVALID", "OK", "OK", "OK", "INVALID"]);
 }
 
@@ -295,7 +292,7 @@ fn the_order_in_which_runs_finish_does_not_matter() {
         run(if number <= 3 { "full" } else { "delta" }, 0.1 * number as f64)
             .writes(&[(10, 100 * number)])
             .with(|variant| variant.measured_seconds += number as f64)
-            .problem(Problem::Overflows { connections: number, is_by_fault: false })
+            .problem(Problem::SendQueueOverflow { connections: number, is_by_fault: false })
     });
     let expected = report(&runs);
     for order in [[5, 4, 3, 2, 1, 0], [1, 5, 0, 3, 2, 4]] {

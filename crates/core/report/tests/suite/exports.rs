@@ -6,8 +6,8 @@ use std::{
 };
 
 use rumormill_metrics::{
-    CensoredHistogram, EpidemicResult, FaultReport, Measurement, NodeTraffic, Opinions, Record, RunResult,
-    SAMPLES_MAX, Span, VariantResult, convergence, detection, usage,
+    CensoredHistogram, EpidemicResult, FaultReport, Measurement, NodeTraffic, Record, RunResult, SAMPLES_MAX,
+    Span, StatusChanges, VariantResult, convergence, detection, usage,
 };
 use rumormill_report::{
     Detail, Export, Layout, Report, Summary,
@@ -19,7 +19,7 @@ use rumormill_report::{
 use rumormill_scenario::FaultKind;
 use serde_json::Value;
 
-use crate::support::{OVERFLOW, Run, column, epidemic, file, histogram, judge, render, report, run};
+use crate::support::{OVERFLOW, Run, column, epidemic, evaluate, file, histogram, render, report, run};
 
 type Files = BTreeMap<String, Vec<u8>>;
 
@@ -30,7 +30,7 @@ fn record(variant: &mut VariantResult, samples: usize) -> Record {
     let mut record = Record::default();
     let keep = &mut record.histograms;
     variant.convergence.writes = 20;
-    variant.convergence.awaited_pairs = 2_000;
+    variant.convergence.expected_deliveries = 2_000;
     variant.convergence.pairs_us =
         keep.keep(convergence::DELIVERY, histogram((1..=1_990).map(|pair| pair * 350)));
     variant.convergence.t100_us =
@@ -56,7 +56,7 @@ fn record(variant: &mut VariantResult, samples: usize) -> Record {
             lag_p99_us: 1_234,
         })
         .collect();
-    record.opinions = Some(Opinions::default());
+    record.status_changes = Some(StatusChanges::default());
     record.nodes = vec![NodeTraffic {
         zone: None,
         up_seconds: 30.0,
@@ -107,7 +107,7 @@ fn files_of_summary(report: &Report) -> Files {
 
 /// Every file, text and chart that can be generated from a run.
 fn all_outputs(run: &Run) -> Files {
-    let report = judge(std::slice::from_ref(run), "bandwidth < 1B/s");
+    let report = evaluate(std::slice::from_ref(run), "bandwidth < 1B/s");
     let mut files = files_of_summary(&report);
     files.extend(files_of_run(run));
     files.extend(by_name([
@@ -367,10 +367,10 @@ fn the_curve_ends_at_the_share_of_nodes_that_received_the_write() {
     let curve: Vec<_> = text(&files, "convergence.csv").lines().skip(1).map(str::to_owned).collect();
     let number =
         |line: &str, index: usize| line.split(',').nth(index).and_then(|text| text.parse::<f64>().ok());
-    let shares: Vec<_> = curve.iter().filter_map(|line| number(line, 2)).collect();
-    assert!(shares.windows(2).all(|two| two[0] <= two[1]));
+    let fractions: Vec<_> = curve.iter().filter_map(|line| number(line, 2)).collect();
+    assert!(fractions.windows(2).all(|two| two[0] <= two[1]));
     // 1,990 of 2,000 pairs received the write.
-    assert_eq!(shares.last(), Some(&0.995));
+    assert_eq!(fractions.last(), Some(&0.995));
 }
 
 #[test]
@@ -437,7 +437,7 @@ fn texts_of_a_foreign_result_reach_no_file_unescaped() {
     result.tool = TEXT.into();
     result.environment.commit = TEXT.into();
     for variant in &mut result.variants {
-        variant.follows = Some(TEXT.into());
+        variant.model_of = Some(TEXT.into());
         variant.program_version = Some(TEXT.into());
         variant.congestion_control = Some(TEXT.into());
         variant.protocol = TEXT.into();

@@ -6,7 +6,7 @@ use rumormill_metrics::{
 use rumormill_report::{Detail, summary::Point};
 use rumormill_scenario::FaultKind;
 
-use crate::support::{BUSY, Run, SATURATED, collect, histogram, judge, metric, render, report, row, run};
+use crate::support::{BUSY, Run, SATURATED, collect, evaluate, histogram, metric, render, report, row, run};
 
 fn summary(runs: &[Run]) -> String {
     render(&report(runs), Detail::Summary)
@@ -32,16 +32,16 @@ fn extra_columns_appear_by_fixed_rules() {
         row(&text, "other")[2..].join(", ")
     };
     for (count, shown) in [(0, ""), (7, "7")] {
-        assert_eq!(extras(&|variant| variant.convergence.unconverged_writes = count), shown);
+        assert_eq!(extras(&|variant| variant.convergence.undelivered_writes = count), shown);
         assert_eq!(extras(&|variant| variant.content.lost_keys = Some(count)), shown);
         assert_eq!(extras(&|variant| variant.content.diverged = Some(count)), shown);
         assert_eq!(extras(&|variant| variant.detection.false_positives = count), shown);
     }
-    for (superseded_share, shown) in [(0.05, ""), (0.06, "6.00%")] {
-        let throughput = Throughput { superseded_share, ..Throughput::default() };
+    for (superseded_fraction, shown) in [(0.05, ""), (0.06, "6.00%")] {
+        let throughput = Throughput { superseded_fraction, ..Throughput::default() };
         assert_eq!(extras(&|variant| variant.throughput = Some(throughput)), shown);
     }
-    assert_eq!(extras(&|variant| variant.bandwidth.across_zones_cost_per_month = Some(12.5)), "12.50");
+    assert_eq!(extras(&|variant| variant.bandwidth.cross_zone_cost_per_month = Some(12.5)), "12.50");
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn columns_that_do_not_fit_continue_in_a_table_with_the_same_keys() {
         run("delta", 2_000.0).writes(&[(1_000, 800)]).at("cluster.nodes=1000, node.preset=memberlist-lan"),
         run("full", 84_200.0).problem(SATURATED).at("cluster.nodes=10, node.preset=lan"),
     ];
-    let text = render(&judge(&runs, "bandwidth-node-p99 < 1kB/s"), Detail::Summary);
+    let text = render(&evaluate(&runs, "bandwidth-node-p99 < 1kB/s"), Detail::Summary);
     assert!(text.contains("  bandwidth-node-p99"), "a metric with a threshold has a column: {text}");
     let rows: Vec<_> = text.lines().filter(|line| line.starts_with("delta ")).collect();
     assert!(rows.len() > 1, "{text}");
@@ -73,7 +73,7 @@ fn columns_that_do_not_fit_continue_in_a_table_with_the_same_keys() {
 fn stale_reads_and_conflicts_have_rows_if_they_were_measured() {
     assert!(!all_metrics(&[run("full", 1.0)]).contains("Stale reads"));
     let shared = run("delta", 1.0).with(|variant| {
-        variant.staleness = Some(Staleness { share: 0.0123 });
+        variant.staleness = Some(Staleness { fraction: 0.0123 });
         variant.conflicts = Some(Conflicts { writes: 30, concurrent_pairs: 12, ..Conflicts::default() });
     });
     let text = all_metrics(&[run("full", 1.0), shared]);
@@ -98,7 +98,7 @@ fn individual_faults_and_crashes_have_rows() {
         variant.faults =
             vec![fault(FaultKind::Partition, 5, Some(25), Some(3)), fault(FaultKind::Crash, 6, None, None)];
         variant.detection.failures = 2;
-        variant.detection.each = [3, 4]
+        variant.detection.per_failure = [3, 4]
             .map(|node| FailureTimes { node, all_dead_us: Some(7_000_000), ..FailureTimes::default() })
             .into();
     })]);
@@ -115,7 +115,7 @@ fn individual_faults_and_crashes_have_rows() {
 fn all_metrics_include_causes_cross_checks_and_the_commit() {
     let mut run = run("delta", 10_000.0).with(|variant| {
         variant.bandwidth.by_cause_bytes_per_node_per_second.insert("delta".into(), 7_000.0);
-        variant.bandwidth.handed_over_wire_bytes = 1_000_000;
+        variant.bandwidth.submitted_wire_bytes = 1_000_000;
         variant.bandwidth.kernel_wire_bytes = Some(1_000_500);
         variant.membership.observers = 99;
         variant.membership.phantom_pairs = 1_234;
@@ -160,7 +160,7 @@ fn differences_between_backends_are_shown_with_their_tolerances() {
         ("bandwidth-for-probe", ["-50.0%", "–", "–"]),
         ("first-dead", ["+200%", "10.0%", "few samples"]),
         ("convergence", ["-50.0%", "10.0%", "OUTSIDE"]),
-        ("false-suspect", ["from 0", "–", "–"]),
+        ("false-suspicions", ["from 0", "–", "–"]),
     ] {
         assert_eq!(row(&text, &metric(name).label), cells);
     }

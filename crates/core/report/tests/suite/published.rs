@@ -220,7 +220,7 @@ fn simulated_cassandra_nodes_match_real_ones() {
         [["cassandra/real-6", "cassandra/simulated-6"], ["cassandra/real-12", "cassandra/simulated-12"]];
     let metrics: [(&str, Read); 3] = [
         ("sent per node and second, idle", |v| {
-            v.bandwidth.undisturbed_wire_bytes_per_node_per_second.unwrap_or_default()
+            v.bandwidth.fault_free_wire_bytes_per_node_per_second.unwrap_or_default()
         }),
         ("a node knows of a crash, mean", |v| v.detection.pairs_us.mean as f64),
         ("all nodes know of a crash, mean", |v| v.detection.all_dead_us.mean as f64),
@@ -237,12 +237,12 @@ fn simulated_cassandra_nodes_match_real_ones() {
             rows.push(row([nodes.clone(), name.to_owned(), shown(real), shown(sim)]));
         }
         let [real, sim] = [&real, &sim].map(|v| {
-            let deaths = v.detection.deaths_in_reach.expect("a false positive");
+            let deaths = v.detection.false_positive_details.expect("a false positive");
             // The long pause begins after 82 s.
             assert!(
                 deaths.nodes == 1
                     && deaths.from_us > 82_000_000
-                    && v.detection.false_positives_by_several == 1,
+                    && v.detection.false_positives_multi_observer == 1,
                 "{deaths:?}"
             );
             units::duration_us(deaths.longest_us)

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rumormill_metrics::{
     CensoredHistogram, Environment, EpidemicResult, EpidemicRun, Histogram, METHOD_VERSION, Measurement,
-    Metric, Problem, Record, Relief, RunResult, SCHEMA_VERSION, Severity, Threshold, VariantResult, Verdict,
+    Metric, Problem, Record, Remedy, RunResult, SCHEMA_VERSION, Severity, Threshold, VariantResult, Verdict,
     WorkloadResult, convergence::T100,
 };
 use rumormill_report::{
@@ -15,15 +15,15 @@ use rumormill_report::{
 use rumormill_scenario::BackendKind;
 
 /// A warning that affects neither the status nor the ratios.
-pub(crate) const OVERFLOW: Problem = Problem::Overflows { connections: 1, is_by_fault: false };
+pub(crate) const OVERFLOW: Problem = Problem::SendQueueOverflow { connections: 1, is_by_fault: false };
 /// Invalidates all metrics.
 pub(crate) const SATURATED: Problem =
-    Problem::Lag { severity: Severity::Saturated, p99_us: 180_000, changes_bytes: true, relief: RELIEF };
+    Problem::Lag { severity: Severity::Saturated, p99_us: 180_000, changes_bytes: true, remedy: RELIEF };
 /// Invalidates only the latencies.
 pub(crate) const BUSY: Problem =
-    Problem::BusyCores { severity: Severity::Delayed, share: 1.0, relief: RELIEF };
+    Problem::BusyCores { severity: Severity::Delayed, fraction: 1.0, remedy: RELIEF };
 
-const RELIEF: Relief = Relief::FewerNodes { fitting_nodes: None };
+const RELIEF: Remedy = Remedy::FewerNodes { fitting_nodes: None };
 
 /// A run of a cluster at a sweep point.
 #[derive(Clone)]
@@ -41,7 +41,10 @@ pub(crate) fn run(name: &str, bandwidth: f64) -> Run {
         backend: Some(BackendKind::Sim),
         nodes: 100,
         measured_seconds: 30.0,
-        workload: Some(WorkloadResult { changed_share_per_second: Some(0.02), ..WorkloadResult::default() }),
+        workload: Some(WorkloadResult {
+            changed_fraction_per_second: Some(0.02),
+            ..WorkloadResult::default()
+        }),
         ..VariantResult::default()
     };
     variant.bandwidth.wire_bytes_per_node_per_second.mean = bandwidth;
@@ -155,7 +158,7 @@ pub(crate) fn report(runs: &[Run]) -> Report {
     collect(runs).report()
 }
 
-pub(crate) fn judge(runs: &[Run], threshold: &str) -> Report {
+pub(crate) fn evaluate(runs: &[Run], threshold: &str) -> Report {
     let mut collector = collect(runs);
     collector.thresholds.push(Threshold::parse(threshold, false).expect("a threshold"));
     collector.report()

@@ -44,7 +44,7 @@ struct FaultSpec {
     target: FaultTarget,
     drops: Drops,
     /// The keys that only this kind and similar ones have. The target decides about the others.
-    keys: &'static [(&'static str, Need)],
+    keys: &'static [(&'static str, Requirement)],
     words: FaultWords,
 }
 
@@ -52,7 +52,7 @@ struct FaultSpec {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FaultTarget {
     /// The nodes stop.
-    Life,
+    Lifecycle,
     /// The nodes are up, but held up.
     Activity,
     /// Packets between two groups of nodes.
@@ -75,7 +75,7 @@ enum Drops {
 
 /// Whether a fault needs a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Need {
+pub(crate) enum Requirement {
     /// The key must be set.
     Required,
     /// Without the key, the default in `FaultSettings` applies, if there is one.
@@ -106,24 +106,24 @@ impl FaultKind {
     /// The row of this kind.
     #[inline]
     const fn spec(self) -> &'static FaultSpec {
-        use Need::{Optional, Required};
+        use Requirement::{Optional, Required};
         match self {
             Self::Crash => &FaultSpec {
-                target: FaultTarget::Life,
+                target: FaultTarget::Lifecycle,
                 drops: Drops::Nothing,
                 keys: &[("host", Optional)],
                 words: FaultWords { begins: Verb { one: "crashes", many: "crash" }, ends: None },
             },
             Self::Leave => &FaultSpec {
-                target: FaultTarget::Life,
+                target: FaultTarget::Lifecycle,
                 drops: Drops::Nothing,
                 keys: &[("for", Optional)],
                 words: FaultWords { begins: Verb { one: "leaves", many: "leave" }, ends: None },
             },
             Self::Restart => &FaultSpec {
-                target: FaultTarget::Life,
+                target: FaultTarget::Lifecycle,
                 drops: Drops::Nothing,
-                keys: &[("for", Need::Default("1s")), ("host", Optional), ("address", Optional)],
+                keys: &[("for", Requirement::Default("1s")), ("host", Optional), ("address", Optional)],
                 words: FaultWords { begins: Verb { one: "crashes", many: "crash" }, ends: None },
             },
             Self::Pause => &FaultSpec {
@@ -138,7 +138,7 @@ impl FaultKind {
             Self::Block => &FaultSpec {
                 target: FaultTarget::Activity,
                 drops: Drops::Nothing,
-                keys: &[("for", Required), ("reading", Optional)],
+                keys: &[("for", Required), ("drain_per_packet", Optional)],
                 words: FaultWords {
                     begins: Verb {
                         one: "is blocked: its packets wait",
@@ -183,7 +183,7 @@ impl FaultKind {
             Self::Filter => &FaultSpec {
                 target: FaultTarget::Links,
                 drops: Drops::Part,
-                keys: &[("for", Required), ("direction", Optional), ("longest", Required)],
+                keys: &[("for", Required), ("direction", Optional), ("max_udp_bytes", Required)],
                 words: FaultWords {
                     begins: Verb {
                         one: "cannot exchange long packets",
@@ -234,30 +234,30 @@ impl FaultKind {
     /// fault.
     #[inline]
     pub const fn stops_nodes(self) -> bool {
-        matches!(self.spec().target, FaultTarget::Life)
+        matches!(self.spec().target, FaultTarget::Lifecycle)
     }
 
     /// Whether the fault holds up its nodes. It has no effect on a node that is down.
     #[inline]
-    pub const fn holds_up(self) -> bool {
+    pub const fn suspends_nodes(self) -> bool {
         matches!(self.spec().target, FaultTarget::Activity)
     }
 
     /// Whether the fault concerns packets between two groups of nodes.
     #[inline]
-    pub const fn concerns_links(self) -> bool {
+    pub const fn affects_links(self) -> bool {
         matches!(self.spec().target, FaultTarget::Links)
     }
 
     /// Whether the fault concerns the clocks of the nodes.
     #[inline]
-    pub const fn concerns_clocks(self) -> bool {
+    pub const fn affects_clocks(self) -> bool {
         matches!(self.spec().target, FaultTarget::Clocks)
     }
 
     /// Whether the fault drops all packets between two groups of nodes.
     #[inline]
-    pub const fn cuts_off(self) -> bool {
+    pub const fn is_partition(self) -> bool {
         matches!(self.spec().drops, Drops::All)
     }
 
@@ -289,19 +289,19 @@ impl<'de> Deserialize<'de> for FaultKind {
 }
 
 /// All keys of this kind, besides `at`, `kind` and `nodes`.
-pub(super) fn keys_of(kind: FaultKind) -> Vec<(&'static str, Need)> {
+pub(super) fn keys_of(kind: FaultKind) -> Vec<(&'static str, Requirement)> {
     let kind_keys = kind.spec().keys;
     let mut keys = kind_keys.to_vec();
     if kind.stops_nodes() || kind == FaultKind::JoinStorm {
-        keys.push(("over", Need::Optional));
+        keys.push(("over", Requirement::Optional));
     }
     // Only faults from which nodes recover can recur, so only they get the keys of a recurrence.
-    let always_ends = kind_keys.iter().any(|(name, need)| *name == "for" && *need != Need::Optional);
-    if kind.holds_up() || kind.stops_nodes() && always_ends {
-        keys.extend(["every", "during", "timing"].map(|name| (name, Need::Optional)));
+    let always_ends = kind_keys.iter().any(|(name, need)| *name == "for" && *need != Requirement::Optional);
+    if kind.suspends_nodes() || kind.stops_nodes() && always_ends {
+        keys.extend(["every", "repeat_for", "timing"].map(|name| (name, Requirement::Optional)));
     }
-    if kind.concerns_links() {
-        keys.push(("between", Need::Optional));
+    if kind.affects_links() {
+        keys.push(("between", Requirement::Optional));
     }
     keys
 }
@@ -322,13 +322,13 @@ settings! {
         /// Address of the nodes after a restart.
         address: RestartAddress = RestartAddress::Same, RestartAddress::RANGE;
         /// Time that a released node needs for each packet that waited. Only used in virtual time.
-        reading: Duration = Duration::from_micros(50), duration(Duration::ZERO, Duration::from_millis(100));
+        drain_per_packet: Duration = Duration::from_micros(50), duration(Duration::ZERO, Duration::from_millis(100));
         /// Time from one start of the fault to the next at the same node.
         every: Duration = Duration::ZERO, duration(MOMENT, HOUR);
         /// Time after which a recurring fault ends completely.
-        during: Duration = Duration::ZERO, duration(MOMENT, DAY);
+        repeat_for: Duration = Duration::ZERO, duration(MOMENT, DAY);
         /// Whether a recurring fault hits its nodes at the same time.
-        timing: Timing = Timing::Apart, Timing::RANGE;
+        timing: Timing = Timing::Staggered, Timing::RANGE;
         /// The packets that are affected. With `between`, the nodes of the fault are those of the first group. So
         /// `between = [[1], [2]]` with "out" cuts only the way from node 1 to node 2.
         direction: Direction = Direction::Both, Direction::RANGE;
@@ -337,7 +337,7 @@ settings! {
         /// Additional time that each packet takes.
         delay: Duration = Duration::ZERO, duration(Duration::ZERO, Duration::from_secs(60));
         /// Longest UDP payload that passes, in bytes. With 0, only TCP passes.
-        longest: usize = 0, Range::whole(0, 65_535);
+        max_udp_bytes: usize = 0, Range::integer(0, 65_535);
         /// Relative speed difference of the clocks: 0.1 means 1.1 s per second, and -0.5 means 0.5 s per second.
         drift: f64 = 0.0, Range::number(-0.9, 1.0);
     }
@@ -368,9 +368,9 @@ choices! {
     /// When a recurring fault hits each of its nodes.
     pub enum Timing {
         /// Each node has its own random phase.
-        Apart = "apart",
+        Staggered = "staggered",
         /// All nodes are hit at the same time.
-        Together = "together",
+        Synchronized = "synchronized",
     }
 }
 

@@ -20,7 +20,7 @@ const PERIODS_MAX: f64 = 1e6;
 /// Checks rules that do not depend on the selected nodes.
 pub(super) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
     let nodes = scenario.cluster.nodes;
-    head_start(&scenario.phases)?;
+    fault_lead_time(&scenario.phases)?;
     check_fault_count(scenario)?;
     // A node stops at most once, so no two faults can list it.
     let mut stopped = BTreeSet::new();
@@ -46,12 +46,12 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), ScenarioError> {
     Ok(())
 }
 
-fn head_start(phases: &Phases) -> Result<(), ScenarioError> {
-    if phases.head_start > phases.warm_up {
-        let head_start = format_duration(phases.head_start);
+fn fault_lead_time(phases: &Phases) -> Result<(), ScenarioError> {
+    if phases.fault_lead_time > phases.warm_up {
+        let fault_lead_time = format_duration(phases.fault_lead_time);
         let warm_up = format_duration(phases.warm_up);
-        let problem = format!("is {head_start}, but the warm-up lasts {warm_up}");
-        return conflict("phases.head_start", problem, "lengthen phases.warm_up, or shorten it");
+        let problem = format!("is {fault_lead_time}, but the warm-up lasts {warm_up}");
+        return conflict("phases.fault_lead_time", problem, "lengthen phases.warm_up, or shorten it");
     }
     Ok(())
 }
@@ -76,17 +76,17 @@ fn check_fault_count(scenario: &Scenario) -> Result<(), ScenarioError> {
 
 /// Checks that the fault begins in time, and that new or restarted nodes join in the measured phase.
 fn check_times(fault: &Fault, phases: &Phases) -> Result<(), ScenarioError> {
-    // Times of faults count from `head_start` before the measured phase.
-    let end = phases.head_start + phases.measure;
+    // Times of faults count from `fault_lead_time` before the measured phase.
+    let end = phases.fault_lead_time + phases.measure;
     let at = format_duration(fault.at);
     let over = format_duration(fault.over);
-    let first = format_duration(phases.head_start);
+    let first = format_duration(phases.fault_lead_time);
     let last = format_duration(end);
     if fault.at >= end {
         let problem = format!("is {at}, but the measured phase ends after {last}");
         return conflict("fault.at", problem, "lengthen phases.measure, or let the fault happen earlier");
     }
-    if fault.at < phases.head_start && (fault.restarts() || fault.kind == FaultKind::JoinStorm) {
+    if fault.at < phases.fault_lead_time && (fault.restarts() || fault.kind == FaultKind::JoinStorm) {
         let problem = format!("is {at}, which is before the measured phase, but nodes join in this fault");
         return conflict("fault.at", problem, &format!("give at least {first}"));
     }
@@ -129,39 +129,40 @@ fn down_at_once(fault: &Fault, nodes: usize) -> usize {
     if fault.over.is_zero() || count == 0 {
         return count;
     }
-    let Some(lasts) = fault.lasts else { return count };
+    let Some(duration) = fault.duration else { return count };
     let interval = fault.over / u32::try_from(count).unwrap_or(u32::MAX);
-    count.min(1 + (lasts.as_secs_f64() / interval.as_secs_f64()) as usize)
+    count.min(1 + (duration.as_secs_f64() / interval.as_secs_f64()) as usize)
 }
 
 /// Checks a recurring fault.
 fn recurrence(fault: &Fault, nodes: usize) -> Result<(), ScenarioError> {
-    let &FaultSettings { every, during, timing, .. } = &fault.settings;
+    let &FaultSettings { every, repeat_for, timing, .. } = &fault.settings;
     if !fault.recurs() {
         return Ok(());
     }
-    let Some(lasts) = fault.lasts else { return Ok(()) };
-    if lasts >= every {
-        let lasts = format_duration(lasts);
+    let Some(duration) = fault.duration else { return Ok(()) };
+    if duration >= every {
+        let duration = format_duration(duration);
         let every = format_duration(every);
-        let problem = format!("is {every}, but the fault lasts {lasts} each time");
+        let problem = format!("is {every}, but the fault lasts {duration} each time");
         return conflict("fault.every", problem, "lengthen it, or shorten fault.for");
     }
-    if timing == Timing::Apart && during < every {
-        let during = format_duration(during);
+    if timing == Timing::Staggered && repeat_for < every {
+        let repeat_for = format_duration(repeat_for);
         let every = format_duration(every);
         let problem =
-            format!("is {during}, shorter than fault.every of {every}, so some nodes would never be hit");
-        return conflict("fault.during", problem, "lengthen it, or set fault.timing to together");
+            format!("is {repeat_for}, shorter than fault.every of {every}, so some nodes would never be hit");
+        return conflict("fault.repeat_for", problem, "lengthen it, or set fault.timing to synchronized");
     }
-    let times = during.as_nanos().div_ceil(every.as_nanos()) as f64;
+    let times = repeat_for.as_nanos().div_ceil(every.as_nanos()) as f64;
     let periods = times * fault.nodes.count(nodes) as f64;
     // Each restart counts as a fault.
     let count_max = if fault.restarts() { FAULTS_MAX as f64 } else { PERIODS_MAX };
     if periods > count_max {
-        let during = format_duration(during);
-        let problem = format!("is {during}, which gives {periods:.0} periods, over the limit of {count_max}");
-        return conflict("fault.during", problem, "shorten it, lengthen fault.every or hit fewer nodes");
+        let repeat_for = format_duration(repeat_for);
+        let problem =
+            format!("is {repeat_for}, which gives {periods:.0} periods, over the limit of {count_max}");
+        return conflict("fault.repeat_for", problem, "shorten it, lengthen fault.every or hit fewer nodes");
     }
     Ok(())
 }
@@ -170,10 +171,10 @@ fn recurrence(fault: &Fault, nodes: usize) -> Result<(), ScenarioError> {
 pub(super) fn check_planned(scenario: &Scenario) -> Result<(), ScenarioError> {
     writers(scenario)?;
     for fault in &scenario.plan.faults {
-        if fault.kind.holds_up() {
+        if fault.kind.suspends_nodes() {
             held_up_nodes(fault, &scenario.plan.faults)?;
         }
-        if fault.kind.concerns_links() && fault.apart.is_none() && fault.nodes.len() == scenario.cluster.nodes
+        if fault.kind.affects_links() && fault.apart.is_none() && fault.nodes.len() == scenario.cluster.nodes
         {
             let nodes = fault.nodes.len();
             let kind = fault.kind.name();
@@ -190,7 +191,7 @@ fn writers(scenario: &Scenario) -> Result<(), ScenarioError> {
     for write in &scenario.writes {
         let Some(node) = write.node else { continue };
         for stop in &scenario.plan.faults {
-            if stop.is_down(node, scenario.phases.head_start + write.at) {
+            if stop.is_down(node, scenario.phases.fault_lead_time + write.at) {
                 let at = format_duration(write.at);
                 let stopped = format_duration(stop.at);
                 let kind = stop.kind.name();
@@ -204,8 +205,9 @@ fn writers(scenario: &Scenario) -> Result<(), ScenarioError> {
 
 /// Checks that all nodes of a pause or block are up. A recurring fault needs them for its whole duration.
 fn held_up_nodes(fault: &PlannedFault, all: &[PlannedFault]) -> Result<(), ScenarioError> {
-    let lasts = fault.recurrence.as_ref().map_or(Duration::from_nanos(1), |recurrence| recurrence.during);
-    let needed = fault.at..fault.at + lasts;
+    let duration =
+        fault.recurrence.as_ref().map_or(Duration::from_nanos(1), |recurrence| recurrence.repeat_for);
+    let needed = fault.at..fault.at + duration;
     for stop in all.iter().filter(|other| other.keeps_down(&needed)) {
         if let Some(id) = stop.nodes.iter().find(|id| fault.nodes.binary_search(id).is_ok()) {
             let kind = fault.kind.name();

@@ -30,14 +30,14 @@ const DECIDED: [&str; 12] = [
     "cluster.owners",
     "cluster.age",
     "workload.burst_interval",
-    "workload.in_turn",
+    "workload.round_robin",
 ];
 
 pub(crate) const KEY: WorkloadKey = WorkloadKey {
     path: "workload.name",
     accept: |value| text(value).map(|_| value.clone()),
     describe: || ScenarioKey {
-        meaning: "Built-in workload of a real application. It replaces the earlier values, sizes, \
+        description: "Built-in workload of a real application. It replaces the earlier values, sizes, \
             writers and rate. Other keys change it further. `run --print` shows it as settings."
             .to_owned(),
         takes: keys::list(&WORKLOADS.map(|(name, _)| format!("\"{name}\"")), "or"),
@@ -72,7 +72,7 @@ impl ScenarioBuilder {
             self.remove(path);
         }
         self.overlay(text)?;
-        self.has_usual_size = true;
+        self.has_default_size = true;
         Ok(())
     }
 }

@@ -15,16 +15,16 @@ pub(crate) const VALUE_BYTES: &str = "cluster.value_bytes";
 pub(crate) const WRITE_BYTES: &str = "workload.write_bytes";
 pub(crate) const KEYS_PER_NODE: &str = "cluster.keys_per_node";
 
-const STATE_BYTES: Range = Range::whole(0, 1 << 30);
+const STATE_BYTES: Range = Range::integer(0, 1 << 30);
 
 /// A state must have room for this share of one value.
-const FIRST_VALUE_SHARE: f64 = 0.75;
+const FIRST_VALUE_FRACTION: f64 = 0.75;
 
 pub(crate) const STATE_KEY: WorkloadKey = WorkloadKey {
     path: "cluster.state_bytes",
     accept: |value| read(&STATE_BYTES, value).map(to_toml_value),
     describe: || ScenarioKey {
-        meaning: "Size of all values that one node owns, in bytes. \
+        description: "Size of all values that one node owns, in bytes. \
             It sets `keys_per_node` from the mean size of the values."
             .to_owned(),
         takes: expected_text(&STATE_BYTES),
@@ -45,9 +45,9 @@ impl ScenarioBuilder {
     ///
     /// # Errors
     /// If no value can have this size.
-    pub fn set_usual_size(&mut self, bytes: usize) -> Result<(), ScenarioError> {
+    pub fn set_default_size(&mut self, bytes: usize) -> Result<(), ScenarioError> {
         self.set(&format!("{WRITE_BYTES}={bytes}"))?;
-        self.has_usual_size = true;
+        self.has_default_size = true;
         Ok(())
     }
 
@@ -69,10 +69,10 @@ impl ScenarioBuilder {
     pub(crate) fn remove_replaced_sizes(&mut self, layer: &Table) -> Result<(), ScenarioError> {
         let has = |path| value_at(layer, path).is_some();
         let has_file = value_at(layer, values::KEY.path).is_some_and(Value::is_table);
-        if has_file || self.has_usual_size && (has(VALUE_BYTES) || has(WRITE_BYTES)) {
+        if has_file || self.has_default_size && (has(VALUE_BYTES) || has(WRITE_BYTES)) {
             self.remove(VALUE_BYTES);
             self.remove(WRITE_BYTES);
-            self.has_usual_size = false;
+            self.has_default_size = false;
         }
         match (has(STATE_KEY.path), has(KEYS_PER_NODE)) {
             (true, true) => {
@@ -87,13 +87,13 @@ impl ScenarioBuilder {
     }
 
     /// Shortens the values of a preset or a named workload, so that all protocols of the builder accept them.
-    pub(crate) fn shorten_usual_size(&mut self) -> Result<(), ScenarioError> {
-        self.limit_of_usual_size().map_or(Ok(()), |limit| self.set_usual_size(limit.bytes))
+    pub(crate) fn clamp_default_size(&mut self) -> Result<(), ScenarioError> {
+        self.default_size_limit().map_or(Ok(()), |limit| self.set_default_size(limit.bytes))
     }
 
-    /// The warning that [`shorten_usual_size`](Self::shorten_usual_size) will change the size.
+    /// The warning that [`clamp_default_size`](Self::clamp_default_size) will change the size.
     pub(crate) fn size_warning(&self) -> Option<String> {
-        let SizeLimit { protocol, bytes, .. } = self.limit_of_usual_size()?;
+        let SizeLimit { protocol, bytes, .. } = self.default_size_limit()?;
         let usual = self.size(WRITE_BYTES)?;
         Some(format!(
             "Values have {bytes} B instead of {usual} B, because {protocol} accepts no longer ones."
@@ -101,8 +101,8 @@ impl ScenarioBuilder {
     }
 
     /// The limit that the size of a preset or a named workload exceeds.
-    fn limit_of_usual_size(&self) -> Option<SizeLimit> {
-        if !self.has_usual_size {
+    fn default_size_limit(&self) -> Option<SizeLimit> {
+        if !self.has_default_size {
             return None;
         }
         let bytes = self.size(WRITE_BYTES)?;
@@ -114,7 +114,7 @@ impl ScenarioBuilder {
         let value_bytes = self.size(VALUE_BYTES);
         let write_bytes = self.size(WRITE_BYTES);
         let mean_bytes = if let Some(file) = scenario.values.file() {
-            self.refuse_sizes_beside_file(scenario)?;
+            self.reject_sizes_beside_file(scenario)?;
             file.mean_bytes()
         } else {
             value_bytes.or(write_bytes).unwrap_or(scenario.cluster.value_bytes) as f64
@@ -124,10 +124,10 @@ impl ScenarioBuilder {
         if let Some(state_bytes) = self.size(STATE_KEY.path) {
             scenario.cluster.keys_per_node = keys(state_bytes, scenario.cluster.constant_bytes, mean_bytes)?;
         }
-        self.refuse_long_values(scenario)
+        self.reject_long_values(scenario)
     }
 
-    fn refuse_sizes_beside_file(&self, scenario: &Scenario) -> Result<(), ScenarioError> {
+    fn reject_sizes_beside_file(&self, scenario: &Scenario) -> Result<(), ScenarioError> {
         let common = [WRITE_BYTES, VALUE_BYTES].into_iter().find_map(|path| Some((path, self.size(path)?)));
         let fixed = scenario.writes.iter().find_map(|write| Some(("write.bytes", write.bytes?)));
         let Some((key, bytes)) = common.or(fixed) else { return Ok(()) };
@@ -136,7 +136,7 @@ impl ScenarioBuilder {
     }
 
     /// Refuses values that are too long for a protocol of the builder.
-    fn refuse_long_values(&self, scenario: &Scenario) -> Result<(), ScenarioError> {
+    fn reject_long_values(&self, scenario: &Scenario) -> Result<(), ScenarioError> {
         let cluster = &scenario.cluster;
         let mut sizes = Vec::new();
         sizes.extend(scenario.longest_write().zip(self.size_limit(|_| true)));
@@ -191,7 +191,7 @@ fn keys(state_bytes: usize, constant_bytes: usize, mean_bytes: f64) -> Result<us
     } else if state_bytes < constant_bytes {
         (format!("but cluster.constant_bytes is {constant_bytes}"), "raise it")
     } else if state_bytes > constant_bytes
-        && ((state_bytes - constant_bytes) as f64) < FIRST_VALUE_SHARE * mean_bytes
+        && ((state_bytes - constant_bytes) as f64) < FIRST_VALUE_FRACTION * mean_bytes
     {
         (format!("which has no room for a value of {size}"), "raise it, or use smaller values")
     } else {

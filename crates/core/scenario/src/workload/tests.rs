@@ -95,9 +95,9 @@ fn a_printed_matrix_derives_its_sizes_and_rates_in_each_cell() {
         "matrix.value_bytes=[100, 1000]",
     ];
     let facts = |builder: ScenarioBuilder| {
-        let cells = builder.into_matrix().expect("a matrix").cells.into_iter().map(|cell| cell.scenario);
-        Vec::from_iter(cells.map(|cell| {
-            (cell.cluster.keys_per_node, cell.workload.write_bytes, cell.workload.writes_per_second)
+        let points = builder.into_matrix().expect("a matrix").points.into_iter().map(|point| point.scenario);
+        Vec::from_iter(points.map(|point| {
+            (point.cluster.keys_per_node, point.workload.write_bytes, point.workload.writes_per_second)
         }))
     };
     let original = builder("writes", &settings).expect("valid settings");

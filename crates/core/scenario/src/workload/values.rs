@@ -15,7 +15,7 @@ pub(crate) const KEY: WorkloadKey = WorkloadKey {
     path: "workload.values",
     accept: |value| Values::read(value).map(|values| values.to_value()),
     describe: || ScenarioKey {
-        meaning: "Content of the values. `--values FILE` takes them from a file, and sets this key \
+        description: "Content of the values. `--values FILE` takes them from a file, and sets this key \
             to its hash and sizes. The scenario then runs only with `--values` and the same file."
             .to_owned(),
         takes: "\"random\" or \"json\"; only the option --values names a file".to_owned(),
@@ -24,7 +24,7 @@ pub(crate) const KEY: WorkloadKey = WorkloadKey {
             (Values::Random, "Random bytes, as in hashes and encrypted data. They do not compress."),
             (Values::Json, "Records of a service registry, with ids, addresses, tags and times."),
         ]
-        .map(|(values, meaning)| (values.name().to_owned(), meaning.to_owned()))
+        .map(|(values, description)| (values.name().to_owned(), description.to_owned()))
         .into(),
         ..ScenarioKey::default()
     },

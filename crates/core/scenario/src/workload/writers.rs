@@ -5,13 +5,13 @@ use rumormill_protocol::{NodeId, Purpose, generator, stream};
 use toml::Value;
 
 use super::WorkloadKey;
-use crate::{Owners, Scenario, ScenarioError, ScenarioKey, Victims};
+use crate::{NodeSelector, Owners, Scenario, ScenarioError, ScenarioKey};
 
 pub(crate) const KEY: WorkloadKey = WorkloadKey {
     path: "workload.writers",
     accept: |value| read(value).map(Value::from),
     describe: || ScenarioKey {
-        meaning: "Number of nodes that write. The seed chooses them among the nodes of the boot. \
+        description: "Number of nodes that write. The seed chooses them among the nodes of the boot. \
             A percentage also holds for the nodes that join later. \
             If not all nodes write, random crashes and leaves spare one of them."
             .to_owned(),
@@ -25,19 +25,19 @@ pub(crate) const KEY: WorkloadKey = WorkloadKey {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Writers {
     /// A count or a percentage.
-    amount: Victims,
+    amount: NodeSelector,
     nodes: Vec<NodeId>,
 }
 
 impl Default for Writers {
     fn default() -> Self {
-        Self { amount: Victims::Percent(100.0), nodes: Vec::new() }
+        Self { amount: NodeSelector::Percent(100.0), nodes: Vec::new() }
     }
 }
 
-fn read(value: &Value) -> Option<Victims> {
-    match Victims::try_from(value.clone()).ok()? {
-        amount @ (Victims::Count(_) | Victims::Percent(_)) if amount.count(1) > 0 => Some(amount),
+fn read(value: &Value) -> Option<NodeSelector> {
+    match NodeSelector::try_from(value.clone()).ok()? {
+        amount @ (NodeSelector::Count(_) | NodeSelector::Percent(_)) if amount.count(1) > 0 => Some(amount),
         _ => None,
     }
 }
@@ -83,7 +83,7 @@ impl Scenario {
     }
 
     /// The writer that random crashes and leaves spare, so that the writes go on. `None` if all nodes write.
-    pub(crate) fn lasting_writer(&self) -> Option<NodeId> {
+    pub(crate) fn protected_writer(&self) -> Option<NodeId> {
         let writers = self.writers.nodes();
         if writers.len() < self.cluster.nodes { writers.first().copied() } else { None }
     }
@@ -112,8 +112,8 @@ impl Scenario {
     pub fn owners(&self) -> usize {
         match self.cluster.owners {
             _ if self.node.traits.writes_are_events => 0,
-            Owners::All => self.nodes_ever(),
-            Owners::Writers => self.writers.count(self.nodes_ever()),
+            Owners::All => self.total_nodes(),
+            Owners::Writers => self.writers.count(self.total_nodes()),
         }
     }
 }

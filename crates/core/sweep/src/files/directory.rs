@@ -10,8 +10,8 @@ use rumormill_harness::{Error, Lock, NEW_LOGS};
 use rumormill_report::Export;
 
 use super::{
+    confined,
     failure::{failed, unusable},
-    inside,
     result::RESULT,
 };
 
@@ -19,7 +19,7 @@ use super::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Existing {
     /// Keep it and do not run.
-    Refuse,
+    Reject,
     /// Replace it.
     Overwrite,
     /// Keep its finished runs and do the remaining ones.
@@ -69,22 +69,22 @@ impl RunDirectory {
 
     fn open(path: &Path, existing: Existing, made: bool) -> Result<Self, Error> {
         let shown = path.display();
-        let refused = |error| unusable(&format!("--out {shown} cannot be used"), &error);
+        let rejected = |error| unusable(&format!("--out {shown} cannot be used"), &error);
         let mut lock = Self::lock(path);
         for _ in 1..ATTEMPTS_MAX {
             if lock.as_ref().is_err_and(|error| error.kind() == ErrorKind::NotFound) {
                 lock = Self::lock(path);
             }
         }
-        let Some(lock) = lock.map_err(refused)? else {
+        let Some(lock) = lock.map_err(rejected)? else {
             let problem =
                 format!("--out {shown} is in use by another run: wait for its end, or choose another");
             return Err(Error::BadInput(problem));
         };
         let directory = Self { path: path.to_owned(), made, _lock: Some(lock) };
         // Backends write their logs without this type.
-        inside::refuse_links_below(&path.join(NEW_LOGS)).map_err(refused)?;
-        if existing == Existing::Refuse && !directory.is_empty().map_err(refused)? {
+        confined::reject_links_below(&path.join(NEW_LOGS)).map_err(rejected)?;
+        if existing == Existing::Reject && !directory.is_empty().map_err(rejected)? {
             let problem = format!(
                 "--out {shown} is not empty: choose another, or give --overwrite to replace its result, or --resume to \
                  finish it"
@@ -126,7 +126,7 @@ impl RunDirectory {
     /// If it cannot be created.
     pub fn within(&self, name: &str) -> Result<Self, Error> {
         let path = self.path.join(name);
-        inside::path(&self.path, name)
+        confined::path(&self.path, name)
             .and_then(fs::create_dir_all)
             .map_err(|error| failed(&format!("{} cannot be made", path.display()), &error))?;
         Ok(Self { path, made: true, _lock: None })
@@ -196,7 +196,7 @@ impl RunDirectory {
     pub fn write(&self, name: &str, content: &[u8]) -> Result<(), Error> {
         let path = self.path.join(name);
         let folder = path.parent().filter(|folder| *folder != self.path);
-        inside::path(&self.path, name)
+        confined::path(&self.path, name)
             .and_then(|_| folder.map_or(Ok(()), fs::create_dir_all))
             .and_then(|()| write(&path, content))
             .map_err(|error| failed(&format!("cannot write {}", path.display()), &error))
@@ -293,10 +293,10 @@ mod tests {
     fn an_unused_new_directory_is_removed() {
         let home = tempfile::tempdir().expect("a temporary directory");
         let asked = home.path().join("result");
-        drop(RunDirectory::claim(Some(&asked), Existing::Refuse, "idle").expect("it can be made"));
+        drop(RunDirectory::claim(Some(&asked), Existing::Reject, "idle").expect("it can be made"));
         assert!(!asked.exists());
         fs::create_dir(&asked).expect("it is gone");
-        drop(RunDirectory::claim(Some(&asked), Existing::Refuse, "idle").expect("it is empty"));
+        drop(RunDirectory::claim(Some(&asked), Existing::Reject, "idle").expect("it is empty"));
         assert!(asked.exists(), "an existing directory stays");
     }
 
@@ -305,9 +305,9 @@ mod tests {
         let home = tempfile::tempdir().expect("a temporary directory");
         fs::write(home.path().join("result.json"), "old").expect("writable");
         fs::write(home.path().join("notes"), "mine").expect("writable");
-        let refusal =
-            RunDirectory::claim(Some(home.path()), Existing::Refuse, "idle").expect_err("not empty");
-        assert!(matches!(refusal, Error::BadInput(sentence) if sentence.contains("--overwrite")));
+        let rejection =
+            RunDirectory::claim(Some(home.path()), Existing::Reject, "idle").expect_err("not empty");
+        assert!(matches!(rejection, Error::BadInput(sentence) if sentence.contains("--overwrite")));
         let directory =
             RunDirectory::claim(Some(home.path()), Existing::Overwrite, "idle").expect("asked for");
         assert_eq!(fs::read_to_string(home.path().join("result.json")).expect("still there"), "old");
@@ -321,16 +321,16 @@ mod tests {
         let home = tempfile::tempdir().expect("a temporary directory");
         let asked = home.path().join("result");
         let claim = |existing| RunDirectory::claim(Some(&asked), existing, "idle");
-        let first = claim(Existing::Refuse).expect("it can be made");
-        for existing in [Existing::Refuse, Existing::Overwrite, Existing::Resume] {
-            let refusal = claim(existing).expect_err("the first run has it");
+        let first = claim(Existing::Reject).expect("it can be made");
+        for existing in [Existing::Reject, Existing::Overwrite, Existing::Resume] {
+            let rejection = claim(existing).expect_err("the first run has it");
             assert!(
-                matches!(refusal, Error::BadInput(sentence) if sentence.contains("in use by another run"))
+                matches!(rejection, Error::BadInput(sentence) if sentence.contains("in use by another run"))
             );
         }
         assert!(asked.exists(), "a refused run removes nothing");
         drop(first);
-        claim(Existing::Refuse).expect("nobody has it");
+        claim(Existing::Reject).expect("nobody has it");
     }
 
     #[test]
@@ -339,16 +339,16 @@ mod tests {
         let here = RunDirectory::existing(home.path());
         let [first, second] = [(), ()].map(|()| {
             let aside = here.aside().expect("writable");
-            aside.within("cell").and_then(|cell| cell.write("result.json", b"new")).expect("writable");
+            aside.within("cell").and_then(|point| point.write("result.json", b"new")).expect("writable");
             aside
         });
         assert_eq!(names(home.path()), ["unfinished-1", "unfinished-2"]);
-        let cell = here.within("cell").expect("writable");
+        let point = here.within("cell").expect("writable");
         for name in ["result.json", "notes"] {
-            cell.write(name, b"old").expect("writable");
+            point.write(name, b"old").expect("writable");
         }
         second.move_into(&here).expect("writable");
-        let read = |name| fs::read_to_string(cell.path().join(name)).expect("it is there");
+        let read = |name| fs::read_to_string(point.path().join(name)).expect("it is there");
         assert_eq!(["result.json", "notes"].map(read), ["new", "old"]);
         let left: Vec<_> = here.all_aside().iter().map(|aside| aside.path().to_owned()).collect();
         assert_eq!(left, [first.path()]);

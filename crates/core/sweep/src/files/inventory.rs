@@ -50,7 +50,7 @@ pub fn files(directory: &RunDirectory) -> BTreeSet<PathBuf> {
 
 /// The directories and variants of the runs below [`UNUSED`].
 pub(crate) fn unused_runs(home: &Path) -> Vec<(PathBuf, String)> {
-    let entries = super::inside::path(home, UNUSED).and_then(fs::read_dir).into_iter().flatten().flatten();
+    let entries = super::confined::path(home, UNUSED).and_then(fs::read_dir).into_iter().flatten().flatten();
     let directories = entries.map(|entry| entry.path()).filter(|path| !path.is_symlink());
     directories
         .filter_map(|path| {
@@ -72,7 +72,7 @@ pub(crate) fn run_files(directory: &Path, variant: &str) -> BTreeSet<PathBuf> {
 pub(crate) fn own_files(directory: &Path, names: &[String]) -> BTreeSet<PathBuf> {
     names
         .iter()
-        .filter_map(|name| super::inside::path(directory, name).ok())
+        .filter_map(|name| super::confined::path(directory, name).ok())
         .filter(|file| is_own(file))
         .collect()
 }
@@ -94,7 +94,7 @@ fn is_own(path: &Path) -> bool {
 ///
 /// # Errors
 /// If there is such a file.
-pub fn refuse_foreign_files(home: &RunDirectory, written: &[PathBuf]) -> Result<(), Error> {
+pub fn reject_foreign_files(home: &RunDirectory, written: &[PathBuf]) -> Result<(), Error> {
     let earlier = files(home);
     // A link in place of a subdirectory would lead elsewhere.
     let folders = written.iter().filter_map(|path| path.parent()).filter(|folder| *folder != home.path());

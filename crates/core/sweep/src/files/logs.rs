@@ -30,8 +30,8 @@ pub(crate) fn log_names(variant: &str, directory: &Path) -> Vec<String> {
 /// Removes the logs that a failed variant of an earlier run left.
 pub(crate) fn forget_new(directory: &Path) -> Result<(), Error> {
     // Backends write their logs directly, so they would follow a planted link.
-    super::inside::refuse_link(directory)
-        .and_then(|()| super::inside::refuse_links_below(&directory.join(NEW_LOGS)))
+    super::confined::reject_link(directory)
+        .and_then(|()| super::confined::reject_links_below(&directory.join(NEW_LOGS)))
         .map_err(Error::bad_input)?;
 
     let logs = logs_below(directory, NEW_LOGS).into_iter().map(|(_, path)| directory.join(path));
@@ -62,6 +62,6 @@ fn names(directory: &Path) -> Vec<String> {
 
 /// The paths of all logs that a variant may write, relative to the directory of its result.
 pub(crate) fn possible_paths(variant: &Variant) -> Vec<String> {
-    let nodes = if variant.has_programs() { variant.scenario.nodes_ever() } else { 0 };
+    let nodes = if variant.has_programs() { variant.scenario.total_nodes() } else { 0 };
     (0..nodes).map(|node| format!("{LOGS}/{}/{}", variant.name, log_name(&host_name(node)))).collect()
 }

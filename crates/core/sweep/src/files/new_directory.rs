@@ -71,7 +71,7 @@ mod tests {
         assert!(!asked.exists(), "nothing is left");
         write().finish().expect("writable");
         assert!(asked.join("now/result.json").exists());
-        let refusal = NewDirectory::claim(Some(&asked), "hunt").err();
-        assert!(matches!(refusal, Some(Error::BadInput(why)) if why.ends_with("choose another directory")));
+        let rejection = NewDirectory::claim(Some(&asked), "hunt").err();
+        assert!(matches!(rejection, Some(Error::BadInput(why)) if why.ends_with("choose another directory")));
     }
 }

@@ -6,7 +6,7 @@ use rumormill_metrics::Measurement;
 use rumormill_report::{export::SavedFileError, read_record};
 use serde_json::Value;
 
-use super::inside;
+use super::confined;
 
 /// The result file of a run.
 pub const RESULT: &str = "result.json";
@@ -29,7 +29,7 @@ pub enum ReadResultError {
 /// # Errors
 /// If the file is unreadable or isn't a result.
 pub fn read(path: &Path) -> Result<Measurement, ReadResultError> {
-    let content = inside::read_file(path).map_err(ReadResultError::Unreadable)?;
+    let content = confined::read_file(path).map_err(ReadResultError::Unreadable)?;
     let json: Value =
         serde_json::from_slice(&content).map_err(|error| ReadResultError::Malformed(error.into()))?;
     Measurement::read(&json).map_err(|error| ReadResultError::Malformed(error.into()))
@@ -41,7 +41,7 @@ pub fn read(path: &Path) -> Result<Measurement, ReadResultError> {
 /// If one of their files is unreadable or corrupt.
 pub fn load_record(run: &mut Measurement, directory: &Path) -> Result<(), SavedFileError> {
     if let Measurement::Cluster(result, record) = run {
-        *record = read_record(result, &|name| inside::read_if_present(directory, name))?;
+        *record = read_record(result, &|name| confined::read_if_present(directory, name))?;
     }
     Ok(())
 }

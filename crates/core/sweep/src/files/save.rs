@@ -8,7 +8,7 @@ use rumormill_metrics::Measurement;
 use rumormill_report::Export;
 
 use super::{
-    RunDirectory, failed, inside, inventory, logs,
+    RunDirectory, confined, failed, inventory, logs,
     result::{RESULT, SCENARIO},
     seal::{self, SEAL},
 };
@@ -27,7 +27,7 @@ pub(crate) fn run(
     discard_staged(home);
     let staged = stage(home, run, fingerprint).inspect_err(|_| discard_staged(home))?;
 
-    let target = inside::path(home.path(), name).map_err(|error| failed("cannot save a run", &error))?;
+    let target = confined::path(home.path(), name).map_err(|error| failed("cannot save a run", &error))?;
     let target = RunDirectory::existing(&target);
     logs::keep(&target)?;
     staged.move_into(&target)
@@ -67,7 +67,7 @@ pub(crate) fn discard_staged(home: &RunDirectory) {
 /// # Errors
 /// If the directory has other files with their names, or if a file cannot be written.
 pub fn save_files(home: &RunDirectory, files: Vec<Export>) -> Result<(), Error> {
-    inventory::refuse_foreign_files(
+    inventory::reject_foreign_files(
         home,
         &files.iter().map(|file| home.path().join(&file.name)).collect::<Vec<_>>(),
     )?;

@@ -5,7 +5,7 @@ use std::{io, path::Path};
 use blake3::{Hash, Hasher};
 use rumormill_report::{HTML, run_file_names};
 
-use super::{inside, result::RESULT};
+use super::{confined, result::RESULT};
 
 pub(crate) const SEAL: &str = ".seal";
 
@@ -16,14 +16,14 @@ pub(crate) fn text(directory: &Path, variant: &str, fingerprint: Hash) -> io::Re
     for name in
         run_file_names(variant).iter().map(String::as_str).filter(|name| *name != HTML).chain([RESULT])
     {
-        files.update(&inside::read_if_present(directory, name)?.unwrap_or_default());
+        files.update(&confined::read_if_present(directory, name)?.unwrap_or_default());
     }
     Ok(format!("{fingerprint}\n{}\n", files.finalize()))
 }
 
 /// The fingerprint of the run in a directory, if it has finished and its files are intact.
 pub(crate) fn verify(directory: &Path, variant: &str) -> Option<Hash> {
-    let saved = String::from_utf8(inside::read_if_present(directory, SEAL).ok()??).ok()?;
+    let saved = String::from_utf8(confined::read_if_present(directory, SEAL).ok()??).ok()?;
     let fingerprint = Hash::from_hex(saved.lines().next()?).ok()?;
     (text(directory, variant, fingerprint).ok()? == saved).then_some(fingerprint)
 }

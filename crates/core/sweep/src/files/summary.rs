@@ -40,7 +40,7 @@ pub enum ReadSummaryError {
 /// If the summary is unreadable, too large, or names directories elsewhere.
 pub fn read(directory: &Path) -> Result<Option<Summary>, ReadSummaryError> {
     let content =
-        super::inside::read_if_present(directory, Summary::FILE).map_err(ReadSummaryError::Unreadable)?;
+        super::confined::read_if_present(directory, Summary::FILE).map_err(ReadSummaryError::Unreadable)?;
     let Some(content) = content else { return Ok(None) };
 
     let summary: Summary = serde_json::from_slice(&content).map_err(ReadSummaryError::Malformed)?;
@@ -68,5 +68,5 @@ pub fn read(directory: &Path) -> Result<Option<Summary>, ReadSummaryError> {
 /// Whether the directory of a run is below this one, and is no link. It need not exist.
 fn is_below(directory: &Path, run: &str) -> bool {
     let is_plain = Path::new(run).components().all(|part| matches!(part, Component::Normal(_)));
-    is_plain && !run.is_empty() && super::inside::path(directory, run).is_ok()
+    is_plain && !run.is_empty() && super::confined::path(directory, run).is_ok()
 }

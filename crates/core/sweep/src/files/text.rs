@@ -25,9 +25,9 @@ pub fn read_text(path: &Path) -> Result<String, ReadTextError> {
 /// Reads a file of a result, or one that a scenario file names.
 ///
 /// # Errors
-/// As [`read_text`], and if the name is not [inside](super::inside::path) the directory.
+/// As [`read_text`], and if the name is not [inside](super::confined::path) the directory.
 pub fn read_text_inside(directory: &Path, name: &str) -> Result<String, ReadTextError> {
-    read_text(&super::inside::path(directory, name).map_err(ReadTextError::Unreadable)?)
+    read_text(&super::confined::path(directory, name).map_err(ReadTextError::Unreadable)?)
 }
 
 /// Reads a scenario file that the user has named. Inside a result, it must not be a link.

@@ -1,6 +1,6 @@
 //! Decides which runs share the machine, and how many threads each gets.
 
-use rumormill_harness::{Demand, MEMORY_SHARE, Resources, SPARE_DESCRIPTORS, cores};
+use rumormill_harness::{Demand, MEMORY_FRACTION, Resources, SPARE_DESCRIPTORS, cores};
 
 /// The fraction of their time in which the threads of one run work rather than wait for each other.
 const THREAD_EFFICIENCY: f64 = 0.8;
@@ -17,11 +17,11 @@ pub(super) struct Job {
 
 /// What all runs together may use of this machine. `jobs` replaces the number of cores.
 pub(super) fn limits(jobs: Option<usize>) -> Demand {
-    let machine = Resources::here();
+    let machine = Resources::current();
     let descriptors = machine.descriptors.unwrap_or(u64::MAX).saturating_sub(SPARE_DESCRIPTORS);
     Demand {
         threads: jobs.unwrap_or_else(cores),
-        memory_bytes: machine.memory_available_bytes.unwrap_or(u64::MAX) as f64 * MEMORY_SHARE,
+        memory_bytes: machine.memory_available_bytes.unwrap_or(u64::MAX) as f64 * MEMORY_FRACTION,
         sockets: descriptors.min(machine.ports.unwrap_or(u64::MAX)),
     }
 }

@@ -26,7 +26,7 @@ struct TrackedRun {
     /// The threads that it can use or has got, or `None` if it runs alone.
     threads: Option<usize>,
     /// The fraction that is done.
-    share: f64,
+    fraction: f64,
     began_at: Instant,
     /// The remaining cluster time at its first status.
     cluster_time: Option<Duration>,
@@ -45,7 +45,7 @@ impl Tracker {
                 variant: run.variant_name(),
                 seconds: run.wall_seconds(),
                 threads: None,
-                share: 0.0,
+                fraction: 0.0,
                 began_at: Instant::now(),
                 cluster_time: None,
             });
@@ -79,10 +79,10 @@ impl Tracker {
     }
 
     /// Records the fraction of a run that is done.
-    pub(super) fn advance(&mut self, position: usize, share: f64) {
+    pub(super) fn advance(&mut self, position: usize, fraction: f64) {
         let run = &mut self.runs[position];
-        self.done_seconds += run.seconds * (share - run.share);
-        run.share = share;
+        self.done_seconds += run.seconds * (fraction - run.fraction);
+        run.fraction = fraction;
     }
 
     /// Returns how long the run took.
@@ -106,7 +106,7 @@ impl Tracker {
         self.ended
     }
 
-    pub(super) fn done_share(&self) -> f64 {
+    pub(super) fn fraction_done(&self) -> f64 {
         self.done_seconds / self.total_seconds
     }
 
@@ -114,12 +114,12 @@ impl Tracker {
         let mut alone = 0.0;
         let mut per_core = 0.0;
         let mut longest: f64 = 0.0;
-        for run in self.runs.iter().filter(|run| run.share < 1.0) {
+        for run in self.runs.iter().filter(|run| run.fraction < 1.0) {
             let correction = self
                 .finished
                 .get(run.variant)
                 .map_or(1.0, |times| times.actual_seconds / times.expected_seconds);
-            let seconds = run.seconds * (1.0 - run.share) * correction;
+            let seconds = run.seconds * (1.0 - run.fraction) * correction;
             if let Some(threads) = run.threads {
                 per_core += seconds / self.cores;
                 longest = longest.max(seconds / threads as f64);

@@ -45,8 +45,8 @@ impl Worker {
 impl SweepProgress for Worker {}
 
 impl Progress for Worker {
-    fn phase(&mut self, phase: Phase, lasts: Option<Duration>) {
-        self.send(Event::Phase(phase, lasts));
+    fn phase(&mut self, phase: Phase, duration: Option<Duration>) {
+        self.send(Event::Phase(phase, duration));
     }
 
     fn tick(&mut self, status: &LiveStatus) {
@@ -63,7 +63,7 @@ impl Progress for Worker {
         }
     }
 
-    fn say(&mut self, sentence: &str) {
+    fn notify(&mut self, sentence: &str) {
         self.send(Event::Notice(sentence.to_owned()));
     }
 

@@ -51,7 +51,7 @@ fn a_wrong_value_is_found_although_all_versions_are_equal() {
         let faults = format!("fault=[{partition}, {crash}]");
         assert_eq!(contents(Bug::None, &[&faults]), found(0, 0));
         let runs = runs(Bug::KeepsOldValue, &[&faults]);
-        assert!(runs.iter().all(|run| run.convergence.unconverged_writes == 0));
+        assert!(runs.iter().all(|run| run.convergence.undelivered_writes == 0));
         assert_eq!(runs.map(|run| run.content), found(1, 0));
     }
 }
@@ -94,6 +94,6 @@ fn keys_whose_holders_have_all_crashed_are_not_lost() {
 fn nothing_is_checked_while_a_partition_or_pause_lasts() {
     for kind in ["partition", "pause"] {
         let fault = format!(r#"fault=[{{at = "5s", kind = "{kind}", for = "1h", nodes = [2]}}]"#);
-        assert_eq!(contents(Bug::None, &[&fault]), not_checked(NotChecked::FaultLasts));
+        assert_eq!(contents(Bug::None, &[&fault]), not_checked(NotChecked::FaultActive));
     }
 }

@@ -34,10 +34,10 @@ fn broken(bug: Bug, faults: &str) -> Vec<String> {
             variant.detection.false_positives_of_healthy_at_healthy,
             "false positives between nodes without a fault",
         ),
-        (views.suspect_pairs + views.wrongly_gone_pairs, "live members that others consider dead"),
+        (views.suspect_pairs + views.false_positive_pairs, "live members that others consider dead"),
         (views.unknown_pairs, "live members that others do not know"),
         (views.phantom_pairs, "dead members that others consider alive"),
-        (variant.convergence.unconverged_writes, "missing writes"),
+        (variant.convergence.undelivered_writes, "missing writes"),
         (variant.content.diverged.unwrap_or(0), "diverged nodes"),
         (variant.content.lost_keys.unwrap_or(0), "lost keys"),
     ] {
@@ -95,7 +95,7 @@ fn each_bug_breaks_an_invariant_under_its_fault() {
             Bug::StopsWhenAccused => ("pause", 12, ""),
             Bug::StopsAlone | Bug::ExpiresWrites => ("partition", 30, ""),
             Bug::IgnoresNewcomers => ("", 0, JOIN),
-            Bug::BlamesNeighbour => ("", 0, CRASH),
+            Bug::BlamesNeighbor => ("", 0, CRASH),
         };
         // The seed node is number 0.
         let node = if bug == Bug::JoinsOnce { 0 } else { 3 };

@@ -65,7 +65,7 @@ fn packets_arrive_and_are_counted() {
     let expected = 2.0 * (5.0 + 28.0) / 3.0;
     let bytes = variant.bandwidth.wire_bytes_per_node_per_second.mean;
     assert!((bytes / expected - 1.0).abs() < 0.11, "{bytes} instead of {expected}");
-    assert_eq!(variant.follows.as_deref(), Some(ONE_PER_SECOND));
+    assert_eq!(variant.model_of.as_deref(), Some(ONE_PER_SECOND));
 }
 
 /// The first fragment of a 1,800-byte datagram fills a 1,500-byte packet (RFC 791, RFC 8200).
@@ -77,7 +77,7 @@ fn a_path_with_a_small_mtu_drops_fragmented_datagrams() {
         let settings = [
             format!("node.word={word}"),
             format!("network.ip={ip}"),
-            format!("fault=[{{at='0s', kind='filter', nodes=[1], longest={longest}, for='10s'}}]"),
+            format!("fault=[{{at='0s', kind='filter', nodes=[1], max_udp_bytes={longest}, for='10s'}}]"),
         ];
         let experiment = experiment_with(&registry, &settings.each_ref().map(String::as_str)).expect("valid");
         let (result, _) = experiment.measure(0, &registry, &mut Silent).expect("it runs");
@@ -106,19 +106,19 @@ fn metrics_that_a_library_lacks_are_not_reported() {
     let metric = |variant: &VariantResult, name: &str| Metric::find(name).expect("a metric").value(variant);
     let usual = simulate(ONE_PER_SECOND).expect("it runs");
     assert_eq!(
-        ["false-suspect", "writes", "dropped"].map(|name| metric(&usual, name)),
+        ["false-suspicions", "writes", "dropped"].map(|name| metric(&usual, name)),
         [Some(0.0), Some(1.0), None]
     );
     let lacks =
         format!("for word in suspected received repeatability; do echo lacks $word; done; {ONE_PER_SECOND}");
     let variant = simulate(&format!("sh -c {}", quoted(&lacks))).expect("it runs");
     assert_eq!(
-        ["false-suspect", "writes", "false-positives"].map(|name| metric(&variant, name)),
+        ["false-suspicions", "writes", "false-positives"].map(|name| metric(&variant, name)),
         [None, None, Some(0.0)]
     );
     assert!(variant.verdict.status.is_valid(), "{:?}", variant.verdict);
     assert!(
-        variant.verdict.warnings.iter().any(|warning| warning.code == "library-not-repeatable"),
+        variant.verdict.warnings.iter().any(|warning| warning.code == "nondeterministic-library"),
         "{:?}",
         variant.verdict
     );
@@ -137,7 +137,7 @@ fn longer_datagrams_are_dropped_with_a_warning() {
         usual.bandwidth.wire_bytes_per_node_per_second
     );
     let warnings = &variant.verdict.warnings;
-    assert!(warnings.iter().any(|warning| warning.code == "long-datagrams"), "{warnings:?}");
+    assert!(warnings.iter().any(|warning| warning.code == "oversized-datagrams"), "{warnings:?}");
 }
 
 /// A library can write any bytes to stderr, and more than a pipe holds.

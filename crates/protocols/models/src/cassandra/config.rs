@@ -11,7 +11,7 @@ settings! {
         /// the mean interval between its heartbeats. So each step of 1 adds 2.3 to 3 s to the detection.
         phi_convict_threshold: f64 = 8.0, Range::number(5.0, 16.0);
         /// Number of tokens of a node. Most messages have all tokens of their sender. Before Cassandra 4.0, the default was 256.
-        num_tokens: u32 = 16, Range::whole(1, 1_536);
+        num_tokens: u32 = 16, Range::integer(1, 1_536);
         /// Interval between heartbeats that a node assumes for a new member. It counts as much as a measured one.
         fd_initial_value: Duration = Duration::from_secs(2), Range::INTERVAL;
         /// Longer intervals between heartbeats do not count for the mean. The default is `fd_initial_value`.
@@ -35,14 +35,14 @@ impl Settings for CassandraSettings {
         ProtocolTraits {
             period: GOSSIP_INTERVAL,
             gossip_interval: GOSSIP_INTERVAL,
-            learning: GOSSIP_INTERVAL * LEARNING_ROUNDS,
+            detector_warm_up: GOSSIP_INTERVAL * LEARNING_ROUNDS,
             gossips_with_seeds: true,
             // A node begins with only its built-in states, and a restart replaces all its states.
             writes_are_events: true,
             may_lose_writes: true,
             key_expiry: KeyExpiry { after_restart: true, ..KeyExpiry::default() },
-            follows: Some("Cassandra 5.0.9"),
-            leaves_out: Some(
+            model_of: Some("Cassandra 5.0.9"),
+            limitations: Some(
                 "The model of Cassandra leaves out queries, hints, streaming, and the pauses that they cause. \
                  Its bytes hold for version 5.0 without TLS.",
             ),

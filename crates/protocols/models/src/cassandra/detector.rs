@@ -23,11 +23,11 @@ impl Cassandra {
     /// The window of each member in a cluster of `nodes` that has run for a long time.
     pub(super) fn past_arrivals(&self, now: Time, nodes: usize) -> Arrivals {
         // A node adds a seed node with this probability, unless it has drawn one.
-        let seed_share = (self.seeds.len() as f64 / (nodes.max(2) - 1) as f64).min(1.0);
+        let seed_fraction = (self.seeds.len() as f64 / (nodes.max(2) - 1) as f64).min(1.0);
         let gossip = PastGossip {
             nodes,
             period: GOSSIP_INTERVAL + ROUND_TIME_MAX / 2,
-            fanout: 1.0 + (1.0 - seed_share) * seed_share,
+            fanout: 1.0 + (1.0 - seed_fraction) * seed_fraction,
         };
         let sampling = self.sampling();
         // The rounds of two nodes drift apart, so all pairs have the same mean.

@@ -91,7 +91,7 @@ impl Verb {
         match self {
             Self::Syn(_) => Cause::Digest,
             Self::Ack(..) | Self::Ack2(_) => Cause::Delta,
-            Self::EchoRequest | Self::EchoResponse => Cause::Meet,
+            Self::EchoRequest | Self::EchoResponse => Cause::Hello,
             Self::Shutdown(_) => Cause::Leave,
         }
     }

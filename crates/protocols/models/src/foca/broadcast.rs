@@ -1,9 +1,9 @@
 use rumormill_protocol::{NodeId, Time};
 
-use super::message::{Payload, SpreadMessage};
+use super::message::{BroadcastMessage, Payload};
 
 /// The messages that a broadcast protocol wants to send, with their receivers.
-pub(super) type Sends = Vec<(NodeId, SpreadMessage)>;
+pub(super) type Sends = Vec<(NodeId, BroadcastMessage)>;
 
 /// A protocol that spreads writes over the members that foca knows.
 /// `members` has all live members but this node, in the order of their numbers.
@@ -16,7 +16,7 @@ pub(super) trait Broadcast: Send {
         &mut self,
         now: Time,
         from: NodeId,
-        message: SpreadMessage,
+        message: BroadcastMessage,
         members: &[NodeId],
         sends: &mut Sends,
     ) -> Option<Payload>;

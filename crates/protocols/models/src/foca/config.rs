@@ -5,7 +5,7 @@ use std::{
 
 use foca::{Config, PeriodicParams};
 use rumormill_protocol::{
-    Contradiction, Preset, ProtocolTraits, Range, SettingValue, Settings, choices, settings,
+    Preset, ProtocolTraits, Range, SettingConflict, SettingValue, Settings, choices, settings,
 };
 
 use super::{KEY_BYTES, PACKET_BYTES, WRITE_BYTES_MAX};
@@ -21,25 +21,25 @@ settings! {
         /// How long a probe waits for its answer before other nodes are asked to probe too.
         probe_rtt: Duration = Duration::from_millis(500), Range::INTERVAL;
         /// Number of other nodes that are asked to probe a node that does not answer.
-        num_indirect_probes: usize = 3, Range::whole(1, 32);
+        num_indirect_probes: usize = 3, Range::integer(1, 32);
         /// Suspicion timeout (suspect_to_down_after) = `suspicion_mult` × max(1, log10(nodes)) × `probe_period`.
         suspicion_mult: f64 = 4.0, Range::number(1.0, 100.0);
         /// Time between two rounds of gossip (periodic_gossip.frequency).
         gossip_frequency: Duration = Duration::from_millis(200), Range::INTERVAL;
         /// Number of members that one round of gossip goes to (periodic_gossip.num_members).
-        gossip_members: usize = 3, Range::whole(1, 64);
+        gossip_members: usize = 3, Range::integer(1, 64);
         /// Time between two requests of a node for the members that others know (periodic_announce.frequency).
         announce_frequency: Duration = Duration::from_secs(30), Range::INTERVAL;
         /// Number of live members that get such a request (periodic_announce.num_members).
-        announce_members: usize = 1, Range::whole(1, 64);
+        announce_members: usize = 1, Range::integer(1, 64);
         /// Time between two attempts to reach dead members, which heal a split cluster
         /// (periodic_announce_to_down_members.frequency).
         announce_to_down_frequency: Duration = Duration::from_secs(65), Range::INTERVAL;
         /// Number of dead members that one attempt goes to (periodic_announce_to_down_members.num_members).
-        announce_to_down_members: usize = 2, Range::whole(1, 64);
+        announce_to_down_members: usize = 2, Range::integer(1, 64);
         /// Each write and each update about a member is sent `retransmit_mult` × log10(nodes + 1) times,
         /// rounded down (max_transmissions).
-        retransmit_mult: usize = 4, Range::whole(1, 100);
+        retransmit_mult: usize = 4, Range::integer(1, 100);
         /// Whether a node without live members announces itself to those that it knew, once per `probe_period`.
         /// foca leaves this to applications.
         announce_when_alone: AnnounceWhenAlone = AnnounceWhenAlone::On, AnnounceWhenAlone::RANGE;
@@ -47,10 +47,10 @@ settings! {
         broadcast: BroadcastMethod = BroadcastMethod::Foca, BroadcastMethod::RANGE, Cluster;
         /// With `broadcast = "plumtree"`, a node that gets more duplicates of a write than this number
         /// removes their sender from its tree.
-        prune_threshold: u32 = 5, Range::whole(0, 1_000);
+        prune_threshold: u32 = 5, Range::integer(0, 1_000);
         /// With `broadcast = "plumtree"`, a node gets its writes directly from a peer that announced a write,
         /// if the write itself came with more than this number of additional hops. 0 switches this off.
-        optimization_threshold: u32 = 0, Range::whole(0, 1_000);
+        optimization_threshold: u32 = 0, Range::integer(0, 1_000);
     }
 }
 
@@ -82,23 +82,27 @@ const CORROSION: &[(&str, SettingValue)] = &[
     milliseconds("probe_rtt", 3_000),
     ("suspicion_mult", SettingValue::Number(6.0)),
     milliseconds("gossip_frequency", 500),
-    ("gossip_members", SettingValue::Whole(4)),
+    ("gossip_members", SettingValue::Integer(4)),
     milliseconds("announce_frequency", 60_000),
-    ("announce_members", SettingValue::Whole(2)),
+    ("announce_members", SettingValue::Integer(2)),
     milliseconds("announce_to_down_frequency", 125_000),
-    ("announce_to_down_members", SettingValue::Whole(3)),
+    ("announce_to_down_members", SettingValue::Integer(3)),
     ("broadcast", SettingValue::Name(BroadcastMethod::Push.name())),
 ];
 
 impl Settings for FocaSettings {
     const PRESETS: &'static [Preset] = &[
-        Preset { name: "lan", meaning: "foca's `Config::new_lan`.", values: &[] },
+        Preset { name: "lan", description: "foca's `Config::new_lan`.", values: &[] },
         Preset {
             name: "wan",
-            meaning: "foca's `Config::new_wan`.",
+            description: "foca's `Config::new_wan`.",
             values: CORROSION.split_at(CORROSION.len() - 1).0,
         },
-        Preset { name: "corrosion", meaning: "`wan`, with the broadcasts of Corrosion.", values: CORROSION },
+        Preset {
+            name: "corrosion",
+            description: "`wan`, with the broadcasts of Corrosion.",
+            values: CORROSION,
+        },
     ];
 
     fn fit(&mut self, is_set: impl Fn(&str) -> bool) {
@@ -107,13 +111,13 @@ impl Settings for FocaSettings {
         }
     }
 
-    fn check(&self) -> Result<(), Contradiction> {
+    fn check(&self) -> Result<(), SettingConflict> {
         if self.probe_rtt < self.probe_period {
             return Ok(());
         }
         let problem =
             format!("is {:?}, not below node.probe_period of {:?}", self.probe_rtt, self.probe_period);
-        Err(Contradiction { setting: "probe_rtt", problem, fix: "lower it, or lengthen the period" })
+        Err(SettingConflict { setting: "probe_rtt", problem, fix: "lower it, or lengthen the period" })
     }
 
     fn traits(&self) -> ProtocolTraits {

@@ -36,7 +36,7 @@ pub(super) type BatchDigest = (Dot, u32);
 
 /// A message that carries or announces writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum SpreadMessage {
+pub(super) enum BroadcastMessage {
     /// A write with `node.broadcast = "push"`, and its round.
     Push(Payload, u16),
     /// A write for a peer in the tree, and its round (GOSSIP).
@@ -49,7 +49,7 @@ pub(super) enum SpreadMessage {
     Prune(Dot),
 }
 
-impl SpreadMessage {
+impl BroadcastMessage {
     pub(super) const fn cause(&self) -> Cause {
         match self {
             Self::Push(..) | Self::Gossip(..) => Cause::Delta,
@@ -229,10 +229,10 @@ mod tests {
         let dot = Dot { writer: NodeId(7), counter: 5 };
         let payload = Payload { dot, bytes: Bytes::from_static(&[1, 2, 3]) };
         for (message, bytes) in [
-            (SpreadMessage::Gossip(payload, 3), 101),
-            (SpreadMessage::IHave([(dot, 3); 2].into()), 150),
-            (SpreadMessage::Graft { wants: true, writes: vec![(dot, 3)] }, 95),
-            (SpreadMessage::Prune(dot), 87),
+            (BroadcastMessage::Gossip(payload, 3), 101),
+            (BroadcastMessage::IHave([(dot, 3); 2].into()), 150),
+            (BroadcastMessage::Graft { wants: true, writes: vec![(dot, 3)] }, 95),
+            (BroadcastMessage::Prune(dot), 87),
         ] {
             assert_eq!(length(|out| message.put(out)), bytes, "{message:?}");
         }
@@ -247,21 +247,21 @@ mod tests {
         let bytes = encode_write(&entry(5)).into();
         let payload = Payload { dot, bytes };
         for message in [
-            SpreadMessage::Push(payload.clone(), 2),
-            SpreadMessage::Gossip(payload, 3),
-            SpreadMessage::IHave([(dot, 3); 2].into()),
-            SpreadMessage::Graft { wants: true, writes: vec![(dot, 3)] },
-            SpreadMessage::Prune(dot),
+            BroadcastMessage::Push(payload.clone(), 2),
+            BroadcastMessage::Gossip(payload, 3),
+            BroadcastMessage::IHave([(dot, 3); 2].into()),
+            BroadcastMessage::Graft { wants: true, writes: vec![(dot, 3)] },
+            BroadcastMessage::Prune(dot),
         ] {
             let mut encoded = Vec::new();
             message.put(&mut encoded);
-            assert_eq!(SpreadMessage::read(&encoded), Ok(message));
+            assert_eq!(BroadcastMessage::read(&encoded), Ok(message));
             for index in 0..encoded.len() {
                 for change in [1, 2, 0x80, 0xff] {
                     let mut damaged = encoded.clone();
                     damaged[index] ^= change;
                     let mut again = Vec::new();
-                    if let Ok(read) = SpreadMessage::read(&damaged) {
+                    if let Ok(read) = BroadcastMessage::read(&damaged) {
                         read.put(&mut again);
                         assert_eq!(again, damaged);
                     }

@@ -20,7 +20,7 @@ pub struct FocaPacket(pub(super) Content);
 #[derive(Clone, PartialEq, Eq)]
 pub(super) enum Content {
     Swim(Bytes),
-    Broadcast(message::SpreadMessage),
+    Broadcast(message::BroadcastMessage),
 }
 
 impl FocaPacket {
@@ -43,10 +43,10 @@ impl FocaPacket {
                 | Message::IndirectAck { .. }
                 | Message::ForwardedAck { .. },
             ) => Cause::Indirect,
-            Ok(Message::Announce) => Cause::Meet,
+            Ok(Message::Announce) => Cause::Hello,
             Ok(Message::Feed) => Cause::Members,
             Ok(Message::Gossip) if rest.starts_with(&[0, 0]) => Cause::Delta,
-            Ok(Message::Gossip) => Cause::News,
+            Ok(Message::Gossip) => Cause::Updates,
             Ok(Message::Broadcast) => Cause::Delta,
             Ok(Message::TurnUndead) => Cause::Reconnect,
             Err(_) => Cause::Other,
@@ -93,7 +93,7 @@ impl Wire for FocaPacket {
             if u32::from_be_bytes([0, *a, *b, *c]) as usize != rest.len() {
                 return Err(DecodeError::TooLong);
             }
-            return message::SpreadMessage::read(rest).map(|message| Self(Content::Broadcast(message)));
+            return message::BroadcastMessage::read(rest).map(|message| Self(Content::Broadcast(message)));
         }
         if bytes.len() > PACKET_BYTES {
             return Err(DecodeError::TooLong);

@@ -6,7 +6,7 @@ use rumormill_protocol::{DecodeError, NodeId, Reader, put_address, put_varint};
 
 use crate::roster::MAX_MEMBERS;
 
-/// Number of bits in `life` that count how often a node rejoined in one generation after it was wrongly
+/// Number of bits in `generation` that count how often a node rejoined in one generation after it was wrongly
 /// declared dead.
 const RETURNS_BITS: u32 = 16;
 
@@ -29,22 +29,22 @@ pub(super) struct Peer {
     pub(super) id: NodeId,
     pub(super) address: SocketAddr,
     /// The generation in the upper 16 bits. The lower 16 bits count how often the node rejoined in this generation.
-    life: u32,
+    generation: u32,
 }
 
 impl Peer {
     pub(super) const fn from_parts(id: NodeId, address: SocketAddr, generation: u32) -> Self {
-        Self { id, address, life: generation << RETURNS_BITS }
+        Self { id, address, generation: generation << RETURNS_BITS }
     }
 
     pub(super) const fn generation(&self) -> u32 {
-        self.life >> RETURNS_BITS
+        self.generation >> RETURNS_BITS
     }
 
     fn put(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&self.id.0.to_le_bytes());
         put_address(out, self.address);
-        put_varint(out, u64::from(self.life));
+        put_varint(out, u64::from(self.generation));
     }
 
     fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
@@ -52,7 +52,7 @@ impl Peer {
         if id.index() >= MAX_MEMBERS {
             return Err(DecodeError::Range);
         }
-        Ok(Self { id, address: reader.address()?, life: reader.varint_u32()? })
+        Ok(Self { id, address: reader.address()?, generation: reader.varint_u32()? })
     }
 }
 
@@ -60,7 +60,7 @@ impl Identity for Peer {
     type Addr = NodeId;
 
     fn renew(&self) -> Option<Self> {
-        Some(Self { life: self.life.checked_add(1)?, ..self.clone() })
+        Some(Self { generation: self.generation.checked_add(1)?, ..self.clone() })
     }
 
     fn addr(&self) -> NodeId {
@@ -68,7 +68,7 @@ impl Identity for Peer {
     }
 
     fn win_addr_conflict(&self, adversary: &Self) -> bool {
-        self.life > adversary.life
+        self.generation > adversary.generation
     }
 }
 

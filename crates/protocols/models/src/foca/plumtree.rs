@@ -8,8 +8,8 @@ use rumormill_protocol::{DelayQueue, Dot, NodeId, Random, Time};
 
 use super::{
     broadcast::{Broadcast, Sends},
-    had_writes::HadWrites,
-    message::{BatchDigest, Payload, SpreadMessage},
+    message::{BatchDigest, BroadcastMessage, Payload},
+    seen_writes::SeenWrites,
 };
 
 /// Time between two announcements of new writes to lazy peers.
@@ -44,10 +44,10 @@ pub(super) struct Plumtree {
     eager: BTreeSet<NodeId>,
     lazy: BTreeSet<NodeId>,
     /// The members with the next lower and the next higher number. They always stay eager, so that no node is isolated.
-    neighbours: [Option<NodeId>; 2],
-    had: HadWrites,
+    neighbors: [Option<NodeId>; 2],
+    had: SeenWrites,
     /// New writes for the next announcement, and its time.
-    news: Vec<BatchDigest>,
+    broadcasts: Vec<BatchDigest>,
     announce_at: Option<Time>,
     /// Announced writes that have not arrived, with the peer that announced them first.
     missing: BTreeMap<Dot, (NodeId, u32)>,
@@ -85,9 +85,9 @@ impl Plumtree {
             optimization_threshold,
             eager: BTreeSet::new(),
             lazy: BTreeSet::new(),
-            neighbours: [None; 2],
-            had: HadWrites::default(),
-            news: Vec::new(),
+            neighbors: [None; 2],
+            had: SeenWrites::default(),
+            broadcasts: Vec::new(),
             announce_at: None,
             missing: BTreeMap::new(),
             graft_requests: DelayQueue::new(),
@@ -104,8 +104,8 @@ impl Plumtree {
         let index = members.partition_point(|member| *member < self.me);
         let before = if index == 0 { members.last() } else { members.get(index - 1) };
         let after = members.get(index).or(members.first());
-        self.neighbours = [before.copied(), after.copied()];
-        self.eager = self.neighbours.into_iter().flatten().collect();
+        self.neighbors = [before.copied(), after.copied()];
+        self.eager = self.neighbors.into_iter().flatten().collect();
         let eager = fanout(members.len());
         let mut others: Vec<NodeId> =
             members.iter().copied().filter(|member| !self.eager.contains(member)).collect();
@@ -125,7 +125,7 @@ impl Plumtree {
 
     /// Adds a lazy peer. If there are too many, a random one is removed.
     fn make_lazy(&mut self, peer: NodeId, members: &[NodeId]) {
-        if self.neighbours.contains(&Some(peer)) || members.binary_search(&peer).is_err() {
+        if self.neighbors.contains(&Some(peer)) || members.binary_search(&peer).is_err() {
             return;
         }
         self.eager.remove(&peer);
@@ -139,22 +139,22 @@ impl Plumtree {
     }
 
     /// Sends a write to all eager peers but these two.
-    fn pass_on(&self, payload: &Payload, round: u32, excluded: [NodeId; 2], sends: &mut Sends) {
+    fn forward(&self, payload: &Payload, round: u32, excluded: [NodeId; 2], sends: &mut Sends) {
         for &peer in self.eager.iter().filter(|peer| !excluded.contains(peer)) {
-            sends.push((peer, SpreadMessage::Gossip(payload.clone(), round)));
+            sends.push((peer, BroadcastMessage::Gossip(payload.clone(), round)));
         }
     }
 
     fn announce_later(&mut self, now: Time, dot: Dot, round: u32) {
-        self.news.push((dot, round));
+        self.broadcasts.push((dot, round));
         self.announce_at.get_or_insert(now + ANNOUNCE_INTERVAL);
     }
 
     fn handle_duplicate(&mut self, now: Time, from: NodeId, dot: Dot, members: &[NodeId], sends: &mut Sends) {
         let is_spared = self.no_prune_until.get(&from).is_some_and(|until| now < *until);
-        if !is_spared && !self.neighbours.contains(&Some(from)) {
+        if !is_spared && !self.neighbors.contains(&Some(from)) {
             self.no_prune_until.insert(from, now + PRUNE_INTERVAL);
-            sends.push((from, SpreadMessage::Prune(dot)));
+            sends.push((from, BroadcastMessage::Prune(dot)));
             self.make_lazy(from, members);
         }
     }
@@ -167,7 +167,7 @@ impl Plumtree {
                 .is_some_and(|threshold| announced.saturating_add(threshold) < round)
             && peer != from
         {
-            sends.push((peer, SpreadMessage::Graft { wants: false, writes: vec![(dot, announced)] }));
+            sends.push((peer, BroadcastMessage::Graft { wants: false, writes: vec![(dot, announced)] }));
         }
     }
 
@@ -198,7 +198,7 @@ impl Plumtree {
         let Some(peer) = peers.pop() else { return };
         for chunk in writes.chunks(GRAFT_WRITES_MAX) {
             let writes = chunk.iter().map(|dot| (*dot, self.missing[dot].1)).collect();
-            sends.push((peer, SpreadMessage::Graft { wants: true, writes }));
+            sends.push((peer, BroadcastMessage::Graft { wants: true, writes }));
         }
         self.no_prune_until.insert(peer, now + GRAFTED_FOR);
         if peers.is_empty() {
@@ -214,7 +214,7 @@ impl Plumtree {
 impl Broadcast for Plumtree {
     fn spread(&mut self, now: Time, payload: Payload, _members: &[NodeId], sends: &mut Sends) {
         self.had.add(&payload, 0);
-        self.pass_on(&payload, 0, [self.me; 2], sends);
+        self.forward(&payload, 0, [self.me; 2], sends);
         self.announce_later(now, payload.dot, 0);
     }
 
@@ -222,18 +222,18 @@ impl Broadcast for Plumtree {
         &mut self,
         now: Time,
         from: NodeId,
-        message: SpreadMessage,
+        message: BroadcastMessage,
         members: &[NodeId],
         sends: &mut Sends,
     ) -> Option<Payload> {
         match message {
-            SpreadMessage::Gossip(payload, _) if payload.dot.writer == self.me => {}
-            SpreadMessage::Gossip(payload, round) => {
+            BroadcastMessage::Gossip(payload, _) if payload.dot.writer == self.me => {}
+            BroadcastMessage::Gossip(payload, round) => {
                 // Corrosion answers a GRAFT with the round that it received. Here the number of hops stays exact.
                 let next = round.saturating_add(1);
                 let duplicates = self.had.add(&payload, next);
                 if duplicates == 0 {
-                    self.pass_on(&payload, next, [from, payload.dot.writer], sends);
+                    self.forward(&payload, next, [from, payload.dot.writer], sends);
                     self.announce_later(now, payload.dot, round);
                     if !self.eager.contains(&from) {
                         self.make_lazy(from, members);
@@ -245,17 +245,17 @@ impl Broadcast for Plumtree {
                     self.handle_duplicate(now, from, payload.dot, members, sends);
                 }
             }
-            SpreadMessage::IHave(digests) => self.handle_digests(now, from, &digests),
-            SpreadMessage::Graft { wants, writes } => {
+            BroadcastMessage::IHave(digests) => self.handle_digests(now, from, &digests),
+            BroadcastMessage::Graft { wants, writes } => {
                 self.make_eager(from, members);
                 if wants {
                     for had in writes.iter().filter_map(|(dot, _)| self.had.get(*dot)) {
-                        sends.push((from, SpreadMessage::Gossip(had.payload.clone(), had.round)));
+                        sends.push((from, BroadcastMessage::Gossip(had.payload.clone(), had.round)));
                     }
                 }
             }
-            SpreadMessage::Prune(_) => self.make_lazy(from, members),
-            SpreadMessage::Push(..) => {}
+            BroadcastMessage::Prune(_) => self.make_lazy(from, members),
+            BroadcastMessage::Push(..) => {}
         }
         None
     }
@@ -269,8 +269,8 @@ impl Broadcast for Plumtree {
         }
         if self.announce_at.is_some_and(|at| at <= now) {
             self.announce_at = None;
-            let news = SpreadMessage::IHave(std::mem::take(&mut self.news).into());
-            sends.extend(self.lazy.iter().map(|peer| (*peer, news.clone())));
+            let broadcasts = BroadcastMessage::IHave(std::mem::take(&mut self.broadcasts).into());
+            sends.extend(self.lazy.iter().map(|peer| (*peer, broadcasts.clone())));
         }
     }
 

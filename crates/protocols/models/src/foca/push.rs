@@ -5,8 +5,8 @@ use rumormill_protocol::{DelayQueue, NodeId, NodeSet, Random, Time};
 
 use super::{
     broadcast::{Broadcast, Sends},
-    had_writes::{HadWrites, WRITES_MAX},
-    message::{Payload, SpreadMessage},
+    message::{BroadcastMessage, Payload},
+    seen_writes::{SeenWrites, WRITES_MAX},
 };
 
 /// A node collects its own and received writes for this time, or until they have this many bytes. Then it sends all of them.
@@ -25,7 +25,7 @@ pub(super) struct Push {
     me: NodeId,
     random: Random,
     transmissions: u32,
-    had: HadWrites,
+    had: SeenWrites,
     /// New writes, and the size of their payloads.
     collected: Vec<PendingWrite>,
     collected_bytes: usize,
@@ -51,7 +51,7 @@ impl Push {
             me,
             random,
             transmissions,
-            had: HadWrites::default(),
+            had: SeenWrites::default(),
             collected: Vec::new(),
             collected_bytes: 0,
             flush_at,
@@ -85,7 +85,7 @@ impl Push {
             members.iter().copied().filter(|member| !write.sent_to.contains(*member)).collect();
         for &to in others.sample(&mut self.random, fanout) {
             write.sent_to.insert(to);
-            sends.push((to, SpreadMessage::Push(write.payload.clone(), write.round as u16)));
+            sends.push((to, BroadcastMessage::Push(write.payload.clone(), write.round as u16)));
         }
         write.sent += 1;
         if write.sent < self.transmissions && self.waiting.len() < WRITES_MAX {
@@ -104,11 +104,11 @@ impl Broadcast for Push {
         &mut self,
         now: Time,
         _from: NodeId,
-        message: SpreadMessage,
+        message: BroadcastMessage,
         members: &[NodeId],
         sends: &mut Sends,
     ) -> Option<Payload> {
-        let SpreadMessage::Push(payload, round) = message else { return None };
+        let BroadcastMessage::Push(payload, round) = message else { return None };
         let round = u32::from(round) + 1;
         if payload.dot.writer == self.me || self.had.add(&payload, round) > 0 {
             return None;

@@ -56,10 +56,10 @@ impl BroadcastHandler<Peer> for ReceivedWrites {
             .versions
             .entry(writer)
             .or_insert_with(|| WriterVersion::new(self.warm.as_ref().map_or(0, |warm| warm.version(writer))));
-        let is_news = version.insert(counter);
+        let is_new_update = version.insert(counter);
         // If the receiver does not exist, the node has ended.
-        let _ = self.received.send((dot, is_news));
-        Ok(is_news.then_some(Rumor(dot)))
+        let _ = self.received.send((dot, is_new_update));
+        Ok(is_new_update.then_some(Rumor(dot)))
     }
 }
 

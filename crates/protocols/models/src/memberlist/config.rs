@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use rumormill_protocol::{
-    Contradiction, NodeId, Preset, ProtocolTraits, Range, SettingValue, Settings, choices, settings,
+    NodeId, Preset, ProtocolTraits, Range, SettingConflict, SettingValue, Settings, choices, settings,
 };
 
 use super::{names, serf, user_message};
@@ -18,7 +18,7 @@ settings! {
     /// The settings of memberlist, under memberlist's names. The defaults are those of `DefaultLANConfig`.
     pub struct MemberlistSettings {
         /// Number of nodes that each round of gossip goes to.
-        gossip_nodes: usize = 3, Range::whole(1, 64);
+        gossip_nodes: usize = 3, Range::integer(1, 64);
         /// Time between two rounds of gossip.
         gossip_interval: Duration = Duration::from_millis(200), Range::INTERVAL;
         /// How long a dead member still receives gossip, so that it can refute its death.
@@ -32,25 +32,25 @@ settings! {
         /// From `probe_interval` on, no time is left for indirect probes.
         probe_timeout: Duration = Duration::from_millis(500), Range::INTERVAL;
         /// Number of members that are asked to probe a member that does not answer.
-        indirect_checks: usize = 3, Range::whole(0, 64);
+        indirect_checks: usize = 3, Range::integer(0, 64);
         /// How a node chooses random members for indirect probes, gossip and push/pulls.
-        member_choice: MemberChoice = MemberChoice::Draws, MemberChoice::RANGE;
+        member_selection: MemberSelection = MemberSelection::Random, MemberSelection::RANGE;
         /// Each message is gossiped `retransmit_mult` × ⌈log10(nodes + 1)⌉ times.
-        retransmit_mult: usize = 4, Range::whole(1, 64);
+        retransmit_mult: usize = 4, Range::integer(1, 64);
         /// Shortest suspicion timeout = `suspicion_mult` × max(1, log10(nodes)) × `probe_interval`. A higher value means fewer
         /// false alarms and slower detection.
-        suspicion_mult: usize = 4, Range::whole(1, 64);
+        suspicion_mult: usize = 4, Range::integer(1, 64);
         /// Longest suspicion timeout, as a multiple of the shortest. With 1, confirmations do not shorten a suspicion.
-        suspicion_max_timeout_mult: usize = 6, Range::whole(1, 64);
+        suspicion_max_timeout_mult: usize = 6, Range::integer(1, 64);
         /// Whether a node pings a suspect once more before it declares the suspect dead.
         /// An ack ends the suspicion. No release of memberlist does this. It is a proposed repair.
         ping_before_dead: Switch = Switch::Off, Switch::RANGE;
         /// Whether a node waits before it declares others dead, if it got no ack from anybody for four
         /// `probe_interval`. It waits for up to three times the longest suspicion.
         /// No release of memberlist does this. It is a proposed repair.
-        judge_only_when_connected: Switch = Switch::Off, Switch::RANGE;
+        defer_dead_when_isolated: Switch = Switch::Off, Switch::RANGE;
         /// A node with problems of its own waits longer for acks, by up to this factor. 1 switches this off.
-        awareness_max_multiplier: usize = 8, Range::whole(1, 64);
+        awareness_max_multiplier: usize = 8, Range::integer(1, 64);
         /// Time between two push/pulls of a node, in a cluster of up to 32 nodes. It doubles at 33 nodes and triples at 65.
         push_pull_interval: Duration = Duration::from_secs(30), Range::INTERVAL;
         /// Whether nodes run Serf above memberlist, as agents of Consul, Serf and Nomad do. Serf adds
@@ -99,10 +99,10 @@ choices! {
 
 choices! {
     /// How a node chooses random members.
-    pub enum MemberChoice {
+    pub enum MemberSelection {
         /// It draws at most three times for each member, so it can miss members of a small cluster.
         /// Source: memberlist up to 0.5.4, as in Consul, Serf and Nomad.
-        Draws = "draws",
+        Random = "random",
         /// It misses no member of a small cluster. Source: memberlist 0.6.0.
         Exhaustive = "exhaustive",
     }
@@ -122,41 +122,41 @@ choices! {
 
 impl Settings for MemberlistSettings {
     const PRESETS: &'static [Preset] = &[
-        Preset { name: "lan", meaning: "memberlist's DefaultLANConfig.", values: &[] },
+        Preset { name: "lan", description: "memberlist's DefaultLANConfig.", values: &[] },
         Preset {
             name: "wan",
-            meaning: "memberlist's DefaultWANConfig.",
+            description: "memberlist's DefaultWANConfig.",
             values: &[
-                ("gossip_nodes", SettingValue::Whole(4)),
+                ("gossip_nodes", SettingValue::Integer(4)),
                 milliseconds("gossip_interval", 500),
                 milliseconds("gossip_to_the_dead_time", 60_000),
                 milliseconds("probe_interval", 5_000),
                 milliseconds("probe_timeout", 3_000),
-                ("suspicion_mult", SettingValue::Whole(6)),
+                ("suspicion_mult", SettingValue::Integer(6)),
                 milliseconds("push_pull_interval", 60_000),
             ],
         },
         Preset {
             name: "local",
-            meaning: "memberlist's DefaultLocalConfig, for nodes on one machine.",
+            description: "memberlist's DefaultLocalConfig, for nodes on one machine.",
             values: &[
                 milliseconds("gossip_interval", 100),
                 milliseconds("gossip_to_the_dead_time", 15_000),
                 milliseconds("probe_timeout", 200),
-                ("indirect_checks", SettingValue::Whole(1)),
-                ("retransmit_mult", SettingValue::Whole(2)),
-                ("suspicion_mult", SettingValue::Whole(3)),
+                ("indirect_checks", SettingValue::Integer(1)),
+                ("retransmit_mult", SettingValue::Integer(2)),
+                ("suspicion_mult", SettingValue::Integer(3)),
                 milliseconds("push_pull_interval", 15_000),
             ],
         },
         Preset {
             name: "serf",
-            meaning: "A Serf agent's defaults: lan with the Serf layer.",
+            description: "A Serf agent's defaults: lan with the Serf layer.",
             values: &[("serf", SettingValue::Flag(true))],
         },
         Preset {
             name: "consul",
-            meaning: "A Consul 1.17 client's defaults: serf with Consul's tags and reclaim time.",
+            description: "A Consul 1.17 client's defaults: serf with Consul's tags and reclaim time.",
             values: &[
                 ("serf", SettingValue::Flag(true)),
                 ("tags", SettingValue::Name(Tags::Consul.name())),
@@ -165,7 +165,7 @@ impl Settings for MemberlistSettings {
         },
         Preset {
             name: "consul-wan",
-            meaning: "Like consul, with the timing that Consul uses between datacenters.",
+            description: "Like consul, with the timing that Consul uses between datacenters.",
             values: &[
                 ("serf", SettingValue::Flag(true)),
                 ("tags", SettingValue::Name(Tags::Consul.name())),
@@ -174,7 +174,7 @@ impl Settings for MemberlistSettings {
                 milliseconds("gossip_to_the_dead_time", 60_000),
                 milliseconds("probe_interval", 5_000),
                 milliseconds("probe_timeout", 3_000),
-                ("suspicion_mult", SettingValue::Whole(6)),
+                ("suspicion_mult", SettingValue::Integer(6)),
                 milliseconds("push_pull_interval", 60_000),
             ],
         },
@@ -189,7 +189,7 @@ impl Settings for MemberlistSettings {
         }
     }
 
-    fn check(&self) -> Result<(), Contradiction> {
+    fn check(&self) -> Result<(), SettingConflict> {
         names::check(self.name)
     }
 
@@ -199,7 +199,7 @@ impl Settings for MemberlistSettings {
         } else {
             (user_message::write_bytes_max(self), " in a UDP packet of 1400 bytes")
         };
-        let follows = if self.serf { "memberlist 0.2.2 with Serf 0.9.4" } else { "memberlist 0.2.2" };
+        let model_of = if self.serf { "memberlist 0.2.2 with Serf 0.9.4" } else { "memberlist 0.2.2" };
         ProtocolTraits {
             period: self.probe_interval,
             probe_timeout: Some(self.probe_timeout),
@@ -208,8 +208,8 @@ impl Settings for MemberlistSettings {
             leave_time: super::leave::time_max(self.serf),
             write_bytes_max: Some(write_bytes_max),
             write_limit,
-            follows_moves: true,
-            follows: Some(follows),
+            handles_address_changes: true,
+            model_of: Some(model_of),
             ..ProtocolTraits::default()
         }
     }

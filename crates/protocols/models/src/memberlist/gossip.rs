@@ -29,23 +29,23 @@ pub(super) const fn message_bytes_max(config: &MemberlistSettings) -> usize {
 
 impl Memberlist {
     /// Sends a message, and adds as much news as fits into the packet.
-    pub(super) fn send_with_news(&mut self, to: Address, cause: Cause, message: MemberlistMessage) {
+    pub(super) fn send_with_broadcasts(&mut self, to: Address, cause: Cause, message: MemberlistMessage) {
         let room = payload_capacity(&self.config) - message.length(self.encoding());
         let mut messages = vec![message];
-        self.take_news(room, &mut messages);
+        self.take_broadcasts(room, &mut messages);
         self.send(to, PacketTransport::Datagram, cause, messages);
     }
 
-    fn take_news(&mut self, mut room: usize, messages: &mut Vec<MemberlistMessage>) {
+    fn take_broadcasts(&mut self, mut room: usize, messages: &mut Vec<MemberlistMessage>) {
         let mult = self.config.retransmit_mult;
-        if !self.news.is_empty() {
-            room = self.news.take(room, PART_BYTES, transmissions(mult, self.table.listed()), messages);
+        if !self.broadcasts.is_empty() {
+            room = self.broadcasts.take(room, PART_BYTES, transmissions(mult, self.table.listed()), messages);
         }
         if !self.user_messages.queue.is_empty() {
             let times = transmissions(mult, self.table.up_count());
             room = self.user_messages.queue.take(room, PART_BYTES, times, messages);
         }
-        if !self.serf.has_news() {
+        if !self.serf.has_broadcasts() {
             return;
         }
         let times = transmissions(mult, self.table.known_count());
@@ -54,8 +54,8 @@ impl Memberlist {
         }
     }
 
-    fn has_news(&self) -> bool {
-        !self.news.is_empty() || self.serf.has_news() || !self.user_messages.queue.is_empty()
+    fn has_broadcasts(&self) -> bool {
+        !self.broadcasts.is_empty() || self.serf.has_broadcasts() || !self.user_messages.queue.is_empty()
     }
 
     /// Does a round of gossip if one is due.
@@ -67,7 +67,7 @@ impl Memberlist {
         let gossip_to_dead_for = self.config.gossip_to_the_dead_time;
         let table = &self.table;
         let peers = table.choose(
-            self.config.member_choice,
+            self.config.member_selection,
             self.config.gossip_nodes,
             &mut self.random,
             |id, state| {
@@ -77,7 +77,7 @@ impl Memberlist {
         );
         for peer in peers {
             let mut messages = Vec::new();
-            self.take_news(payload_capacity(&self.config), &mut messages);
+            self.take_broadcasts(payload_capacity(&self.config), &mut messages);
             if messages.is_empty() {
                 break;
             }
@@ -90,7 +90,7 @@ impl Memberlist {
 
     /// Schedules the next round if there is something to send.
     pub(super) fn plan_gossip(&mut self, now: Time) {
-        if self.next_gossip.is_some() || !self.has_news() {
+        if self.next_gossip.is_some() || !self.has_broadcasts() {
             return;
         }
         let interval = self.config.gossip_interval.max(Duration::from_millis(1));

@@ -206,7 +206,7 @@ mod tests {
     #[test]
     fn tags_are_as_long_as_those_of_consul_and_nomad() {
         for id in (0..100).map(NodeId) {
-            // The tag `life` has 7 bytes. memberlist allows 512 bytes in all.
+            // The tag `generation` has 7 bytes. memberlist allows 512 bytes in all.
             for (tags, generation, bytes) in [
                 (Tags::Consul, 0, 125),
                 (Tags::Consul, 3, 125 + 7),

@@ -1,4 +1,4 @@
-//! Two proposed rules against false positives. Their settings are `ping_before_dead` and `judge_only_when_connected`.
+//! Two proposed rules against false positives. Their settings are `ping_before_dead` and `defer_dead_when_isolated`.
 //!
 //! Without them, a node that was offline can declare healthy members dead after its return.
 //! The members never received its suspicions, so they could not refute them.
@@ -28,7 +28,7 @@ impl Memberlist {
     /// Declares a suspect dead, unless a rule demands a last ping or a pause.
     pub(super) fn handle_suspicion_timeout(&mut self, now: Time, node: NodeId) {
         let is_silent = now.since(self.last_ack) > SILENT_INTERVALS * self.config.probe_interval;
-        let is_cut_off = self.config.judge_only_when_connected == Switch::On && is_silent;
+        let is_isolated = self.config.defer_dead_when_isolated == Switch::On && is_silent;
         if let Some(suspicion) = self.suspicions.get_mut(&node) {
             suspicion.is_over = true;
             if self.config.ping_before_dead == Switch::On && suspicion.last_ping.is_none() {
@@ -37,9 +37,9 @@ impl Memberlist {
                 self.suspicions_end.set(node, now + self.config.probe_timeout);
                 let ping =
                     MemberlistMessage::Ping { sequence, to: node, from: self.table.address(self.start.me) };
-                return self.send_with_news(self.table.address(node), Cause::Probe, ping);
+                return self.send_with_broadcasts(self.table.address(node), Cause::Probe, ping);
             }
-            if is_cut_off && now < suspicion.waits_until() {
+            if is_isolated && now < suspicion.waits_until() {
                 suspicion.last_ping = None;
                 return self.suspicions_end.set(node, now + self.config.probe_interval);
             }

@@ -28,11 +28,11 @@ pub(super) struct Leaving {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum LeaveStep {
     /// Serf's leave intent is being gossiped.
-    Intends,
+    BroadcastingIntent,
     /// memberlist's dead message about the node itself is being gossiped.
-    SaysGoodbye,
+    BroadcastingLeave,
     /// The node still answers while the message spreads.
-    Lingers,
+    Lingering,
 }
 
 impl Memberlist {
@@ -41,15 +41,15 @@ impl Memberlist {
             self.announce_leave(now);
             return;
         }
-        self.enter(LeaveStep::Intends, now + BROADCAST_TIMEOUT);
+        self.enter(LeaveStep::BroadcastingIntent, now + BROADCAST_TIMEOUT);
         let time = self.serf.clock;
         let node = self.start.me;
         self.handle_leave(now, time, node);
-        self.serf.pass_on_intent(MemberlistMessage::Leave { time, node }, self.encoding());
+        self.serf.rebroadcast_intent(MemberlistMessage::Leave { time, node }, self.encoding());
     }
 
     fn announce_leave(&mut self, now: Time) {
-        self.enter(LeaveStep::SaysGoodbye, now + BROADCAST_TIMEOUT);
+        self.enter(LeaveStep::BroadcastingLeave, now + BROADCAST_TIMEOUT);
         let me = self.start.me;
         let incarnation = self.member(me).incarnation();
         self.declare_dead(now, Accusation { incarnation, node: me, from: me });
@@ -64,19 +64,19 @@ impl Memberlist {
         let Stage::Leaving(Leaving { step, until }) = self.stage else { return };
         let me = self.start.me;
         let is_announced = match step {
-            LeaveStep::Intends => !self.serf.intents.announces_leave(me),
-            LeaveStep::SaysGoodbye => !self.news.announces_leave(me),
-            LeaveStep::Lingers => false,
+            LeaveStep::BroadcastingIntent => !self.serf.intents.announces_leave(me),
+            LeaveStep::BroadcastingLeave => !self.broadcasts.announces_leave(me),
+            LeaveStep::Lingering => false,
         };
         if !is_announced && until > now {
             return;
         }
         match step {
-            LeaveStep::Intends => self.announce_leave(now),
-            LeaveStep::SaysGoodbye if self.config.serf => {
-                self.enter(LeaveStep::Lingers, now + PROPAGATE_DELAY);
+            LeaveStep::BroadcastingIntent => self.announce_leave(now),
+            LeaveStep::BroadcastingLeave if self.config.serf => {
+                self.enter(LeaveStep::Lingering, now + PROPAGATE_DELAY);
             }
-            LeaveStep::SaysGoodbye | LeaveStep::Lingers => self.stage = Stage::Gone,
+            LeaveStep::BroadcastingLeave | LeaveStep::Lingering => self.stage = Stage::Gone,
         }
     }
 }

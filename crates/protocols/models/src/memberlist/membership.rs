@@ -12,7 +12,7 @@ use super::{
 
 impl Memberlist {
     /// Announces this node after its start.
-    pub(super) fn introduce_myself(&mut self, now: Time) {
+    pub(super) fn set_alive(&mut self, now: Time) {
         let me = self.start.me;
         let generation = self.start.generation;
         let member = self.member(me).with_state(State::Alive).with_incarnation(1).with_generation(generation);
@@ -32,7 +32,7 @@ impl Memberlist {
             _ => return,
         };
         let bytes = message.length(self.encoding());
-        self.news.push(Some(about), message, bytes);
+        self.broadcasts.push(Some(about), message, bytes);
     }
 
     pub(super) fn handle_alive(&mut self, now: Time, incarnation: u32, address: Address, generation: u32) {

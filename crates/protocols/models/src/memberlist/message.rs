@@ -207,7 +207,7 @@ impl MemberlistMessage {
             Self::Ping { .. } => Cause::Probe,
             Self::Ack { .. } => Cause::Ack,
             Self::IndirectPing { .. } | Self::Nack { .. } => Cause::Indirect,
-            Self::Suspect(_) | Self::Alive { .. } | Self::Dead(_) | Self::Join { .. } => Cause::News,
+            Self::Suspect(_) | Self::Alive { .. } | Self::Dead(_) | Self::Join { .. } => Cause::Updates,
             Self::Leave { .. } => Cause::Leave,
             Self::Event(_) | Self::User(_) => Cause::Delta,
             Self::PushPull(_) => Cause::Members,

@@ -1,6 +1,6 @@
 //! The names of members. A pattern and the number of a member give its name.
 
-use rumormill_protocol::{Contradiction, DecodeError, NodeId, Reader, Sink, mix};
+use rumormill_protocol::{DecodeError, NodeId, Reader, SettingConflict, Sink, mix};
 
 use super::msgpack::{put_text, put_text_length, read_text};
 use crate::roster::MAX_MEMBERS;
@@ -25,12 +25,12 @@ const ENCODER: u64 = 1_038_073;
 const DECODER: u64 = 461_641;
 
 /// Checks that a pattern gives each member another name.
-pub(super) fn check(pattern: &str) -> Result<(), Contradiction> {
+pub(super) fn check(pattern: &str) -> Result<(), SettingConflict> {
     let letters = pattern.matches('?').count();
     if pattern.contains(NUMBER) || letters >= NUMBER_LETTERS as usize {
         return Ok(());
     }
-    Err(Contradiction {
+    Err(SettingConflict {
         setting: "name",
         problem: format!("is \"{pattern}\", so several nodes would have the same name"),
         fix: "add {} for the number of the node, or use at least four ?",

@@ -16,11 +16,11 @@ use super::{
 #[derive(Clone, Debug, PartialEq)]
 pub struct MemberlistPacket {
     messages: Vec<MemberlistMessage>,
-    form: Form,
+    format: PacketFormat,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Form {
+pub(super) struct PacketFormat {
     pub(super) encoding: Encoding,
     /// Whether the packet is compressed if that makes it shorter. Messages over TCP are then always compressed.
     pub(super) compress: bool,
@@ -29,7 +29,7 @@ pub(super) struct Form {
     pub(super) carrier: PacketTransport,
 }
 
-impl Form {
+impl PacketFormat {
     /// A datagram of a Serf agent without special settings.
     const PLAIN: Self = Self {
         encoding: Encoding::PLAIN,
@@ -59,8 +59,8 @@ const STREAM_SEAL_BYTES: usize = 1 + 4 + SEAL_BYTES;
 
 impl MemberlistPacket {
     /// Creates a packet. There must be at least one message.
-    pub(super) fn new(messages: Vec<MemberlistMessage>, form: Form) -> Self {
-        Self { messages, form }
+    pub(super) fn new(messages: Vec<MemberlistMessage>, format: PacketFormat) -> Self {
+        Self { messages, format }
     }
 
     pub(super) fn into_messages(self) -> Vec<MemberlistMessage> {
@@ -68,12 +68,12 @@ impl MemberlistPacket {
     }
 
     pub(super) const fn is_on_stream(&self) -> bool {
-        matches!(self.form.carrier, PacketTransport::Stream)
+        matches!(self.format.carrier, PacketTransport::Stream)
     }
 
     /// Writes the packet before compression and checksum.
     fn put_plain(&self, out: &mut impl Sink) {
-        let encoding = self.form.encoding;
+        let encoding = self.format.encoding;
         if let [message] = &*self.messages {
             return message.put(out, encoding);
         }
@@ -87,7 +87,7 @@ impl MemberlistPacket {
     }
 
     fn may_compress(&self) -> bool {
-        self.form.compress
+        self.format.compress
             && (self.is_on_stream()
                 || self.messages.len() > 1
                 || self.messages.iter().any(MemberlistMessage::is_compressible))
@@ -99,7 +99,7 @@ impl MemberlistPacket {
             let plain_bytes = length(|out| self.put_plain(out));
             return Sizes { payload: plain_bytes, compressed: plain_bytes };
         }
-        let encoding = self.form.encoding;
+        let encoding = self.format.encoding;
         let (plain_bytes, compressed_bytes) = match &*self.messages {
             [MemberlistMessage::PushPull(state)]
                 if state.members.len() >= table_size::estimated_from(encoding.tags) =>
@@ -121,15 +121,15 @@ impl MemberlistPacket {
     /// The bytes that the packet has besides its messages.
     const fn header_bytes(&self) -> usize {
         let checksum =
-            if matches!(self.form.carrier, PacketTransport::CheckedDatagram) { CHECKSUM_BYTES } else { 0 };
+            if matches!(self.format.carrier, PacketTransport::CheckedDatagram) { CHECKSUM_BYTES } else { 0 };
         checksum + self.seal_bytes()
     }
 
     const fn seal_bytes(&self) -> usize {
-        match self.form {
-            Form { is_sealed: false, .. } => 0,
-            Form { carrier: PacketTransport::Stream, .. } => STREAM_SEAL_BYTES,
-            Form { .. } => SEAL_BYTES,
+        match self.format {
+            PacketFormat { is_sealed: false, .. } => 0,
+            PacketFormat { carrier: PacketTransport::Stream, .. } => STREAM_SEAL_BYTES,
+            PacketFormat { .. } => SEAL_BYTES,
         }
     }
 }
@@ -178,7 +178,7 @@ impl Wire for MemberlistPacket {
             out.extend([kind::ENCRYPTED, u8::from(self.is_on_stream())]);
             out.resize(end, 0);
         }
-        if self.form.carrier == PacketTransport::CheckedDatagram {
+        if self.format.carrier == PacketTransport::CheckedDatagram {
             out.push(kind::CHECKSUM);
             out.extend(crc32fast::hash(&body).to_be_bytes());
         }
@@ -220,12 +220,13 @@ impl Wire for MemberlistPacket {
         }
         let mut encoding = Encoding::PLAIN;
         let messages = read_messages(body, &mut encoding)?;
-        let packet = Self::new(messages, Form { encoding, is_sealed, carrier, ..Form::PLAIN });
+        let packet =
+            Self::new(messages, PacketFormat { encoding, is_sealed, carrier, ..PacketFormat::PLAIN });
         // Only TCP messages can contain tables, or be compressed although that makes them longer.
         let is_on_stream = is_compressed && !packet.may_compress()
             || matches!(&*packet.messages, [MemberlistMessage::PushPull(_)]);
         let carrier = if is_on_stream { PacketTransport::Stream } else { carrier };
-        Ok(Self { form: Form { carrier, ..packet.form }, ..packet })
+        Ok(Self { format: PacketFormat { carrier, ..packet.format }, ..packet })
     }
 }
 
@@ -275,7 +276,7 @@ mod tests {
             let packet = |is_sealed| {
                 MemberlistPacket::new(
                     vec![MemberlistMessage::Nack { sequence: 7 }],
-                    Form { is_sealed, carrier, ..Form::PLAIN },
+                    PacketFormat { is_sealed, carrier, ..PacketFormat::PLAIN },
                 )
             };
             let mut wire = Vec::new();

@@ -51,7 +51,7 @@ enum Stage {
     /// The ping was sent.
     Pinged,
     /// Other nodes were asked to ping the target, and a ping over TCP was sent.
-    AskedOthers,
+    IndirectPinged,
 }
 
 /// A ping on behalf of another node.
@@ -142,7 +142,7 @@ impl Memberlist {
             let target = probe.target;
             let sequence = probe.sequence;
             // The deadline does not move while the node is blocked.
-            probe.is_held_up = self.is_blocked && probe.stage != Stage::AskedOthers;
+            probe.is_held_up = self.is_blocked && probe.stage != Stage::IndirectPinged;
             if probe.is_held_up {
                 return;
             }
@@ -153,12 +153,12 @@ impl Memberlist {
                     self.ping(target, sequence);
                 }
                 Stage::Pinged => {
-                    probe.stage = Stage::AskedOthers;
+                    probe.stage = Stage::IndirectPinged;
                     probe.next = probe.deadline;
                     let is_over = probe.deadline <= now;
                     self.send_indirect_pings(target, sequence, is_over);
                 }
-                Stage::AskedOthers => self.end_probe(now),
+                Stage::IndirectPinged => self.end_probe(now),
             }
         }
     }
@@ -169,7 +169,7 @@ impl Memberlist {
         let member = self.member(target);
         let address = self.table.address(target);
         if member.state() == State::Alive {
-            return self.send_with_news(address, Cause::Probe, ping);
+            return self.send_with_broadcasts(address, Cause::Probe, ping);
         }
         // The target gets the suspicion immediately, so that it can refute it.
         let accusation = Accusation { incarnation: member.incarnation(), node: target, from: me };
@@ -183,8 +183,8 @@ impl Memberlist {
 
     fn send_indirect_pings(&mut self, target: NodeId, sequence: u32, is_over: bool) {
         let me = self.start.me;
-        let MemberlistSettings { member_choice, indirect_checks, .. } = self.config;
-        let helpers = self.table.choose(member_choice, indirect_checks, &mut self.random, |id, state| {
+        let MemberlistSettings { member_selection, indirect_checks, .. } = self.config;
+        let helpers = self.table.choose(member_selection, indirect_checks, &mut self.random, |id, state| {
             id != me && id != target && state == State::Alive
         });
         let from = self.table.address(me);
@@ -194,7 +194,7 @@ impl Memberlist {
         }
         for helper in helpers {
             let request = MemberlistMessage::IndirectPing { sequence, target: address, from };
-            self.send_with_news(self.table.address(helper), Cause::Indirect, request);
+            self.send_with_broadcasts(self.table.address(helper), Cause::Indirect, request);
         }
         if !is_over {
             let ping = MemberlistMessage::Ping { sequence, to: target, from };
@@ -235,17 +235,17 @@ impl Memberlist {
         let index = self.prober.relays.iter().position(|relay| relay.sequence == sequence);
         if let Some(relay) = index.and_then(|index| self.prober.relays.remove(index)) {
             let ack = MemberlistMessage::Ack { sequence: relay.origin_sequence, coordinate: None };
-            self.send_with_news(relay.origin, Cause::Indirect, ack);
+            self.send_with_broadcasts(relay.origin, Cause::Indirect, ack);
         }
     }
 
-    pub(super) fn answer_ping(&mut self, sequence: u32, from: Address, is_on_stream: bool) {
+    pub(super) fn ack_ping(&mut self, sequence: u32, from: Address, is_on_stream: bool) {
         if is_on_stream {
             let ack = MemberlistMessage::Ack { sequence, coordinate: None };
             self.send(from, PacketTransport::Stream, Cause::Indirect, vec![ack]);
         } else {
             let ack = MemberlistMessage::Ack { sequence, coordinate: self.coordinate.clone() };
-            self.send_with_news(from, Cause::Ack, ack);
+            self.send_with_broadcasts(from, Cause::Ack, ack);
         }
     }
 
@@ -258,7 +258,7 @@ impl Memberlist {
         self.prober.relays.push_back(Relay { until, sequence, origin, origin_sequence });
         let ping =
             MemberlistMessage::Ping { sequence, to: target.id(), from: self.table.address(self.start.me) };
-        self.send_with_news(target, Cause::Indirect, ping);
+        self.send_with_broadcasts(target, Cause::Indirect, ping);
     }
 
     /// Sends nacks for targets that did not answer.
@@ -266,7 +266,7 @@ impl Memberlist {
         while let Some(relay) = self.prober.relays.front().copied().filter(|relay| relay.until <= now) {
             self.prober.relays.pop_front();
             let nack = MemberlistMessage::Nack { sequence: relay.origin_sequence };
-            self.send_with_news(relay.origin, Cause::Indirect, nack);
+            self.send_with_broadcasts(relay.origin, Cause::Indirect, nack);
         }
     }
 }

@@ -136,7 +136,7 @@ impl Memberlist {
             self.exchanges.push_pull_at = now + self.config.push_pull_every(self.table.listed());
             if !std::mem::take(&mut self.exchanges.skips_next) {
                 let is_peer = |id, state| id != self.start.me && state == State::Alive;
-                for peer in self.table.choose(self.config.member_choice, 1, &mut self.random, is_peer) {
+                for peer in self.table.choose(self.config.member_selection, 1, &mut self.random, is_peer) {
                     self.start_push_pull(self.table.address(peer), PushPullPurpose::Regular);
                 }
             }
@@ -180,7 +180,7 @@ impl Memberlist {
         }
         self.exchanges.open.insert(node, purpose);
         let cause = match purpose {
-            PushPullPurpose::Join => Cause::Meet,
+            PushPullPurpose::Join => Cause::Hello,
             PushPullPurpose::Regular => Cause::Members,
             PushPullPurpose::Reconnect => Cause::Reconnect,
         };
@@ -219,7 +219,7 @@ impl Memberlist {
             self.push(
                 self.table.address(from),
                 state.joins,
-                if state.joins { Cause::Meet } else { Cause::Members },
+                if state.joins { Cause::Hello } else { Cause::Members },
             );
         }
         if let UserState::Serf(serf) = &state.user {

@@ -41,10 +41,10 @@ impl Limits {
 impl Memberlist {
     /// Schedules the next check if there is something to check.
     pub(super) fn plan_queue_check(&mut self, now: Time) {
-        if self.queue_checks.next.is_none() && self.serf.has_news() {
+        if self.queue_checks.next.is_none() && self.serf.has_broadcasts() {
             // The offset is the same share of the interval as for gossip.
-            let share = self.gossip_phase.as_secs_f64() / self.config.gossip_interval.as_secs_f64();
-            self.queue_checks.next = Some(next_tick(now, CHECK_INTERVAL, CHECK_INTERVAL.mul_f64(share)));
+            let fraction = self.gossip_phase.as_secs_f64() / self.config.gossip_interval.as_secs_f64();
+            self.queue_checks.next = Some(next_tick(now, CHECK_INTERVAL, CHECK_INTERVAL.mul_f64(fraction)));
         }
     }
 
@@ -76,7 +76,7 @@ impl Memberlist {
 
     pub(super) fn count_queues(&self) -> Queues {
         Queues {
-            members: self.news.len(),
+            members: self.broadcasts.len(),
             intents: self.serf.intents.len(),
             writes: self.serf.events.len() + self.user_messages.queue.len(),
             dropped: self.queue_checks.dropped,

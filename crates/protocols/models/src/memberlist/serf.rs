@@ -73,11 +73,11 @@ impl Serf {
         self.ignored_before = self.ignored_before.max(time);
     }
 
-    pub(super) fn has_news(&self) -> bool {
+    pub(super) fn has_broadcasts(&self) -> bool {
         !self.intents.is_empty() || !self.events.is_empty()
     }
 
-    pub(super) fn pass_on_intent(&mut self, intent: MemberlistMessage, encoding: Encoding) {
+    pub(super) fn rebroadcast_intent(&mut self, intent: MemberlistMessage, encoding: Encoding) {
         let bytes = intent.length(encoding);
         self.intents.push(None, intent, bytes);
     }
@@ -92,11 +92,11 @@ impl Serf {
 
     /// Stores an intent of an unknown member. Returns whether it is new.
     fn keep_intent(&mut self, node: NodeId, time: u64, leaves: bool) -> bool {
-        let is_news = self.early.get(&node).is_none_or(|(known, _)| time > *known);
-        if is_news && (self.early.len() < INTENTS_MAX || self.early.contains_key(&node)) {
+        let is_new_update = self.early.get(&node).is_none_or(|(known, _)| time > *known);
+        if is_new_update && (self.early.len() < INTENTS_MAX || self.early.contains_key(&node)) {
             self.early.insert(node, (time, leaves));
         }
-        is_news
+        is_new_update
     }
 
     /// Stores an event. Returns whether it is new.
@@ -110,11 +110,11 @@ impl Serf {
         if slot.first().is_some_and(|known| known.time != time) {
             slot.clear();
         }
-        let is_news = !slot.contains(event);
-        if is_news {
+        let is_new_update = !slot.contains(event);
+        if is_new_update {
             slot.push(Arc::clone(event));
         }
-        is_news
+        is_new_update
     }
 }
 
@@ -156,7 +156,7 @@ impl Memberlist {
         let time = self.serf.clock;
         let node = self.start.me;
         self.handle_join(now, time, node);
-        self.serf.pass_on_intent(MemberlistMessage::Join { time, node }, self.encoding());
+        self.serf.rebroadcast_intent(MemberlistMessage::Join { time, node }, self.encoding());
     }
 
     /// Handles a join intent. Returns whether it must be passed on.

@@ -2,8 +2,8 @@ use std::time::Duration;
 
 use rumormill_protocol::{NodeId, Time};
 
-/// With `judge_only_when_connected`, a node without acks waits for up to this many times the longest suspicion.
-const CUT_OFF_TIMEOUT_MULT: u32 = 3;
+/// With `defer_dead_when_isolated`, a node without acks waits for up to this many times the longest suspicion.
+const ISOLATED_TIMEOUT_MULT: u32 = 3;
 
 /// A suspicion of one member. The more nodes confirm it, the earlier it ends.
 #[derive(Debug)]
@@ -54,8 +54,8 @@ impl Timeouts {
         if self.confirmations == 0 {
             return self.min;
         }
-        let share = (confirmed as f64 + 1.0).ln() / (self.confirmations as f64 + 1.0).ln();
-        let seconds = self.max.as_secs_f64() - share * (self.max.as_secs_f64() - self.min.as_secs_f64());
+        let fraction = (confirmed as f64 + 1.0).ln() / (self.confirmations as f64 + 1.0).ln();
+        let seconds = self.max.as_secs_f64() - fraction * (self.max.as_secs_f64() - self.min.as_secs_f64());
         Duration::from_millis((seconds * 1_000.0).floor() as u64).max(self.min)
     }
 }
@@ -67,11 +67,11 @@ impl Suspicion {
 
     /// Records that `from` also suspects the member, which shortens the suspicion. Returns whether this had an effect.
     pub(super) fn confirm(&mut self, from: NodeId) -> bool {
-        let is_news = self.from.len() <= self.timeouts.confirmations && !self.from.contains(&from);
-        if is_news {
+        let is_new_update = self.from.len() <= self.timeouts.confirmations && !self.from.contains(&from);
+        if is_new_update {
             self.from.push(from);
         }
-        is_news
+        is_new_update
     }
 
     /// The time at which the member is declared dead.
@@ -81,7 +81,7 @@ impl Suspicion {
 
     /// The latest time at which a node that gets no acks declares the suspect dead.
     pub(super) fn waits_until(&self) -> Time {
-        self.since + CUT_OFF_TIMEOUT_MULT * self.timeouts.max
+        self.since + ISOLATED_TIMEOUT_MULT * self.timeouts.max
     }
 }
 

@@ -5,13 +5,13 @@ use rumormill_protocol::{NodeId, Random, Time};
 
 use super::{
     address::Address,
-    config::MemberChoice,
+    config::MemberSelection,
     member::{Member, State},
     state::ListedMember,
 };
 use crate::roster::MAX_MEMBERS;
 
-/// A random choice gives up after this many draws for each listed member ([`MemberChoice::Draws`]).
+/// A random choice gives up after this many draws for each listed member ([`MemberSelection::Random`]).
 const DRAWS_PER_MEMBER: usize = 3;
 
 /// All members that a node knows, and the order in which it probes them. A member needs 12 bytes.
@@ -118,8 +118,8 @@ impl MemberlistTable {
 
     /// Whether a member died within this time. It then still gets gossip, so that it can refute a false
     /// death.
-    pub(super) fn died_within(&self, id: NodeId, now: Time, lasts: Duration) -> bool {
-        self.gone.get(&id).is_some_and(|&since| now.since(since) <= lasts)
+    pub(super) fn died_within(&self, id: NodeId, now: Time, duration: Duration) -> bool {
+        self.gone.get(&id).is_some_and(|&since| now.since(since) <= duration)
     }
 
     /// The next member to probe. After each round, members that died or left more than `remembered` ago are
@@ -169,12 +169,12 @@ impl MemberlistTable {
     /// Chooses up to `count` random members that fulfil the condition.
     pub(super) fn choose(
         &self,
-        choice: MemberChoice,
+        choice: MemberSelection,
         count: usize,
         random: &mut Random,
         is_eligible: impl Fn(NodeId, State) -> bool,
     ) -> Vec<NodeId> {
-        if choice == MemberChoice::Exhaustive && self.probe_order.len() < 3 * count {
+        if choice == MemberSelection::Exhaustive && self.probe_order.len() < 3 * count {
             let mut all = self.probe_order.clone();
             all.retain(|&id| is_eligible(id, self.member(id).state()));
             all.shuffle(random);
@@ -220,8 +220,8 @@ mod tests {
             let mut choose = || table.choose(choice, 3, &mut random, |id, _| id == NodeId(2));
             (0..10_000).filter(|_| choose().is_empty()).count()
         };
-        assert!((210..310).contains(&misses(MemberChoice::Draws)));
-        assert_eq!(misses(MemberChoice::Exhaustive), 0);
+        assert!((210..310).contains(&misses(MemberSelection::Random)));
+        assert_eq!(misses(MemberSelection::Exhaustive), 0);
     }
 
     #[test]

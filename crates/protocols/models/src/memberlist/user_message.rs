@@ -114,15 +114,15 @@ impl UserMessages {
     fn insert(&mut self, message: &Arc<UserMessage>) -> bool {
         let Dot { writer, counter } = message.dot;
         let known = self.known.entry(writer).or_insert(WriterVersion::new(0));
-        let is_news = known.insert(counter);
-        if is_news {
+        let is_new_update = known.insert(counter);
+        if is_new_update {
             self.recent_bytes += message.data.len();
             self.recent.push_back(Arc::clone(message));
             while self.recent.len() > RECENT_MAX || self.recent_bytes > RECENT_BYTES_MAX {
                 self.recent_bytes -= self.recent.pop_front().map_or(0, |oldest| oldest.data.len());
             }
         }
-        is_news
+        is_new_update
     }
 }
 

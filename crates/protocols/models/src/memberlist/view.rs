@@ -10,7 +10,7 @@ impl View for Memberlist {
     }
 
     /// The highest generation of the tag stands for all later ones.
-    fn life(&self, node: NodeId) -> u32 {
+    fn generation_of(&self, node: NodeId) -> u32 {
         match self.member(node).generation() {
             GENERATION_MAX => u32::MAX,
             generation => generation,

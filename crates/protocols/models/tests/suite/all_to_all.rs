@@ -108,7 +108,7 @@ fn a_restarted_node_returns_with_a_new_generation_and_its_writes() {
     world.put(3, "k2");
     world.run(seconds(2));
     assert_eq!(only(&world.statuses(3)), Status::Alive);
-    assert!(world.live().all(|(_, node)| node.view().life(NodeId(3)) == 1));
+    assert!(world.live().all(|(_, node)| node.view().generation_of(NodeId(3)) == 1));
     assert_eq!(only(&world.versions(3)), (1 << 32) + 1, "above all that the earlier life can have written");
     // The seed reported dead members as alive, so the node must detect their deaths itself.
     assert_eq!(only(&world.versions(7)), BOOTED + 1);
@@ -170,7 +170,7 @@ fn nodes_that_join_through_different_seeds_know_each_other_and_all_writes() {
     }
     assert_eq!(world.alarms(), 0);
     assert_eq!(world.count(seconds(2), &[Cause::Probe]), 2 * 20 * 19);
-    assert_eq!(world.count(seconds(2), &[Cause::Members, Cause::Pull, Cause::Meet]), 0, "all is known");
+    assert_eq!(world.count(seconds(2), &[Cause::Members, Cause::Pull, Cause::Hello]), 0, "all is known");
 }
 
 #[test]

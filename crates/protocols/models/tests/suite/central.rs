@@ -95,7 +95,7 @@ fn a_restarted_member_returns_with_a_new_generation_and_all_writes() {
     world.put(3, "k2");
     world.run(seconds(3));
     assert_eq!((only(&world.statuses(3)), only(&world.statuses(7))), (Status::Alive, Status::Dead));
-    assert!(world.live().all(|(_, node)| node.view().life(NodeId(3)) == 1));
+    assert!(world.live().all(|(_, node)| node.view().generation_of(NodeId(3)) == 1));
     assert_eq!((only(&world.versions(3)), only(&world.versions(7))), ((1 << 32) + 1, BOOTED + 1));
     assert_eq!(world.times(Event::Alive(NodeId(3))).len(), 8);
     let own = |event: &&(_, NodeId, Event)| {
@@ -118,7 +118,9 @@ fn a_restarted_coordinator_gets_all_members_and_their_writes() {
     world.restart(0, 1, &[6]);
     world.run(seconds(8));
     assert_eq!(only(&world.statuses(0)), Status::Alive);
-    assert!(world.live().all(|(_, node)| node.view().alive() == 8 && node.view().life(NodeId(0)) == 1));
+    assert!(
+        world.live().all(|(_, node)| node.view().alive() == 8 && node.view().generation_of(NodeId(0)) == 1)
+    );
     for writer in [2, 3] {
         assert_eq!(only(&world.versions(writer)), BOOTED + 1);
     }

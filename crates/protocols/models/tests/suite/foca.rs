@@ -25,7 +25,10 @@ fn an_idle_node_only_probes_one_member_per_period() {
     world.run(seconds(20));
     let sent_by_cause = |cause: Cause| world.sent_by_cause[cause.index()] - before[cause.index()];
     assert_eq!((sent_by_cause(Cause::Probe), sent_by_cause(Cause::Ack)), (50 * 20, 50 * 20));
-    assert_eq!(sent_by_cause(Cause::Indirect) + sent_by_cause(Cause::News) + sent_by_cause(Cause::Delta), 0);
+    assert_eq!(
+        sent_by_cause(Cause::Indirect) + sent_by_cause(Cause::Updates) + sent_by_cause(Cause::Delta),
+        0
+    );
     assert!(world.events.is_empty(), "{:?}", world.events);
 }
 
@@ -49,13 +52,13 @@ fn all_nodes_learn_of_a_death_in_the_expected_time() {
 
 #[test]
 fn a_node_returns_after_it_was_cut_off() {
-    for (lasts, until_back, dies) in [(2, 10, false), (30, 150, true)] {
+    for (duration, until_back, dies) in [(2, 10, false), (30, 150, true)] {
         let mut world = warm(20);
         world.cut_off(3);
-        world.run(seconds(lasts));
+        world.run(seconds(duration));
         world.heal();
         world.run(seconds(until_back));
-        assert_eq!(only(&world.statuses(3)), Status::Alive, "{lasts} s");
+        assert_eq!(only(&world.statuses(3)), Status::Alive, "{duration} s");
         assert!(!world.times(Event::Suspected(NodeId(3))).is_empty());
         assert_eq!(world.times(Event::DeclaredDead(NodeId(3))).is_empty(), !dies);
     }
@@ -186,7 +189,7 @@ fn all_nodes_learn_of_joins_restarts_and_leaves() {
     world.restart(5, 1, &[1]);
     world.run(seconds(60));
     assert_eq!(alive(&world), [12; 12]);
-    assert!(world.live().all(|(_, node)| node.view().life(NodeId(5)) == 1));
+    assert!(world.live().all(|(_, node)| node.view().generation_of(NodeId(5)) == 1));
     world.command(4, Command::Leave);
     world.run(seconds(20));
     assert_eq!(

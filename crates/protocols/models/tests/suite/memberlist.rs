@@ -6,8 +6,8 @@ use crate::world::{BOOTED, World, contact, only, seconds};
 use proptest::prelude::*;
 use rumormill_models::{Memberlist, MemberlistConfig, MemberlistPacket, MemberlistSettings, Switch, Tags};
 use rumormill_protocol::{
-    Cause, Command, Dot, Event, NodeId, Output, Protocol, Refusal, Settings, Start, Status, Time, WarmBoot,
-    Wire,
+    Cause, Command, Dot, Event, NodeId, Output, Protocol, RejectReason, Settings, Start, Status, Time,
+    WarmBoot, Wire,
 };
 
 /// The settings of a Serf agent.
@@ -150,13 +150,13 @@ fn a_death_is_declared_within_the_suspicion_timeouts() {
 
 #[test]
 fn a_live_suspect_refutes_and_a_returning_member_is_found_again() {
-    for (lasts, until_back, dies) in [(4, 20, false), (60, 400, true)] {
+    for (duration, until_back, dies) in [(4, 20, false), (60, 400, true)] {
         let mut world = warm(20);
         world.cut_off(3);
-        world.run(seconds(lasts));
+        world.run(seconds(duration));
         world.heal();
         world.run(seconds(until_back));
-        assert_eq!(only(&world.statuses(3)), Status::Alive, "{lasts} s");
+        assert_eq!(only(&world.statuses(3)), Status::Alive, "{duration} s");
         assert!(world.live().all(|(_, node)| node.view().alive() == 20));
         assert!(!world.times(Event::Suspected(NodeId(3))).is_empty());
         assert_eq!(world.times(Event::DeclaredDead(NodeId(3))).is_empty(), !dies);
@@ -178,7 +178,7 @@ fn an_event_reaches_all_others_once_and_a_long_one_is_refused() {
     }
     let received = world.events.iter().filter(|event| matches!(event.2, Event::Received(_)));
     assert_eq!(received.count(), 5 * 29);
-    assert_eq!(world.times(Event::Refused { number: 1, refusal: Refusal::ValueLength }).len(), 1);
+    assert_eq!(world.times(Event::Rejected { number: 1, rejection: RejectReason::ValueLength }).len(), 1);
 }
 
 /// Serf checks its queues every 30 s. A queue of 128 messages causes a log line, and 4,096 messages are kept
@@ -220,7 +220,7 @@ fn members_join_through_a_seed_restart_and_leave() {
     world.restart(5, 1, &[1]);
     world.run(seconds(30));
     assert_eq!(alive(&world), [40; 40]);
-    assert!(world.live().all(|(_, node)| node.view().life(NodeId(5)) == 1));
+    assert!(world.live().all(|(_, node)| node.view().generation_of(NodeId(5)) == 1));
     world.command(4, Command::Leave);
     world.run(seconds(30));
     let others = world.live().filter(|(node, _)| *node != 4);
@@ -238,7 +238,7 @@ fn agents_with_the_tags_of_consul_join_and_restart() {
     world.run(seconds(1));
     world.restart(3, 1, &[0]);
     world.run(seconds(120));
-    let knows_all = |node: &Memberlist| node.view().alive() == 5 && node.view().life(NodeId(3)) == 1;
+    let knows_all = |node: &Memberlist| node.view().alive() == 5 && node.view().generation_of(NodeId(3)) == 1;
     assert!(world.live().all(|(_, node)| knows_all(node)));
 }
 
@@ -286,7 +286,7 @@ fn without_serf_members_join_restart_and_leave() {
     world.run(seconds(1));
     world.restart(5, 1, &[1]);
     world.run(seconds(30));
-    assert!(world.live().all(|(_, node)| node.view().life(NodeId(5)) == 1));
+    assert!(world.live().all(|(_, node)| node.view().generation_of(NodeId(5)) == 1));
     let begun = world.now;
     world.command(4, Command::Leave);
     world.run(seconds(60));
@@ -316,7 +316,7 @@ fn without_serf_a_node_that_missed_a_write_gets_it_with_a_push_pull() {
     world.command(1, put(1_400));
     world.run(seconds(10));
     assert_eq!(world.times(Event::Received(Dot { writer: NodeId(1), counter: BOOTED + 1 })).len(), 5);
-    assert_eq!(world.times(Event::Refused { number: 1, refusal: Refusal::ValueLength }).len(), 1);
+    assert_eq!(world.times(Event::Rejected { number: 1, rejection: RejectReason::ValueLength }).len(), 1);
 }
 
 /// memberlist starts its probes with Go's `time.Ticker`.
@@ -389,14 +389,14 @@ proptest! {
 fn false_positives_after_an_outage(
     settings: &MemberlistSettings,
     nodes: u32,
-    lasts: Duration,
+    duration: Duration,
     seed: u64,
 ) -> usize {
     const OFFLINE: u32 = 3;
     let mut world = World::<Memberlist>::warm(nodes, &settings.clone().into(), seed);
     world.run(seconds(20));
     world.cut_off(OFFLINE);
-    world.run(lasts);
+    world.run(duration);
     world.heal();
     world.run(seconds(60));
     let declared = world.events.iter().filter(|(_, observer, _)| *observer != NodeId(OFFLINE));
@@ -419,7 +419,7 @@ fn a_last_ping_prevents_deaths_after_an_outage_of_seconds() {
 fn a_cut_off_node_that_waits_makes_no_member_dead() {
     let releases = agent();
     let on = Switch::On;
-    let repaired = MemberlistSettings { ping_before_dead: on, judge_only_when_connected: on, ..agent() };
+    let repaired = MemberlistSettings { ping_before_dead: on, defer_dead_when_isolated: on, ..agent() };
     for seed in 1..=4 {
         let [before, after] = [&releases, &repaired]
             .map(|settings| false_positives_after_an_outage(settings, 10, seconds(30), seed));

@@ -1,10 +1,10 @@
 //! Failure detection: SWIM with the extensions of Lifeguard.
 
-mod accusation;
 mod confirmation;
 mod contact;
 mod health;
 mod isolation;
+mod local_suspicion;
 mod probe;
 mod suspicion;
 mod swim;

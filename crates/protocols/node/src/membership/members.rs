@@ -4,7 +4,7 @@ use rumormill_protocol::{NodeId, Status, Time};
 
 use super::{
     addresses::{Addresses, index_after_roster},
-    goodbyes::Goodbyes,
+    left_members::LeftMembers,
     state::{MemberState, state_hash},
     table::MemberTable,
 };
@@ -18,7 +18,7 @@ use crate::{
 #[derive(Debug, Default)]
 pub(crate) struct Members {
     table: MemberTable,
-    goodbyes: Goodbyes,
+    left_members: LeftMembers,
     /// Addresses of members outside the roster.
     addresses: Addresses,
     /// New addresses of roster members that restarted elsewhere.
@@ -90,8 +90,8 @@ impl Members {
         self.update_hashes(member, after, u64::wrapping_add);
         self.table.set(member, after);
         match after.status() {
-            Status::Left => self.goodbyes.insert(member),
-            _ => self.goodbyes.remove(member),
+            Status::Left => self.left_members.insert(member),
+            _ => self.left_members.remove(member),
         }
         if before == MemberState::UNKNOWN {
             self.rank_at_least(0);
@@ -109,23 +109,23 @@ impl Members {
 
     /// Sets the remaining time of a member that has left, unless it has expired.
     pub(in crate::membership) fn set_expiry(&mut self, member: NodeId, now: Time, remaining: Duration) {
-        self.goodbyes.set_expiry(member, now, remaining);
+        self.left_members.set_expiry(member, now, remaining);
     }
 
     /// The remaining time of a member that has left.
     pub(crate) fn until_expiry(&self, member: NodeId, now: Time) -> Duration {
-        self.goodbyes.expiry(member).map_or(Duration::ZERO, |at| at.since(now))
+        self.left_members.expiry(member).map_or(Duration::ZERO, |at| at.since(now))
     }
 
     /// The next time for [`expire`](Self::expire). It can be in the past.
     #[inline]
     pub(crate) fn next_expiry(&self) -> Option<Time> {
-        self.goodbyes.next_expiry()
+        self.left_members.next_expiry()
     }
 
     /// Stops listing the members whose goodbye has expired, and returns them.
     pub(in crate::membership) fn expire(&mut self, now: Time) -> Vec<NodeId> {
-        let expired = self.goodbyes.take_expired(now);
+        let expired = self.left_members.take_expired(now);
         for &member in &expired {
             self.update_hashes(member, self.state(member), u64::wrapping_sub);
         }
@@ -133,7 +133,7 @@ impl Members {
     }
 
     pub(crate) fn has_expired(&self, member: NodeId) -> bool {
-        self.status(member) == Status::Left && self.goodbyes.expiry(member).is_none()
+        self.status(member) == Status::Left && self.left_members.expiry(member).is_none()
     }
 
     pub(crate) fn is_listed(&self, member: NodeId) -> bool {
@@ -142,7 +142,7 @@ impl Members {
 
     /// The listed members that have left, ascending.
     pub(crate) fn recently_left(&self) -> impl Iterator<Item = NodeId> {
-        self.goodbyes.members()
+        self.left_members.members()
     }
 
     /// The listed members that are dead, have left or have restarted, ascending.

@@ -1,12 +1,12 @@
 //! The choice of peers: partners on pseudo-random rings, or random members.
 
-mod partners;
+mod neighbors;
 mod probe_order;
 mod ring_index;
 mod rings;
 
 pub(crate) use self::{
-    partners::Partners,
+    neighbors::Neighbors,
     probe_order::{ProbeOrder, random_members},
     ring_index::RingIndex,
     rings::Rings,

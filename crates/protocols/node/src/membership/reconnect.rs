@@ -8,7 +8,7 @@ use super::Members;
 /// The average time between two attempts of the whole cluster to reach a dead member.
 /// If the member was only cut off, the cluster finds it within seconds of its return.
 /// A member that is gone costs one dial in this time, whatever the size of the cluster.
-const RETRY_EVERY: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The time after a member's death at which the cluster stops trying to reach it, unless it is a seed node.
 const RETRY_FOR: Duration = Duration::from_secs(3_600);
@@ -117,8 +117,8 @@ fn has_turn(targets: usize, period: Duration, members: usize, random: &mut Rando
     if targets == 0 {
         return false;
     }
-    let share = period.as_secs_f64() / RETRY_EVERY.as_secs_f64() / members.max(1) as f64;
-    random.random_bool((targets as f64 * share).min(1.0))
+    let fraction = period.as_secs_f64() / RETRY_INTERVAL.as_secs_f64() / members.max(1) as f64;
+    random.random_bool((targets as f64 * fraction).min(1.0))
 }
 
 fn is_recent(death_seconds: u32, now: Time) -> bool {
@@ -158,7 +158,7 @@ mod tests {
         let mut reconnect = Reconnect::default();
         let mut random = generator(7);
         reconnect.add(NodeId(1), Time::ZERO);
-        let period = RETRY_EVERY;
+        let period = RETRY_INTERVAL;
         assert_eq!(reconnect.next_target(Time(1), period, 1, &mut random), Some(NodeId(1)));
         assert_eq!(reconnect.next_target(Time::ZERO + RETRY_FOR, period, 1, &mut random), None);
         reconnect.add(NodeId(1), Time::ZERO);

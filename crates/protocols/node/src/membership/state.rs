@@ -81,7 +81,7 @@ impl MemberState {
     }
 
     /// Whether the member is suspect or dead. It can refute both.
-    pub const fn is_doubtful(self) -> bool {
+    pub const fn is_refutable(self) -> bool {
         matches!(self.status(), Status::Suspect | Status::Dead)
     }
 

@@ -45,7 +45,7 @@ impl Membership {
             add_addresses(cx, to, &mut updates);
         }
         // The receiver learns what this node thinks of it if it can refute that. A new member learns that it is unknown here.
-        let accused = self.accused_as(cx, to);
+        let accused = self.locally_suspected_as(cx, to);
         let state = accused.unwrap_or_else(|| cx.members.state(to));
         let can_refute = match state.status() {
             Status::Alive => false,
@@ -75,7 +75,7 @@ impl Membership {
                 return has_sent;
             }
             add_addresses(cx, to, &mut updates);
-            cx.send(to, Channel::Stream, Cause::News, Body::Updates(updates));
+            cx.send(to, Channel::Stream, Cause::Updates, Body::Updates(updates));
             has_sent = true;
         }
     }
@@ -83,7 +83,7 @@ impl Membership {
     /// Drops the updates that all partners have received.
     pub(crate) fn drop_sent_updates(&mut self, cx: &Context) {
         if !self.link_queue.is_empty() {
-            self.link_queue.settle(cx.partners.iter().fold(0, |all, peer| all | cx.links.bit(peer)));
+            self.link_queue.settle(cx.neighbors.iter().fold(0, |all, peer| all | cx.links.bit(peer)));
         }
         if self.link_queue.is_empty() {
             self.flood.cancel();
@@ -98,9 +98,9 @@ impl Membership {
 
     /// Pays for a flood, and returns the partners to which the caller sends updates. The others receive them with the next probe.
     pub(crate) fn start_flood(&mut self, cx: &mut Context) -> Vec<NodeId> {
-        let mut receivers = cx.connected_partners();
+        let mut receivers = cx.connected_neighbors();
         if let Some(rings) = self.flood.rings(self.suspicions.count(), cx.members.count()) {
-            receivers.retain(|peer| cx.partners.is_on_first_rings(*peer, rings));
+            receivers.retain(|peer| cx.neighbors.is_on_first_rings(*peer, rings));
         }
         self.flood.start(cx.now, cx.config.protocol_period, &mut cx.random[NodePart::Membership]);
         receivers
@@ -115,8 +115,8 @@ impl Membership {
 
     /// Sends a member the suspicion of it. A member without a connection is dialled.
     pub(super) fn notify_accused(&self, cx: &mut Context, member: NodeId, state: MemberState) {
-        let accusation = cx.update(member, member, state);
-        cx.send(member, Channel::Stream, Cause::News, Body::Updates(vec![accusation]));
+        let local_suspicion = cx.update(member, member, state);
+        cx.send(member, Channel::Stream, Cause::Updates, Body::Updates(vec![local_suspicion]));
     }
 }
 

@@ -22,12 +22,12 @@ const TABLE_COMPARISON_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Without any agreement for this long, uniform peers compare their states although writes are under way,
 /// as in memberlist's push-pull. The time is at least four times as long as a write spreads.
-const STATE_EVERY: Duration = Duration::from_secs(30);
+const STATE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Without any agreement for this long, sticky peers compare their states.
 /// The time is shorter, because writes spread faster among them.
 /// If the only differences are writes under way, the next comparison waits twice as long.
-const STATE_EVERY_STICKY: Duration = Duration::from_secs(5);
+const STATE_INTERVAL_STICKY: Duration = Duration::from_secs(5);
 /// The maximum number of times that this wait doubles.
 const DOUBLINGS_MAX: u32 = 4;
 
@@ -45,9 +45,9 @@ impl Node {
             cx.state_divergence.record_match(cx.now);
         }
         if !members_differ {
-            self.replication.replica.compare_closed_writes(cx, from, state_differs);
+            self.replication.replica.compare_past_writes(cx, from, state_differs);
         }
-        if !(members_differ || state_differs) || !cx.links.has_greeted(from) {
+        if !(members_differ || state_differs) || !cx.links.has_exchanged_hello(from) {
             return;
         }
         let members_differ = members_differ && self.record_members_mismatch();
@@ -106,8 +106,8 @@ impl Context {
 /// How long the state may differ from all others before the node compares it although writes are under way.
 fn state_every(cx: &Context) -> Duration {
     match cx.config.peers {
-        Peers::Sticky => STATE_EVERY_STICKY * (1 << cx.state_divergence.requests.min(DOUBLINGS_MAX)),
-        Peers::Uniform => STATE_EVERY.max(4 * quiet_period(cx)),
+        Peers::Sticky => STATE_INTERVAL_STICKY * (1 << cx.state_divergence.requests.min(DOUBLINGS_MAX)),
+        Peers::Uniform => STATE_INTERVAL.max(4 * quiet_period(cx)),
     }
 }
 

@@ -14,7 +14,7 @@ use crate::{
     config::{Compression, Config},
     membership::{
         MemberState, Members, Reconnect,
-        overlay::{Partners, Rings, random_members},
+        overlay::{Neighbors, Rings, random_members},
     },
     node::{Divergence, PeerLinks, StallDetector},
     util::mix2,
@@ -37,7 +37,7 @@ pub(crate) struct Context {
     pub(crate) stage: Stage,
     pub(crate) random: RandomStreams,
     pub(crate) members: Members,
-    pub(crate) partners: Partners,
+    pub(crate) neighbors: Neighbors,
     pub(crate) reconnect: Reconnect,
     pub(crate) links: PeerLinks,
     pub(crate) summary: StateSummary,
@@ -109,7 +109,7 @@ pub(crate) struct StateSummary {
     /// Length of the log of applied writes.
     pub(crate) log_end: u64,
     /// Hash of the agreed values. 0 if there are none.
-    pub(crate) settled: u64,
+    pub(crate) decided: u64,
 }
 
 impl Context {
@@ -121,8 +121,8 @@ impl Context {
             stage: Stage::Idle,
             random: RandomStreams::new(start.seed),
             members: Members::new(config.pool.is_some()),
-            partners: Partners::new(
-                Rings::new(config.partners, config.rotate_every).in_zones(config.zones.clone()),
+            neighbors: Neighbors::new(
+                Rings::new(config.neighbors, config.rotate_every).in_zones(config.zones.clone()),
             ),
             reconnect: Reconnect::new(config.seed_nodes.clone()),
             links: PeerLinks::default(),
@@ -143,7 +143,7 @@ impl Context {
     }
 
     /// Whether the node has partners, or will have them as soon as it knows a member.
-    pub(crate) fn has_partners(&self) -> bool {
+    pub(crate) fn has_neighbors(&self) -> bool {
         self.stage == Stage::Running && self.config.is_sticky()
     }
 
@@ -152,7 +152,7 @@ impl Context {
         if to == self.start.me {
             return;
         }
-        let names = if body.names_nobody() { Names::Full } else { self.links.names(to) };
+        let names = if body.has_no_member_names() { Names::Full } else { self.links.names(to) };
         // Short numbers do not compress, and the attempt would take longer than all other work on the message.
         let is_short = matches!(body, Body::Updates(_)) && names != Names::Full;
         let compression = if is_short { Compression::None } else { self.config.compression };
@@ -189,15 +189,15 @@ impl Context {
             members: self.members.hash(),
             state: self.summary.state,
             generation: self.start.generation,
-            settled: self.summary.settled,
+            decided: self.summary.decided,
         };
         self.links.record_sent_hello(to, hello, self.summary.log_end);
-        self.send(to, Channel::Stream, Cause::Meet, Body::Hello(hello));
+        self.send(to, Channel::Stream, Cause::Hello, Body::Hello(hello));
     }
 
     /// A short hash of the member table and the state. Different data can collide with one salt, but not with every salt.
     pub(crate) fn checksum(&self, salt: u16) -> StateChecksum {
-        let state = self.summary.state.wrapping_add(self.summary.settled);
+        let state = self.summary.state.wrapping_add(self.summary.decided);
         let salt = u64::from(salt);
         StateChecksum { members: mix2(self.members.hash(), salt) as u16, state: mix2(state, salt) as u16 }
     }
@@ -219,9 +219,9 @@ impl Context {
     }
 
     /// Sends the goodbye of an expired member to a peer that still has its name or its keys.
-    pub(crate) fn repeat_goodbye(&mut self, to: NodeId, member: NodeId) {
-        let goodbye = self.update(to, member, self.members.state(member));
-        self.send(to, Channel::Stream, Cause::News, Body::Updates(vec![goodbye]));
+    pub(crate) fn resend_leave(&mut self, to: NodeId, member: NodeId) {
+        let leave_update = self.update(to, member, self.members.state(member));
+        self.send(to, Channel::Stream, Cause::Updates, Body::Updates(vec![leave_update]));
     }
 
     /// Learns the address in an update, unless the update is from an earlier generation of the member.
@@ -240,13 +240,13 @@ impl Context {
     }
 
     /// The partners that are connected, ascending.
-    pub(crate) fn connected_partners(&self) -> Vec<NodeId> {
-        self.partners.iter().filter(|peer| self.links.is_up(*peer)).collect()
+    pub(crate) fn connected_neighbors(&self) -> Vec<NodeId> {
+        self.neighbors.iter().filter(|peer| self.links.is_up(*peer)).collect()
     }
 
     /// The partners of any member, as the rings determine them.
-    pub(crate) fn partners_of(&self, member: NodeId) -> BTreeSet<NodeId> {
-        self.partners.partners_of(member, &self.members, self.config.pool.as_deref(), self.now)
+    pub(crate) fn neighbors_of(&self, member: NodeId) -> BTreeSet<NodeId> {
+        self.neighbors.neighbors_of(member, &self.members, self.config.pool.as_deref(), self.now)
     }
 
     /// A random part of a duration. Nodes that start together must not act at the same moments.

@@ -21,8 +21,8 @@ impl Node {
     pub(super) fn gossip(&mut self) {
         self.cx.next_gossip = None;
         match self.cx.config.peers {
-            Peers::Sticky => self.gossip_with_partners(),
-            Peers::Uniform => self.gossip_with_anyone(),
+            Peers::Sticky => self.gossip_with_neighbors(),
+            Peers::Uniform => self.gossip_with_random_peers(),
         }
         self.cx.stall.record_gossip_round();
     }
@@ -41,9 +41,9 @@ impl Node {
     }
 
     /// Sends writes to `gossip_fanout` partners that lack any. The rounds continue until no partner lacks anything.
-    fn gossip_with_partners(&mut self) {
+    fn gossip_with_neighbors(&mut self) {
         self.claim_bits();
-        let mut waiting = self.cx.connected_partners();
+        let mut waiting = self.cx.connected_neighbors();
         waiting.retain(|peer| {
             self.replication.strategy.has_gossip_for(&self.replication.replica, &self.cx, *peer)
         });
@@ -58,8 +58,8 @@ impl Node {
 
     /// Gives each partner a bit, with which the node remembers what it sent.
     fn claim_bits(&mut self) {
-        for peer in self.cx.partners.iter() {
-            let claim = self.cx.links.claim_bit(peer, |other| self.cx.partners.contains(other));
+        for peer in self.cx.neighbors.iter() {
+            let claim = self.cx.links.claim_bit(peer, |other| self.cx.neighbors.contains(other));
             if let BitClaim::Reassigned(bit) = claim {
                 self.replication.replica.forget_link(bit);
                 self.membership.forget_link(bit);
@@ -68,7 +68,7 @@ impl Node {
     }
 
     /// Sends updates to `gossip_fanout` random members. Nobody knows who lacks an update, so each one is sent a limited number of times.
-    fn gossip_with_anyone(&mut self) {
+    fn gossip_with_random_peers(&mut self) {
         for peer in self.cx.random_members(NodePart::Replication, self.cx.config.gossip_fanout) {
             self.push_to(peer);
         }
@@ -81,7 +81,7 @@ impl Node {
         let updates = self.membership.take_piggyback(&mut self.cx, peer);
         // Writes need a connection. An empty message opens one.
         if !updates.is_empty() || !self.cx.links.is_up(peer) {
-            self.cx.send(peer, Channel::Datagram, Cause::News, Body::Updates(updates));
+            self.cx.send(peer, Channel::Datagram, Cause::Updates, Body::Updates(updates));
         }
         self.replication.piggyback(&mut self.cx, peer);
     }
@@ -89,9 +89,9 @@ impl Node {
     /// Tells all connected peers that this node leaves the cluster.
     pub(super) fn leave(&mut self) {
         self.replication.replica.send_all_backlogs(&mut self.cx);
-        let goodbye = self.membership.leave(&mut self.cx);
+        let leave_update = self.membership.leave(&mut self.cx);
         for peer in self.cx.links.peers().collect::<Vec<_>>() {
-            self.cx.send(peer, Channel::Stream, Cause::Leave, Body::Updates(vec![goodbye]));
+            self.cx.send(peer, Channel::Stream, Cause::Leave, Body::Updates(vec![leave_update]));
         }
         self.cx.stage = Stage::Gone;
     }

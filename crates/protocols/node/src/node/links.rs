@@ -153,7 +153,7 @@ impl PeerLinks {
     }
 
     /// Whether both ends have exchanged their latest Hello.
-    pub(crate) fn has_greeted(&self, peer: NodeId) -> bool {
+    pub(crate) fn has_exchanged_hello(&self, peer: NodeId) -> bool {
         self.links.get(peer).is_some_and(|link| link.pending_hello.is_none())
     }
 

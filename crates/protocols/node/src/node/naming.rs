@@ -16,11 +16,11 @@ impl Node {
         let cx = &mut self.cx;
         if cx.links.named(peer) < cx.members.ranked()
             && cx.stage == Stage::Running
-            && cx.links.has_greeted(peer)
+            && cx.links.has_exchanged_hello(peer)
         {
             let known = cx.members.known_hash();
             let ranked = cx.members.ranked();
-            cx.send(peer, Channel::Stream, Cause::Meet, Body::Names { known, ranked, answer: false });
+            cx.send(peer, Channel::Stream, Cause::Hello, Body::Names { known, ranked, answer: false });
         }
     }
 
@@ -33,7 +33,7 @@ impl Node {
         cx.members.rank_at_least(their_ranked);
         let ranked = cx.members.ranked();
         if !answer {
-            cx.send(from, Channel::Stream, Cause::Meet, Body::Names { known, ranked, answer: true });
+            cx.send(from, Channel::Stream, Cause::Hello, Body::Names { known, ranked, answer: true });
         }
         cx.links.set_named(from, ranked);
     }

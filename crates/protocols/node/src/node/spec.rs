@@ -4,7 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use rumormill_protocol::{
-    ClusterShape, Footprint, LinkConfig, NodeId, PacketRates, ProtocolSpec, Unsupported, connections_kept,
+    ClusterShape, Footprint, LinkConfig, NodeId, PacketRates, ProtocolSpec, Unsupported, idle_connections,
 };
 
 use crate::{Config, Node, NodeSettings, Peers, membership::detector::PERIODS_PER_PROBE, sync::Cost};
@@ -45,9 +45,9 @@ impl ProtocolSpec for Node {
             // A node probes its partners in turn.
             Peers::Sticky => LinkConfig {
                 ack_delay: ACK_DELAY,
-                ..LinkConfig::with_pauses(node.partners as u32 * PERIODS_PER_PROBE * node.protocol_period)
+                ..LinkConfig::with_idle_gap(node.neighbors as u32 * PERIODS_PER_PROBE * node.protocol_period)
             },
-            Peers::Uniform => LinkConfig::to_anybody(cluster.nodes_ever),
+            Peers::Uniform => LinkConfig::for_random_peers(cluster.total_nodes),
         })
     }
 
@@ -55,8 +55,8 @@ impl ProtocolSpec for Node {
         let cost = (node.sync.definition().cost)(&Config::from(node), cluster);
         Footprint {
             connections: match node.kind_of_peers() {
-                Peers::Sticky => node.partners,
-                Peers::Uniform => connections_kept(cluster.nodes_ever),
+                Peers::Sticky => node.neighbors,
+                Peers::Uniform => idle_connections(cluster.total_nodes),
             },
             packet_rates: Some(packet_rates(node, cluster, &cost)),
             state_exchange: cost.state_exchange,
@@ -71,14 +71,14 @@ fn packet_rates(node: &NodeSettings, cluster: &ClusterShape, cost: &Cost) -> Pac
         Peers::Uniform => 1,
     };
     let probes_per_second = 1.0 / (node.protocol_period * periods_per_probe).as_secs_f64();
-    let unconnected_share = match node.kind_of_peers() {
+    let unconnected_fraction = match node.kind_of_peers() {
         Peers::Sticky => 0.0,
-        Peers::Uniform => 1.0 - (connections_kept(cluster.nodes) as f64 / cluster.nodes as f64).min(1.0),
+        Peers::Uniform => 1.0 - (idle_connections(cluster.nodes) as f64 / cluster.nodes as f64).min(1.0),
     };
     PacketRates {
         idle_packets_per_second: PACKETS_PER_PROBE * probes_per_second,
         packets_per_write: cost.packets_per_write,
         write_packets_per_second_max: cost.write_packets_per_second_max,
-        handshakes_per_second: unconnected_share * probes_per_second,
+        handshakes_per_second: unconnected_fraction * probes_per_second,
     }
 }

@@ -11,7 +11,9 @@ use rumormill_protocol::{Contact, Dot, Event, NodeId, Output, Start, Time, WarmB
 use super::{Context, NodePart, Stage};
 use crate::{
     config::{Config, SyncStrategy},
-    replication::{Greeting, LinkChange, LocalWrite, Replication, SyncTimer, send_receipt, store::BootState},
+    replication::{
+        HelloOutcome, LinkChange, LocalWrite, Replication, SyncTimer, send_flow_ack, store::BootState,
+    },
     sync,
     wire::Body,
 };
@@ -36,7 +38,7 @@ impl Node {
         let mut cx = Context::new(&config, &start, Time::ZERO);
         cx.members.load(Arc::new(BootState::new(&Arc::new(WarmBoot::new(roster, Vec::new())))));
         cx.stage = Stage::Running;
-        cx.partners.recompute(cx.start.me, &cx.members, None, cx.now, &mut cx.random[NodePart::Membership]);
+        cx.neighbors.recompute(cx.start.me, &cx.members, None, cx.now, &mut cx.random[NodePart::Membership]);
         let mut replication = sync::start(&config);
         replication.strategy.begin(&mut cx);
         Self { cx, replication, applied: Vec::new() }
@@ -63,21 +65,21 @@ impl Node {
             Body::Hello(theirs) => {
                 if let Some((mine, log_end)) = cx.links.accept_hello(from, &theirs, NODES as usize) {
                     let equal_at = (mine.state == theirs.state).then_some(log_end);
-                    let greeting = Greeting { peer: from, equal_at, recent_only: false };
-                    replication.strategy.greeted(&mut replication.replica, cx, greeting);
+                    let hello_outcome = HelloOutcome { peer: from, equal_at, recent_only: false };
+                    replication.strategy.hello_exchanged(&mut replication.replica, cx, hello_outcome);
                 }
             }
-            Body::AskDigest => replication.replica.handle_digest_request(cx, from),
+            Body::DigestRequest => replication.replica.handle_digest_request(cx, from),
             Body::Digest(digest) => replication.replica.handle_digest(cx, from, &digest),
-            Body::Want { eager, after } => replication.handle_want(cx, from, eager, &after),
+            Body::IWant { eager, after } => replication.handle_iwant(cx, from, eager, &after),
             Body::Delta { complete, entries } => replication.handle_delta(cx, from, complete, &entries),
             Body::Rumors(entries) => replication.handle_rumors(cx, from, &entries),
             Body::Versions(digest) => replication.handle_versions(cx, from, &digest),
             Body::FullState(page) => replication.handle_full_state(cx, from, &page),
-            Body::Have(dots) | Body::Changes(dots) => replication.handle_have(cx, from, &dots),
+            Body::IHave(dots) | Body::Changes(dots) => replication.handle_ihave(cx, from, &dots),
             Body::Run { after, entries } => replication.handle_run(cx, from, after, &entries),
-            Body::AskReceipt => send_receipt(cx, from),
-            Body::Receipt { arrived_at_us } => replication.replica.handle_receipt(cx, from, arrived_at_us),
+            Body::FlowAckRequest => send_flow_ack(cx, from),
+            Body::FlowAck { arrived_at_us } => replication.replica.handle_flow_ack(cx, from, arrived_at_us),
             ref body @ (Body::Exchange | Body::Graft | Body::Prune | Body::Wave(_)) => {
                 replication.strategy.handle_message(&mut replication.replica, cx, from, body);
             }
@@ -98,7 +100,7 @@ impl Node {
             }
         }
         replica.send_batches(cx);
-        cx.connected_partners().into_iter().for_each(|peer| strategy.piggyback(replica, cx, peer));
+        cx.connected_neighbors().into_iter().for_each(|peer| strategy.piggyback(replica, cx, peer));
     }
 
     fn drain(&mut self, pipes: &mut Pipes) {

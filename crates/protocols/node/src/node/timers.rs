@@ -11,7 +11,7 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Timer {
     /// Dial overdue partners, or compute the partners again.
-    Partners,
+    Neighbors,
     /// A suspicion runs out.
     Suspicion,
     /// Repeat a ping, ask helpers, or report a missing ack as a helper.
@@ -41,7 +41,7 @@ enum Timer {
 
 impl Timer {
     const ALL: [Self; 16] = [
-        Self::Partners,
+        Self::Neighbors,
         Self::Suspicion,
         Self::Probe,
         Self::Period,
@@ -73,7 +73,7 @@ impl Node {
     /// The time of a timer, if it runs.
     fn deadline(&self, timer: Timer) -> Option<Time> {
         match timer {
-            Timer::Partners => self.cx.partners.next_deadline(),
+            Timer::Neighbors => self.cx.neighbors.next_deadline(),
             Timer::Suspicion => self.membership.next_suspicion(),
             Timer::Probe => self.membership.next_probe_step(),
             Timer::Period => Some(self.membership.next_period()),
@@ -83,7 +83,7 @@ impl Node {
             Timer::SyncRound => self.replication.strategy.deadline(SyncTimer::Round),
             Timer::CatchUp => self.replication.replica.next_source(),
             Timer::Seeds => self.seeds_due,
-            Timer::LocalWrites => self.replication.next_recall(),
+            Timer::LocalWrites => self.replication.next_recovery(),
             Timer::Expiry => self.cx.members.next_expiry().map(|at| at.max(self.cx.now)),
             Timer::Missing => self.replication.replica.next_request(),
             Timer::SyncMaintenance => self.replication.strategy.deadline(SyncTimer::Maintenance),
@@ -122,7 +122,7 @@ impl Node {
     fn run(&mut self, timer: Timer) {
         let cx = &mut self.cx;
         match timer {
-            Timer::Partners => self.update_partners(),
+            Timer::Neighbors => self.update_neighbors(),
             Timer::Suspicion => self.membership.expire_suspicions(cx),
             Timer::Probe => self.membership.continue_probes(cx),
             Timer::Period => self.begin_period(),
@@ -135,9 +135,9 @@ impl Node {
             Timer::CatchUp => self.replication.replica.request_next(cx),
             Timer::Seeds if cx.stage == Stage::Joining => self.dial_seeds(),
             Timer::Seeds => self.release_seeds(),
-            Timer::LocalWrites => self.replication.end_recall(cx),
+            Timer::LocalWrites => self.replication.end_recovery(cx),
             Timer::Expiry => {
-                for member in self.membership.expire_goodbyes(cx) {
+                for member in self.membership.expire_left_members(cx) {
                     self.replication.replica.expire(cx, member);
                 }
             }
@@ -147,13 +147,13 @@ impl Node {
         }
     }
 
-    fn update_partners(&mut self) {
+    fn update_neighbors(&mut self) {
         let cx = &mut self.cx;
-        for peer in cx.partners.take_overdue_dials(cx.now) {
+        for peer in cx.neighbors.take_overdue_dials(cx.now) {
             cx.output(Output::Connect(peer));
         }
-        if cx.partners.is_recompute_due(cx.now) {
-            self.choose_partners();
+        if cx.neighbors.is_recompute_due(cx.now) {
+            self.choose_neighbors();
         }
     }
 

@@ -134,7 +134,7 @@ impl ElectionState {
     /// An answer without a vote, but with the term that a candidate must exceed or a leader must reach.
     /// If most nodes have restarted, a new leader can have the term of an earlier one.
     /// Nodes that remember the earlier leader then demand a later term.
-    fn refusal(&self, candidacy: Candidacy) -> Votes {
+    fn rejection(&self, candidacy: Candidacy) -> Votes {
         let is_candidate = candidacy.epoch == 0 || candidacy.is_poll();
         let is_outdated = (candidacy.term, candidacy.epoch) < self.last_leader_wave;
         let term_min = self.last_leader_wave.0.saturating_add(u64::from(is_outdated));
@@ -207,7 +207,7 @@ impl ElectionState {
             self.renew(cx);
         }
         if self.stand_at.is_some_and(|at| at <= cx.now) {
-            if self.failures > 0 { self.take_poll(cx) } else { self.stand(cx) }
+            if self.failures > 0 { self.take_poll(cx) } else { self.campaign(cx) }
         }
         self.send_due_report(cx);
     }
@@ -258,7 +258,7 @@ impl ElectionState {
     }
 
     /// Asks for votes.
-    fn stand(&mut self, cx: &mut Context) {
+    fn campaign(&mut self, cx: &mut Context) {
         let term = self.seen_term.max(self.voted_term).checked_add(1);
         let may_stand = cx.stage == Stage::Running && cx.now >= self.votes_from;
         let Some(term) = term else {
@@ -303,15 +303,15 @@ impl ElectionState {
     fn begin_wave(&mut self, cx: &mut Context, parent: Option<NodeId>, candidacy: Candidacy) {
         let mut peers = receivers(cx, parent);
         if candidacy.is_poll() {
-            let share = DEAD_MEMBERS_POLLED / cx.members.count().max(1) as f64;
-            let count =
-                share.floor() as usize + usize::from(cx.random[NodePart::Quorum].random_bool(share.fract()));
+            let fraction = DEAD_MEMBERS_POLLED / cx.members.count().max(1) as f64;
+            let count = fraction.floor() as usize
+                + usize::from(cx.random[NodePart::Quorum].random_bool(fraction.fract()));
             let dead = cx.reconnect.sample(count, &mut cx.random[NodePart::Quorum]);
             peers.extend(
                 dead.into_iter().filter(|member| !cx.links.is_up(*member)).map(|member| (member, false)),
             );
         }
-        let own_vote = Votes { count: u32::from(cx.now >= self.votes_from), ..self.refusal(candidacy) };
+        let own_vote = Votes { count: u32::from(cx.now >= self.votes_from), ..self.rejection(candidacy) };
         let report_at = cx.now + self.lease / ECHO_TIMEOUT_DIVISOR;
         self.wave = Some((candidacy, Echo::new(parent, own_vote, &peers, report_at)));
         let electorate = electorate(cx);
@@ -340,7 +340,7 @@ impl ElectionState {
                     None if self.grants(cx.now, candidacy, electorate as usize, cx.members.electorate()) => {
                         self.grant(cx, from, candidacy);
                     }
-                    None => send_content(cx, from, candidacy, ElectionBody::Echo(self.refusal(candidacy))),
+                    None => send_content(cx, from, candidacy, ElectionBody::Echo(self.rejection(candidacy))),
                 }
             }
             ElectionBody::Echo(votes) => {
@@ -408,7 +408,7 @@ impl ElectionState {
         }
         if candidacy.is_poll() {
             if is_majority && self.is_free(cx.now, me) {
-                self.stand(cx);
+                self.campaign(cx);
             }
             return;
         }
@@ -426,8 +426,8 @@ impl ElectionState {
             return;
         }
         let elected = own.epoch == 0;
-        let lasts = if elected { self.lease / 2 } else { self.lease };
-        own.until = own.until.max(own.sent_at + lasts);
+        let duration = if elected { self.lease / 2 } else { self.lease };
+        own.until = own.until.max(own.sent_at + duration);
         let renew_at = (own.sent_at + self.lease / 4).max(cx.now);
         own.next_wave = if elected { cx.now } else { own.next_wave.min(renew_at) };
         let OwnTerm { term, until, .. } = *own;

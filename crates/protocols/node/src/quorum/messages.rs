@@ -116,7 +116,7 @@ pub enum ProposalBody {
         tally: Promises,
     },
     /// The slot has this value.
-    Settled(Value),
+    Decided(Value),
 }
 
 /// The answers of some nodes in a ballot.

@@ -7,7 +7,7 @@
 //! Two values are never agreed on, whatever messages are lost. Each takes a majority of all members, including
 //! dead ones, and any two majorities have a member in common. That holds for a fixed set of members.
 //! Nothing is written to disk, so a restarted node does not know its promises.
-//! It learns from a majority which slots there were, and votes in later ones only ([`recall`](super::recall)).
+//! It learns from a majority which slots there were, and votes in later ones only ([`recovery`](super::recovery)).
 //!
 //! A proposer without a majority tries again after a random backoff, which grows with each attempt. If the proposer
 //! dies, nodes that accepted its value continue with this value. All timeouts follow from the time that waves take.
@@ -26,8 +26,8 @@ use super::{
     echo::Echo,
     electorate,
     messages::{Ballot, Promises, Proposal, ProposalBody},
-    recall::{RECALL, ROLL_CALL, is_recall, recollection},
     receivers,
+    recovery::{FULL_RECOVERY, RECOVERY, is_recovery, recovery_value},
 };
 use crate::{
     node::{Context, NodePart, Stage},
@@ -168,7 +168,7 @@ impl Consensus {
         if slot_id < self.floor {
             return None;
         }
-        if !is_recall(slot_id) {
+        if !is_recovery(slot_id) {
             self.latest = self.latest.max(slot_id);
         }
         if !self.slots.contains_key(&slot_id) && self.slots.len() >= MAX_SLOTS {
@@ -208,8 +208,8 @@ impl Consensus {
 
     /// Proposes a value.
     pub(super) fn propose(&mut self, cx: &mut Context, slot_id: u64, value: Value) {
-        if !is_recall(slot_id) {
-            self.recall(cx);
+        if !is_recovery(slot_id) {
+            self.recovery(cx);
         }
         let Some(slot) = self.get_or_insert_slot(slot_id) else { return };
         if slot.chosen.is_none() && slot.proposer.is_none() && value.len() <= MAX_PROPOSAL_BYTES {
@@ -219,16 +219,16 @@ impl Consensus {
     }
 
     /// Asks for the greatest slot, if this node needs to know it and has not asked yet.
-    fn recall(&mut self, cx: &mut Context) {
+    fn recovery(&mut self, cx: &mut Context) {
         if self.is_recovering() {
-            for slot in [RECALL, ROLL_CALL] {
+            for slot in [RECOVERY, FULL_RECOVERY] {
                 self.propose(cx, slot, Arc::from([]));
             }
         }
     }
 
     /// Enough others named the greatest slot. This node votes in all later ones.
-    fn finish_recall(&mut self, latest: &Value) {
+    fn finish_recovery(&mut self, latest: &Value) {
         if let Ok(latest) = <[u8; 8]>::try_from(&latest[..]) {
             let latest = u64::from_le_bytes(latest);
             self.latest = self.latest.max(latest);
@@ -239,7 +239,7 @@ impl Consensus {
     /// The proposer's time is over. After a failed ballot comes a backoff, and after a backoff the next ballot.
     fn advance(&mut self, cx: &mut Context, slot_id: u64) {
         let interval = cx.config.gossip_interval;
-        let has_recalled = is_recall(slot_id) && self.votes_in(slot_id);
+        let has_recalled = is_recovery(slot_id) && self.votes_in(slot_id);
         let Some(slot) = self.open_slot_mut(slot_id) else { return };
         // Only a backoff uses this factor.
         // Drawing it later would shift all further random numbers, and change the results of a seed.
@@ -290,8 +290,8 @@ impl Consensus {
         content: &ProposalBody,
     ) {
         let peers = receivers(cx, parent);
-        let votes = self.votes_in(slot_id) || slot_id == ROLL_CALL;
-        let recalled = is_recall(slot_id).then(|| recollection(self.latest));
+        let votes = self.votes_in(slot_id) || slot_id == FULL_RECOVERY;
+        let recalled = is_recovery(slot_id).then(|| recovery_value(self.latest));
         let Some(slot) = self.open_slot_mut(slot_id) else { return };
         let own_promise = Promises {
             count: u32::from(votes),
@@ -310,21 +310,21 @@ impl Consensus {
         if let ProposalBody::Echo { accept, tally } = content {
             return self.handle_echo(cx, from, slot_id, PaxosPhase { ballot, accept }, tally);
         }
-        if !is_recall(slot_id) {
-            self.recall(cx);
+        if !is_recovery(slot_id) {
+            self.recovery(cx);
         }
         let Some(slot) = self.get_or_insert_slot(slot_id) else { return };
         if ballot.number > slot.highest_ballot_seen.saturating_add(BALLOT_STEP_MAX) {
             return;
         }
-        if let ProposalBody::Settled(value) = content {
-            if !is_recall(slot_id) {
+        if let ProposalBody::Decided(value) = content {
+            if !is_recovery(slot_id) {
                 self.mark_chosen(cx, slot_id, Some(from), &value);
             }
             return;
         }
         if let Some(Chosen { value, .. }) = &slot.chosen {
-            return send_content(cx, from, slot_id, ballot, ProposalBody::Settled(value.clone()));
+            return send_content(cx, from, slot_id, ballot, ProposalBody::Decided(value.clone()));
         }
         let wave = PaxosPhase { ballot, accept: matches!(content, ProposalBody::Accept { .. }) };
         slot.highest_ballot_seen = slot.highest_ballot_seen.max(ballot.number);
@@ -348,8 +348,8 @@ impl Consensus {
             {
                 slot.promised = ballot;
                 slot.promised_at = cx.now;
-                give_way(cx, slot, Duration::ZERO);
-                self.take_part(cx, from, slot_id, wave, &content);
+                yield_to_ballot(cx, slot, Duration::ZERO);
+                self.participate(cx, from, slot_id, wave, &content);
             }
             (WaveArrival::First, ProposalBody::Accept { generations, value })
                 if ballot >= slot.promised && *generations == cx.members.generations() =>
@@ -357,13 +357,13 @@ impl Consensus {
                 // The time from one wave to the next. The answers and the agreed value will take as long.
                 let round = if ballot == slot.promised { cx.now - slot.promised_at } else { Duration::ZERO };
                 slot.promised = ballot;
-                if is_recall(slot_id) {
-                    self.finish_recall(value);
+                if is_recovery(slot_id) {
+                    self.finish_recovery(value);
                 } else {
                     slot.accepted = Some((ballot, value.clone()));
-                    give_way(cx, slot, round);
+                    yield_to_ballot(cx, slot, round);
                 }
-                self.take_part(cx, from, slot_id, wave, &content);
+                self.participate(cx, from, slot_id, wave, &content);
             }
             _ => {
                 let tally = Promises { count: 0, number: slot.promised.number, accepted: None };
@@ -372,7 +372,7 @@ impl Consensus {
         }
     }
 
-    fn take_part(
+    fn participate(
         &mut self,
         cx: &mut Context,
         from: NodeId,
@@ -433,7 +433,7 @@ impl Consensus {
         let Some((wave, echo)) = &slot.wave else { return };
         let wave = *wave;
         let promises = echo.total();
-        let quorum = if slot_id == ROLL_CALL { electorate } else { electorate / 2 + 1 };
+        let quorum = if slot_id == FULL_RECOVERY { electorate } else { electorate / 2 + 1 };
         if proposer.wave != Some(wave) || (promises.count as usize) < quorum {
             return;
         }
@@ -453,8 +453,8 @@ impl Consensus {
         let wave = PaxosPhase { accept: true, ..wave };
         proposer.wave = Some(wave);
         proposer.until = cx.now + proposer.answer_timeout(cx.config.gossip_interval);
-        if is_recall(slot_id) {
-            self.finish_recall(&value);
+        if is_recovery(slot_id) {
+            self.finish_recovery(&value);
         } else {
             slot.accepted = Some((wave.ballot, value.clone()));
         }
@@ -472,11 +472,11 @@ impl Consensus {
         slot.chosen = Some(Chosen { value: value.clone(), hash: mix2(slot_id, value_hash) });
         self.open.remove(&slot_id);
         let latest = self.slots.values().rev().filter_map(|slot| slot.chosen.as_ref()).take(SLOTS_COMPARED);
-        cx.summary.settled = latest.fold(0, |sum, chosen| sum.wrapping_add(chosen.hash));
-        cx.emit(Event::Settled { slot: slot_id, value: value_hash });
+        cx.summary.decided = latest.fold(0, |sum, chosen| sum.wrapping_add(chosen.hash));
+        cx.emit(Event::Decided { slot: slot_id, value: value_hash });
         cx.state_divergence.record_change(cx.now);
         for (peer, _) in receivers(cx, from) {
-            send_content(cx, peer, slot_id, ballot, ProposalBody::Settled(value.clone()));
+            send_content(cx, peer, slot_id, ballot, ProposalBody::Decided(value.clone()));
         }
     }
 
@@ -484,7 +484,7 @@ impl Consensus {
     pub(super) fn send_chosen(&self, cx: &mut Context, peer: NodeId) {
         for (slot_id, slot) in &self.slots {
             if let Some(Chosen { value, .. }) = &slot.chosen {
-                send_content(cx, peer, *slot_id, Ballot::default(), ProposalBody::Settled(value.clone()));
+                send_content(cx, peer, *slot_id, Ballot::default(), ProposalBody::Decided(value.clone()));
             }
         }
     }
@@ -492,7 +492,7 @@ impl Consensus {
 
 /// Another node's ballot is under way, so this node waits for its end. If the proposer dies, this node continues
 /// with the value that it accepted. `round` is the time of a wave and its echo, if it is known.
-fn give_way(cx: &mut Context, slot: &mut Slot, round: Duration) {
+fn yield_to_ballot(cx: &mut Context, slot: &mut Slot, round: Duration) {
     let timeout = (cx.config.gossip_interval * TAKEOVER_INTERVALS).max(2 * round);
     let until = cx.now + timeout + timeout.mul_f64(cx.random[NodePart::Quorum].random_range(0.0..1.0));
     if let Some(proposer) = &mut slot.proposer {

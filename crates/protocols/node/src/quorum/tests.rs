@@ -42,14 +42,14 @@ fn there_are_never_two_leaders_whatever_the_network_loses() {
             })
             .collect();
         let mut random = generator(seed);
-        let mut under_way = VecDeque::new();
+        let mut in_flight = VecDeque::new();
         let mut leads = [false; NODES as usize];
         let mut reigns = 0;
         for step in 0..6_000u32 {
             let now = Time::ZERO + DELAY * step;
             // The network fails for the first half, and loses a tenth of the messages after it.
             let loss = if step < 3_000 { 0.6 } else { 0.1 };
-            for (from, to, election) in std::mem::take(&mut under_way) {
+            for (from, to, election) in std::mem::take(&mut in_flight) {
                 let (cx, quorum): &mut (Context, Quorum) = &mut nodes[NodeId::index(to)];
                 cx.now = now;
                 quorum.handle_election(cx, from, election);
@@ -65,7 +65,7 @@ fn there_are_never_two_leaders_whatever_the_network_loses() {
                             let Body::Election(election) = message.body else {
                                 panic!("only messages of the election are sent")
                             };
-                            under_way.push_back((cx.start.me, to, election));
+                            in_flight.push_back((cx.start.me, to, election));
                         }
                         Output::Event(Event::LeaderChosen { leader, .. }) => {
                             reigns += u32::from(leader == cx.start.me && !leads[number]);

@@ -105,7 +105,7 @@ impl Replica {
         // The last part gets an answer even if nothing is missing. The peer then knows that it has everything.
         self.queue_repairs(cx, from, &lacking_there, theirs.is_last());
         if requests && !lacking_here.is_empty() {
-            cx.send(from, Channel::Stream, Cause::Digest, Body::Want { eager: false, after: lacking_here });
+            cx.send(from, Channel::Stream, Cause::Digest, Body::IWant { eager: false, after: lacking_here });
         }
     }
 
@@ -153,9 +153,9 @@ impl Replication {
     pub(crate) fn handle_delta(&mut self, cx: &mut Context, from: NodeId, complete: bool, entries: &[Entry]) {
         let hash_before = self.replica.store.hash();
         let has_filled_gap = self.apply(cx, from, entries);
-        self.replica.record_crossed(cx, from, entries);
+        self.replica.record_exchanged(cx, from, entries);
         if has_filled_gap {
-            self.replica.send_closed_hash(cx, from);
+            self.replica.send_past_writes_hash(cx, from);
         }
         self.replica.catch_up.last = self.replica.log.end();
         if let Some(cursor) = self.replica.cursors.get_mut(from)
@@ -166,14 +166,14 @@ impl Replication {
         if complete {
             self.replica.catch_up.finish_source(from);
             self.replica.request_next(cx);
-            self.end_recall(cx);
+            self.end_recovery(cx);
         } else if let Some((_, until)) =
             self.replica.catch_up.source.as_mut().filter(|(source, _)| *source == from)
         {
             *until = cx.now + request_timeout(cx);
         }
         self.strategy.repair_applied(&mut self.replica, cx);
-        self.end_recall_if_arrived(cx);
+        self.end_recovery_if_arrived(cx);
         self.flush(cx);
     }
 }

@@ -8,11 +8,11 @@ use std::{cmp::Reverse, ops::Range, time::Duration};
 
 use rumormill_protocol::{Cause, Channel, Dot, Entry, NodeId, Time};
 
-use super::{Greeting, Replica};
+use super::{HelloOutcome, Replica};
 use crate::{node::Context, wire::Body};
 
 /// The greatest number of peers without a connection that a node remembers, to send them writes after the next Hello.
-const MAX_OWED: usize = 64;
+const MAX_SYNC_PENDING: usize = 64;
 
 /// The position of a peer in this node's log of applied writes.
 #[derive(Debug, Default)]
@@ -39,16 +39,16 @@ impl Cursor {
 impl Replica {
     /// Places a peer's cursor after a Hello: where both states were equal, or else at `recent` if the peer needs
     /// only recent writes. Otherwise asks for its digest.
-    pub(crate) fn reset_cursor(&mut self, cx: &mut Context, greeting: Greeting, recent: u64) {
-        let Some(cursor) = self.cursors.get_mut(greeting.peer) else { return };
+    pub(crate) fn reset_cursor(&mut self, cx: &mut Context, hello_outcome: HelloOutcome, recent: u64) {
+        let Some(cursor) = self.cursors.get_mut(hello_outcome.peer) else { return };
         let doubted = std::mem::take(&mut cursor.doubted);
-        cursor.position = greeting.equal_at;
-        if greeting.recent_only && !doubted {
+        cursor.position = hello_outcome.equal_at;
+        if hello_outcome.recent_only && !doubted {
             cursor.position.get_or_insert(recent.max(self.log.earliest_start()));
         }
 
         if cursor.position.is_none() {
-            cx.send(greeting.peer, Channel::Stream, Cause::Digest, Body::AskDigest);
+            cx.send(hello_outcome.peer, Channel::Stream, Cause::Digest, Body::DigestRequest);
         }
     }
 
@@ -58,20 +58,20 @@ impl Replica {
         }
     }
 
-    /// Returns whether a peer was [owed](Self::owe_writes) writes, and clears the debt.
-    pub(crate) fn take_owed(&mut self, peer: NodeId) -> bool {
+    /// Returns whether a peer was [owed](Self::mark_sync_pending) writes, and clears the debt.
+    pub(crate) fn take_sync_pending(&mut self, peer: NodeId) -> bool {
         self.peers_awaiting_writes.remove(&peer)
     }
 
     /// Remembers to send a peer writes after the next Hello.
-    pub(crate) fn owe_writes(&mut self, peer: NodeId) {
-        if self.cursors.contains(peer) || self.peers_awaiting_writes.len() < MAX_OWED {
+    pub(crate) fn mark_sync_pending(&mut self, peer: NodeId) {
+        if self.cursors.contains(peer) || self.peers_awaiting_writes.len() < MAX_SYNC_PENDING {
             self.peers_awaiting_writes.insert(peer);
         }
     }
 
     /// Forgets the writes that this node had to send to a peer, because a dial failed.
-    pub(crate) fn owe_nothing(&mut self, peer: NodeId) {
+    pub(crate) fn clear_sync_pending(&mut self, peer: NodeId) {
         if !self.cursors.contains(peer) {
             self.peers_awaiting_writes.remove(&peer);
         }
@@ -79,7 +79,7 @@ impl Replica {
 
     /// The peer lacks writes before its cursor. At the next Hello it sends its digest.
     /// With `requests` this node also requests what it lacks itself.
-    pub(crate) fn doubt(&mut self, peer: NodeId, requests: bool) {
+    pub(crate) fn mark_for_resync(&mut self, peer: NodeId, requests: bool) {
         if let Some(cursor) = self.cursors.get_mut(peer) {
             cursor.doubted = true;
             cursor.requests = requests;
@@ -89,14 +89,14 @@ impl Replica {
     /// The position of a peer. Unknown while a Hello is under way.
     fn position(&self, cx: &Context, peer: NodeId) -> Option<u64> {
         let position = self.cursors.get(peer)?.position?;
-        if cx.links.has_greeted(peer) { Some(position) } else { None }
+        if cx.links.has_exchanged_hello(peer) { Some(position) } else { None }
     }
 
     /// The number of writes in the log that the peer may lack.
     pub(crate) fn lag(&self, cx: &Context, peer: NodeId) -> u64 {
         let position = self.cursors.get(peer).and_then(|cursor| cursor.position);
         let behind = position.map_or(0, |position| self.log.end().saturating_sub(position));
-        if behind > 0 && cx.links.has_greeted(peer) { behind } else { 0 }
+        if behind > 0 && cx.links.has_exchanged_hello(peer) { behind } else { 0 }
     }
 
     /// Whether the peer has received the whole log.
@@ -135,7 +135,7 @@ impl Replica {
     }
 
     /// These values have crossed the link with a peer. Only between exchanges can they be far from the end of the log.
-    pub(super) fn record_crossed(&mut self, cx: &Context, peer: NodeId, entries: &[Entry]) {
+    pub(super) fn record_exchanged(&mut self, cx: &Context, peer: NodeId, entries: &[Entry]) {
         if self.is_periodic {
             let mut dots: Vec<Dot> = entries.iter().map(|entry| entry.dot).collect();
             dots.sort_unstable();
@@ -170,7 +170,7 @@ impl Replica {
     pub(crate) fn announce_up_to(&mut self, cx: &mut Context, to: NodeId, end: u64) {
         let dots = self.take_unannounced(cx, to, end);
         if !dots.is_empty() {
-            cx.send(to, Channel::Stream, Cause::Announce, Body::Have(dots));
+            cx.send(to, Channel::Stream, Cause::Announce, Body::IHave(dots));
         }
     }
 

@@ -22,11 +22,11 @@ use crate::{
 };
 
 /// The shortest time between two comparisons that a node begins, unless one has filled a gap.
-const COMPARE_EVERY: Duration = Duration::from_secs(5);
+const COMPARE_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Replica {
     /// Begins a comparison with a peer that has the same member table, if one is due.
-    pub(crate) fn compare_closed_writes(&mut self, cx: &mut Context, peer: NodeId, state_differs: bool) {
+    pub(crate) fn compare_past_writes(&mut self, cx: &mut Context, peer: NodeId, state_differs: bool) {
         let may_have_gaps = match self.reconciliation {
             Reconciliation::Log => state_differs,
             // The checksum doesn't cover the writes.
@@ -35,22 +35,22 @@ impl Replica {
             Reconciliation::FullState => false,
         };
         if may_have_gaps && cx.now >= self.next_gap_check {
-            self.next_gap_check = cx.now + COMPARE_EVERY;
-            self.send_closed_hash(cx, peer);
+            self.next_gap_check = cx.now + COMPARE_INTERVAL;
+            self.send_past_writes_hash(cx, peer);
         }
     }
 
-    pub(super) fn send_closed_hash(&self, cx: &mut Context, to: NodeId) {
+    pub(super) fn send_past_writes_hash(&self, cx: &mut Context, to: NodeId) {
         // A node without closed writes is asked by the peers that have some.
-        let hash = self.closed_hash(cx);
+        let hash = self.past_writes_hash(cx);
         if hash != 0 {
-            cx.send(to, Channel::Stream, Cause::Digest, Body::Closed { hash });
+            cx.send(to, Channel::Stream, Cause::Digest, Body::PastWritesHash { hash });
         }
     }
 
-    pub(crate) fn handle_closed_hash(&self, cx: &mut Context, from: NodeId, theirs: u64) {
-        if theirs != self.closed_hash(cx) {
-            self.send_inventory(cx, from, self.closed_writers(cx), false);
+    pub(crate) fn handle_past_writes_hash(&self, cx: &mut Context, from: NodeId, theirs: u64) {
+        if theirs != self.past_writes_hash(cx) {
+            self.send_inventory(cx, from, self.past_writers(cx), false);
         }
     }
 
@@ -87,8 +87,7 @@ impl Replica {
     /// They do not enter the log of applied writes, because announcements and backlogs know only versions.
     pub(super) fn fill_gaps(&mut self, cx: &mut Context, run: &[Entry]) -> bool {
         // Full state also repairs the logs of running writers, because a connection can end between two pages of one log.
-        let checked =
-            if self.reconciliation == Reconciliation::FullState { run } else { closed_part(cx, run) };
+        let checked = if self.reconciliation == Reconciliation::FullState { run } else { past_part(cx, run) };
         let Some(last) = checked.last() else { return false };
         let added = self.store.fill_gaps(last.dot.writer, run);
         for &dot in &added {
@@ -104,7 +103,7 @@ impl Replica {
     /// replaced older writes. So each comparison gives at least one of both nodes a new write.
     fn lacking_writes(&self, cx: &Context, held: &[Dot]) -> impl Iterator<Item = &Entry> {
         let last = held[held.len() - 1];
-        let closed = closed_part(cx, self.store.log(last.writer));
+        let closed = past_part(cx, self.store.log(last.writer));
         let (earlier, later) = closed.split_at(closed.partition_point(|entry| entry.dot <= last));
         later.iter().chain(earlier.iter().rev().filter(|entry| held.binary_search(&entry.dot).is_err()))
     }
@@ -114,7 +113,7 @@ impl Replica {
         let mut lists: Vec<Vec<Dot>> = Vec::new();
         for writer in writers {
             let mut held: Vec<Dot> =
-                closed_part(cx, self.store.log(writer)).iter().map(|entry| entry.dot).collect();
+                past_part(cx, self.store.log(writer)).iter().map(|entry| entry.dot).collect();
             held.push(Dot { writer, counter: self.store.version(writer) });
             held.dedup();
             match lists.last_mut() {
@@ -127,13 +126,13 @@ impl Replica {
         }
     }
 
-    fn closed_hash(&self, cx: &Context) -> u64 {
-        let logs = self.closed_writers(cx).into_iter().map(|writer| self.store.log(writer));
-        logs.map(|log| writes_hash(closed_part(cx, log))).fold(0, u64::wrapping_add)
+    fn past_writes_hash(&self, cx: &Context) -> u64 {
+        let logs = self.past_writers(cx).into_iter().map(|writer| self.store.log(writer));
+        logs.map(|log| writes_hash(past_part(cx, log))).fold(0, u64::wrapping_add)
     }
 
     /// The writers that can have closed writes, ascending. A writer of shared keys is among them even after its name has expired.
-    fn closed_writers(&self, cx: &Context) -> Vec<NodeId> {
+    fn past_writers(&self, cx: &Context) -> Vec<NodeId> {
         let mut writers = cx.members.ended();
         for (writer, log) in self.store.state().changed_logs(NodeId(0), NodeId(u32::MAX)) {
             if !cx.members.is_listed(*writer) && !log.is_empty() {
@@ -146,7 +145,7 @@ impl Replica {
 }
 
 /// The closed writes among some ascending writes of one writer.
-fn closed_part<'a>(cx: &Context, run: &'a [Entry]) -> &'a [Entry] {
+fn past_part<'a>(cx: &Context, run: &'a [Entry]) -> &'a [Entry] {
     let Some(first) = run.first() else { return run };
     let writer = cx.members.state(first.dot.writer);
     if !writer.is_member() {

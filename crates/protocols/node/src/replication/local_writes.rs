@@ -1,18 +1,18 @@
 //! The writes and deletes of this node.
 //!
 //! A restarted node has forgotten its earlier writes, but other nodes have not. Writes to shared keys
-//! depend on them, so new writes wait until a peer has sent them. After [`RECALL_TIMEOUT`], the node writes
+//! depend on them, so new writes wait until a peer has sent them. After [`RECOVERY_TIMEOUT`], the node writes
 //! without them. No key is lost then: the earlier writes are [gaps](super::gaps) in its log, which peers fill later.
 
 use std::{collections::VecDeque, time::Duration};
 
-use rumormill_protocol::{Dot, Event, Key, Refusal, Time, Value, is_shared};
+use rumormill_protocol::{Dot, Event, Key, RejectReason, Time, Value, is_shared};
 
-use super::{Replication, store::sweep};
+use super::{Replication, store::compaction};
 use crate::{node::Context, util::limits::COUNTER_BITS};
 
 /// The longest time that the writes of a restarted node wait for the earlier ones.
-const RECALL_TIMEOUT: Duration = Duration::from_secs(10);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Waiting writes. The node refuses further ones.
 const MAX_WAITING: usize = 1024;
@@ -21,10 +21,10 @@ const MAX_WAITING: usize = 1024;
 #[derive(Debug, Default)]
 pub(super) struct LocalWrites {
     /// The time at which the node stops waiting for its earlier writes. `None` if it does not wait.
-    recall_until: Option<Time>,
+    recovery_until: Option<Time>,
     waiting: VecDeque<LocalWrite>,
     /// Whether a sweep of the earlier generations waits too.
-    owes_sweep: bool,
+    needs_compaction: bool,
     /// Whether a peer with any writes has told all its versions in an exchange.
     pub(super) has_seen_versions: bool,
 }
@@ -42,14 +42,14 @@ pub(crate) struct LocalWrite {
 impl Replication {
     /// A restarted node waits for its earlier writes.
     pub(crate) fn begin(&mut self, cx: &Context) {
-        self.replica.local.recall_until = (cx.start.generation > 0).then(|| cx.now + RECALL_TIMEOUT);
+        self.replica.local.recovery_until = (cx.start.generation > 0).then(|| cx.now + RECOVERY_TIMEOUT);
     }
 
     /// The end of the wait, if any writes wait.
     #[inline]
-    pub(crate) fn next_recall(&self) -> Option<Time> {
-        let until = self.replica.local.recall_until?;
-        if self.replica.local.owes_sweep || !self.replica.local.waiting.is_empty() {
+    pub(crate) fn next_recovery(&self) -> Option<Time> {
+        let until = self.replica.local.recovery_until?;
+        if self.replica.local.needs_compaction || !self.replica.local.waiting.is_empty() {
             Some(until)
         } else {
             None
@@ -58,38 +58,38 @@ impl Replication {
 
     /// Makes a write, now or when the node knows its earlier ones.
     pub(crate) fn write(&mut self, cx: &mut Context, write: LocalWrite) {
-        if self.replica.local.recall_until.is_none_or(|until| until <= cx.now) {
-            self.end_recall(cx);
+        if self.replica.local.recovery_until.is_none_or(|until| until <= cx.now) {
+            self.end_recovery(cx);
             self.write_now(cx, write);
         } else if self.replica.local.waiting.len() < MAX_WAITING {
             self.replica.local.waiting.push_back(write);
         } else {
-            cx.emit(Event::Refused { number: write.number, refusal: Refusal::TooManyWaiting });
+            cx.emit(Event::Rejected { number: write.number, rejection: RejectReason::TooManyWaiting });
         }
     }
 
     /// This node returns after its keys have expired. A sweep makes that final.
     /// Otherwise a peer that missed the goodbye would spread its old values again.
     pub(crate) fn confirm_expiry(&mut self, cx: &mut Context) {
-        if self.replica.local.recall_until.is_some_and(|until| until > cx.now) {
-            self.replica.local.owes_sweep = true;
+        if self.replica.local.recovery_until.is_some_and(|until| until > cx.now) {
+            self.replica.local.needs_compaction = true;
         } else {
-            self.sweep(cx);
+            self.compact(cx);
         }
     }
 
     /// Ends the wait if this node has all its earlier writes that peers have named in exchanges.
-    pub(super) fn end_recall_if_arrived(&mut self, cx: &mut Context) {
+    pub(super) fn end_recovery_if_arrived(&mut self, cx: &mut Context) {
         if self.replica.local.has_seen_versions && !self.replica.missing.contains(cx.start.me) {
-            self.end_recall(cx);
+            self.end_recovery(cx);
         }
     }
 
     /// Ends the wait for earlier writes.
-    pub(crate) fn end_recall(&mut self, cx: &mut Context) {
-        if self.replica.local.recall_until.take().is_some() {
-            if std::mem::take(&mut self.replica.local.owes_sweep) {
-                self.sweep(cx);
+    pub(crate) fn end_recovery(&mut self, cx: &mut Context) {
+        if self.replica.local.recovery_until.take().is_some() {
+            if std::mem::take(&mut self.replica.local.needs_compaction) {
+                self.compact(cx);
             }
             for write in std::mem::take(&mut self.replica.local.waiting) {
                 self.write_now(cx, write);
@@ -99,33 +99,33 @@ impl Replication {
 
     fn write_now(&mut self, cx: &mut Context, write: LocalWrite) {
         let LocalWrite { number, key, value } = write;
-        let refused = |refusal| Event::Refused { number, refusal };
+        let rejected = |rejection| Event::Rejected { number, rejection };
         let me = cx.start.me;
         let generation = cx.start.generation;
         let floor = u64::from(generation) << COUNTER_BITS;
-        if let Some(refusal) = Refusal::check(&key, value.as_deref().unwrap_or_default()) {
-            return cx.emit(refused(refusal));
+        if let Some(rejection) = RejectReason::check(&key, value.as_deref().unwrap_or_default()) {
+            return cx.emit(rejected(rejection));
         }
         if value.is_none() && !self.may_exist(cx, &key) {
-            return cx.emit(refused(Refusal::Absent));
+            return cx.emit(rejected(RejectReason::Absent));
         }
         let deletes = value.is_none();
         let entry = match value {
             Some(value) => self.replica.store.write(me, floor, key, value),
             None => self.replica.store.delete(me, floor, key),
         };
-        let Some(entry) = entry else { return cx.emit(refused(Refusal::TooManyKeys)) };
+        let Some(entry) = entry else { return cx.emit(rejected(RejectReason::TooManyKeys)) };
         cx.emit(Event::Wrote { number, dot: entry.dot });
         self.record_local_write(cx, entry.dot);
-        if deletes && generation == 0 && sweep::is_due(self.replica.store.state().view(me).iter()) {
-            self.sweep(cx);
+        if deletes && generation == 0 && compaction::is_due(self.replica.store.state().view(me).iter()) {
+            self.compact(cx);
         }
     }
 
     /// Writes a sweep that keeps the keys of this generation. Nobody asked for it, so there is no event.
-    fn sweep(&mut self, cx: &mut Context) {
+    fn compact(&mut self, cx: &mut Context) {
         if let Some(entry) =
-            self.replica.store.sweep(cx.start.me, u64::from(cx.start.generation) << COUNTER_BITS)
+            self.replica.store.compact(cx.start.me, u64::from(cx.start.generation) << COUNTER_BITS)
         {
             self.record_local_write(cx, entry.dot);
         }

@@ -53,7 +53,7 @@ enum Stage {
     /// The writes may be on their way.
     Announced,
     /// A later write has arrived, so they are not.
-    Overtaken,
+    OutOfOrder,
     Requested(Source),
 }
 
@@ -68,11 +68,11 @@ pub(crate) enum SourceState {
 
 /// How long a node waits for missing writes.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Patience {
+pub(crate) struct RepairTimeouts {
     /// From an announcement to the request.
     pub(crate) before_request: Duration,
     /// From a request to the request to another peer.
-    pub(crate) for_answer: Duration,
+    pub(crate) for_response: Duration,
 }
 
 impl Missing {
@@ -100,7 +100,7 @@ impl Missing {
 
     /// A peer sent writes up to `last`, but this node lacks earlier ones.
     /// The node requests all of them from this peer immediately.
-    pub(crate) fn add_overtaken(&mut self, now: Time, last: Dot, peer: NodeId) {
+    pub(crate) fn add_out_of_order(&mut self, now: Time, last: Dot, peer: NodeId) {
         let Some(writes) = self.entry(now, now, last.writer) else { return };
         writes.counter = writes.counter.max(last.counter);
         // The answer to an open request contains all that the peer sent before it.
@@ -108,7 +108,7 @@ impl Missing {
             writes.sources.retain(|source| source.peer != peer);
             writes.sources.insert(0, Source { peer, counter: last.counter });
             writes.sources.truncate(MAX_PEERS);
-            writes.stage = Stage::Overtaken;
+            writes.stage = Stage::OutOfOrder;
             writes.check_at = now;
             self.check_by(now);
         }
@@ -165,7 +165,7 @@ impl Missing {
     pub(crate) fn take_due_requests(
         &mut self,
         now: Time,
-        patience: Patience,
+        repair_timeouts: RepairTimeouts,
         state_of: impl Fn(NodeId) -> SourceState,
     ) -> BTreeMap<NodeId, Vec<NodeId>> {
         let mut requests: BTreeMap<NodeId, Vec<NodeId>> = BTreeMap::new();
@@ -177,11 +177,11 @@ impl Missing {
                 return true;
             }
             let waits_until = match writes.stage {
-                Stage::Announced => writes.since + patience.before_request,
+                Stage::Announced => writes.since + repair_timeouts.before_request,
                 Stage::Requested(source) if state_of(source.peer) == SourceState::Sending => {
                     writes.since + ANSWER_TIMEOUT_MAX
                 }
-                Stage::Requested(_) | Stage::Overtaken => now,
+                Stage::Requested(_) | Stage::OutOfOrder => now,
             };
             if waits_until > now {
                 // The patience shrinks with the lateness.
@@ -195,7 +195,7 @@ impl Missing {
             let source = writes.sources.remove(0);
             requests.entry(source.peer).or_default().push(writer);
             writes.stage = Stage::Requested(source);
-            writes.check_at = now + patience.for_answer;
+            writes.check_at = now + repair_timeouts.for_response;
             true
         });
         self.next = self.by_writer.values().map(|writes| writes.check_at).min();
@@ -222,7 +222,8 @@ mod tests {
 
     const WRITER: NodeId = NodeId(7);
     const DELAY: Duration = Duration::from_millis(100);
-    const PATIENCE: Patience = Patience { before_request: DELAY, for_answer: Duration::from_secs(1) };
+    const PATIENCE: RepairTimeouts =
+        RepairTimeouts { before_request: DELAY, for_response: Duration::from_secs(1) };
 
     fn at(millis: u64) -> Time {
         Time::ZERO + Duration::from_millis(millis)
@@ -279,9 +280,9 @@ mod tests {
     fn a_gap_is_requested_immediately_and_once_from_the_peer_that_showed_it() {
         let mut missing = Missing::default();
         missing.add_announced(at(0), DELAY, dot(3), NodeId(1));
-        missing.add_overtaken(at(10), dot(4), NodeId(5));
+        missing.add_out_of_order(at(10), dot(4), NodeId(5));
         assert_eq!(asked(&mut missing, 10), [5]);
-        missing.add_overtaken(at(11), dot(5), NodeId(5));
+        missing.add_out_of_order(at(11), dot(5), NodeId(5));
         assert!(asked(&mut missing, 11).is_empty());
     }
 
@@ -304,7 +305,7 @@ mod tests {
         for number in 0..2 * MAX_WRITERS as u32 {
             missing.add_announced(at(0), DELAY, Dot { writer: NodeId(number), counter: 1 }, NodeId(1));
             missing.add_announced(at(0), DELAY, dot(1), NodeId(number));
-            missing.add_overtaken(at(0), dot(1), NodeId(number));
+            missing.add_out_of_order(at(0), dot(1), NodeId(number));
         }
         assert_eq!(missing.by_writer.len(), MAX_WRITERS);
         assert_eq!(missing.by_writer[&WRITER].sources.len(), MAX_PEERS);

@@ -29,10 +29,10 @@ use crate::{
 const BATCH_BURST: u32 = 4;
 
 /// A receipt that is this late shows a long queue. An even later one shows a broken path.
-const LATE_RECEIPT: Range<Duration> = Duration::from_millis(750)..Duration::from_secs(10);
+const LATE_FLOW_ACK: Range<Duration> = Duration::from_millis(750)..Duration::from_secs(10);
 
 /// A peer counts as reachable for this long after a receipt, plus two round trips.
-const REACHABLE_AFTER_RECEIPT: Duration = Duration::from_secs(1);
+const REACHABLE_AFTER_FLOW_ACK: Duration = Duration::from_secs(1);
 
 /// The values that wait for one peer, and the limits for them.
 #[derive(Debug, Default)]
@@ -44,7 +44,7 @@ pub(super) struct Outbox {
     batches: TokenBucket,
     /// The time of the last batch. Messages of the same moment share its packets, so they need no token.
     batch_at: Option<Time>,
-    last_receipt_at: Option<Time>,
+    last_flow_ack_at: Option<Time>,
 }
 
 impl Outbox {
@@ -62,8 +62,8 @@ impl Outbox {
 }
 
 /// Answers a peer that asks for a receipt.
-pub(crate) fn send_receipt(cx: &mut Context, to: NodeId) {
-    cx.send(to, Channel::Stream, Cause::Announce, Body::Receipt { arrived_at_us: clock_us(cx.now) });
+pub(crate) fn send_flow_ack(cx: &mut Context, to: NodeId) {
+    cx.send(to, Channel::Stream, Cause::Announce, Body::FlowAck { arrived_at_us: clock_us(cx.now) });
 }
 
 impl Replica {
@@ -105,14 +105,14 @@ impl Replica {
     /// Measures the delay of a new connection before an exchange fills its queue.
     /// A later measurement would mistake the queueing delay for the delay of the path.
     pub(crate) fn measure_path(&mut self, cx: &mut Context, peer: NodeId) {
-        ask_for_receipt(cx, peer, &mut self.outbox(peer).window);
+        request_flow_ack(cx, peer, &mut self.outbox(peer).window);
     }
 
     /// The bytes that leave for a peer without a request for a receipt between them.
     pub(crate) fn burst_bytes(&self, peer: NodeId) -> usize {
         self.outboxes
             .get(peer)
-            .map_or(0, |outbox| outbox.window.receipt_bytes().min(outbox.window.message_bytes()))
+            .map_or(0, |outbox| outbox.window.flow_ack_bytes().min(outbox.window.message_bytes()))
     }
 
     /// Queues the whole state.
@@ -132,10 +132,10 @@ impl Replica {
     ) {
         if cx.links.is_up(to) {
             let window = &mut self.outbox(to).window;
-            ask_for_receipt(cx, to, window);
+            request_flow_ack(cx, to, window);
             cx.send(to, Channel::Stream, cause, body);
             window.record_sent(bytes);
-            ask_for_receipt(cx, to, window);
+            request_flow_ack(cx, to, window);
         }
     }
 
@@ -146,13 +146,13 @@ impl Replica {
 
     /// Whether a peer's receipt is overdue.
     pub(crate) fn is_stalled(&self, cx: &Context, peer: NodeId) -> bool {
-        self.outboxes.get(peer).is_some_and(|outbox| LATE_RECEIPT.start <= outbox.window.lateness(cx.now))
+        self.outboxes.get(peer).is_some_and(|outbox| LATE_FLOW_ACK.start <= outbox.window.lateness(cx.now))
     }
 
     /// Whether the receipts of several live peers are late. The queue is then probably at this node's own uplink.
     pub(crate) fn is_congested(&self, cx: &Context) -> bool {
         let mut late = self.outboxes.iter().filter(|(peer, outbox)| {
-            LATE_RECEIPT.contains(&outbox.window.lateness(cx.now))
+            LATE_FLOW_ACK.contains(&outbox.window.lateness(cx.now))
                 && cx.members.status(*peer) == Status::Alive
         });
         late.nth(1).is_some()
@@ -160,11 +160,11 @@ impl Replica {
 
     /// Whether a wait for this peer's window, or for late receipts, is due to a link that is slow but still delivers.
     pub(crate) fn waits_for_reachable_peer(&self, cx: &Context, awaited: Option<NodeId>) -> bool {
-        let recently = REACHABLE_AFTER_RECEIPT + 2 * cx.round_trip;
+        let recently = REACHABLE_AFTER_FLOW_ACK + 2 * cx.round_trip;
         self.outboxes.iter().any(|(peer, outbox)| {
             let is_blocking = awaited == Some(peer) && !outbox.window.is_open()
-                || LATE_RECEIPT.contains(&outbox.window.lateness(cx.now));
-            is_blocking && outbox.last_receipt_at.is_some_and(|at| cx.now.since(at) < recently)
+                || LATE_FLOW_ACK.contains(&outbox.window.lateness(cx.now));
+            is_blocking && outbox.last_flow_ack_at.is_some_and(|at| cx.now.since(at) < recently)
         })
     }
 
@@ -176,7 +176,7 @@ impl Replica {
         let dots: Vec<Dot> =
             outbox.backlog.take_pushes_except(cx.start.me).into_iter().map(last_write).collect();
         for dots in dots.chunks(DIGEST_WRITERS as usize) {
-            cx.send(to, Channel::Stream, Cause::Announce, Body::Have(dots.to_vec()));
+            cx.send(to, Channel::Stream, Cause::Announce, Body::IHave(dots.to_vec()));
         }
     }
 
@@ -189,11 +189,11 @@ impl Replica {
         }
     }
 
-    pub(crate) fn handle_receipt(&mut self, cx: &mut Context, from: NodeId, arrived_at_us: u32) {
+    pub(crate) fn handle_flow_ack(&mut self, cx: &mut Context, from: NodeId, arrived_at_us: u32) {
         let is_busy = self.outboxes.iter().any(|(_, outbox)| outbox.window.is_busy());
         if let Some(outbox) = self.outboxes.get_mut(from) {
-            outbox.last_receipt_at = Some(cx.now);
-            outbox.window.handle_receipt(cx.now, arrived_at_us, is_busy);
+            outbox.last_flow_ack_at = Some(cx.now);
+            outbox.window.handle_flow_ack(cx.now, arrived_at_us, is_busy);
             self.send_backlog(cx, from);
         }
     }
@@ -230,7 +230,7 @@ impl Replica {
         let interval = cx.config.batch_interval;
         while let Some(outbox) = self.outboxes.get_mut(to) {
             // A window that has shrunk can need a receipt before anything is sent.
-            ask_for_receipt(cx, to, &mut outbox.window);
+            request_flow_ack(cx, to, &mut outbox.window);
             if !outbox.window.is_open() {
                 return;
             }
@@ -251,12 +251,12 @@ impl Replica {
                 outbox.batches.spend(cx.now, interval);
                 outbox.batch_at = Some(cx.now);
             }
-            let bytes_max = outbox.window.receipt_bytes().min(CHUNK_BYTES);
+            let bytes_max = outbox.window.flow_ack_bytes().min(CHUNK_BYTES);
             let Some((body, bytes)) = outbox.backlog.pop(&self.store, bytes_max) else { return };
             outbox.window.record_sent(bytes);
             // The backlog also sends the writes that were applied while it waited.
             if let Body::Delta { entries, .. } = &body {
-                self.record_crossed(cx, to, entries);
+                self.record_exchanged(cx, to, entries);
             }
             cx.send(to, Channel::Stream, Cause::Delta, body);
         }
@@ -268,8 +268,8 @@ impl Replica {
 }
 
 /// Asks for a receipt, if one is due.
-fn ask_for_receipt(cx: &mut Context, to: NodeId, window: &mut Window) {
+fn request_flow_ack(cx: &mut Context, to: NodeId, window: &mut Window) {
     if window.poll_request(cx.now) {
-        cx.send(to, Channel::Stream, Cause::Announce, Body::AskReceipt);
+        cx.send(to, Channel::Stream, Cause::Announce, Body::FlowAckRequest);
     }
 }

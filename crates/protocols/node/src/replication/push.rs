@@ -47,7 +47,7 @@ impl Replication {
                 rest.last().filter(|last| last.dot.counter > self.replica.store.version(last.dot.writer))
             {
                 has_gap = true;
-                self.strategy.push_overtook(&mut self.replica, cx, from, last.dot);
+                self.strategy.push_out_of_order(&mut self.replica, cx, from, last.dot);
             }
         }
 

@@ -7,7 +7,7 @@ use rumormill_protocol::{Cause, Channel, Dot, NodeId, Time};
 
 use super::{
     Replica, Replication,
-    missing::{Patience, SourceState},
+    missing::{RepairTimeouts, SourceState},
 };
 use crate::{
     node::Context,
@@ -17,10 +17,10 @@ use crate::{
 
 impl Replication {
     /// A peer announces writes.
-    pub(crate) fn handle_have(&mut self, cx: &mut Context, from: NodeId, dots: &[Dot]) {
+    pub(crate) fn handle_ihave(&mut self, cx: &mut Context, from: NodeId, dots: &[Dot]) {
         self.replica.record_held(cx, from, dots);
         self.replica.unqueue(from, dots);
-        let delay = self.strategy.patience(&self.replica, cx).before_request;
+        let delay = self.strategy.repair_timeouts(&self.replica, cx).before_request;
         let mut overflow = BTreeSet::new();
         for dot in dots {
             if dot.writer.index() < MAX_MEMBERS
@@ -32,7 +32,7 @@ impl Replication {
         }
         // A peer tells each change only once.
         if self.replica.is_periodic && !overflow.is_empty() {
-            self.replica.send_want(cx, from, false, overflow.into_iter().take(DIGEST_WRITERS as usize));
+            self.replica.send_iwant(cx, from, false, overflow.into_iter().take(DIGEST_WRITERS as usize));
         }
         self.strategy.request_missing(&mut self.replica, cx);
     }
@@ -53,16 +53,16 @@ impl Replication {
                 theirs.is_last() && theirs.versions.iter().next().is_some();
         } else {
             for dots in newer_here.chunks(DIGEST_WRITERS as usize) {
-                cx.send(from, Channel::Stream, Cause::Digest, Body::Have(dots.to_vec()));
+                cx.send(from, Channel::Stream, Cause::Digest, Body::IHave(dots.to_vec()));
             }
         }
-        self.handle_have(cx, from, &newer_there);
-        self.end_recall_if_arrived(cx);
+        self.handle_ihave(cx, from, &newer_there);
+        self.end_recovery_if_arrived(cx);
     }
 
     /// A peer requests the writes of some writers that are newer than the given versions. With `eager` it also wants new writes
     /// immediately.
-    pub(crate) fn handle_want(
+    pub(crate) fn handle_iwant(
         &mut self,
         cx: &mut Context,
         from: NodeId,
@@ -87,17 +87,19 @@ impl Replica {
     pub(crate) fn take_due_requests(
         &mut self,
         cx: &Context,
-        patience: Patience,
+        repair_timeouts: RepairTimeouts,
     ) -> BTreeMap<NodeId, Vec<NodeId>> {
         let state_of = |peer| match self.cursors.get(peer) {
             None => SourceState::Disconnected,
-            Some(cursor) if cursor.has_repaired_within(cx.now, patience.for_answer) => SourceState::Sending,
+            Some(cursor) if cursor.has_repaired_within(cx.now, repair_timeouts.for_response) => {
+                SourceState::Sending
+            }
             Some(_) => SourceState::Idle,
         };
-        self.missing.take_due_requests(cx.now, patience, state_of)
+        self.missing.take_due_requests(cx.now, repair_timeouts, state_of)
     }
 
-    pub(crate) fn send_want(
+    pub(crate) fn send_iwant(
         &self,
         cx: &mut Context,
         to: NodeId,
@@ -105,6 +107,6 @@ impl Replica {
         writers: impl IntoIterator<Item = NodeId>,
     ) {
         let after = writers.into_iter().map(|writer| (writer, self.store.version(writer))).collect();
-        cx.send(to, Channel::Stream, Cause::Announce, Body::Want { eager, after });
+        cx.send(to, Channel::Stream, Cause::Announce, Body::IWant { eager, after });
     }
 }

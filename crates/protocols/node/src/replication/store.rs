@@ -1,12 +1,12 @@
 //! The replicated state: for each writer, a log of the writes that no later write has replaced.
 
 mod boot;
+pub(super) mod compaction;
 mod journal;
 mod page_estimate;
 mod siblings;
 mod snapshot;
 mod state_page;
-pub(super) mod sweep;
 mod version_list;
 mod writer_log;
 
@@ -24,7 +24,7 @@ use self::{
 };
 pub use self::{state_page::StatePage, version_list::VersionList};
 use crate::{
-    pool::Pool,
+    shared_cache::SharedCache,
     util::{
         limits::{COUNTER_BITS, MAX_MEMBERS},
         writes_hash,
@@ -45,7 +45,7 @@ const JOURNAL_FROM: usize = 128;
 #[derive(Debug, Default)]
 pub(crate) struct NodeStore {
     state: Snapshot,
-    pool: Option<Arc<Pool>>,
+    pool: Option<Arc<SharedCache>>,
     hash: u64,
     shared: SharedKeys,
     /// New writes to shared keys that lack a part of the context of the writes that they replaced.
@@ -54,7 +54,7 @@ pub(crate) struct NodeStore {
 }
 
 impl NodeStore {
-    pub(crate) fn new(pool: Option<Arc<Pool>>) -> Self {
+    pub(crate) fn new(pool: Option<Arc<SharedCache>>) -> Self {
         Self { pool, ..Self::default() }
     }
 
@@ -72,7 +72,7 @@ impl NodeStore {
         self.state
             .view(writer)
             .iter()
-            .filter(|entry| !sweep::is_sweep(entry))
+            .filter(|entry| !compaction::is_compaction(entry))
             .map(|entry| entry.value.len())
             .sum()
     }
@@ -88,7 +88,7 @@ impl NodeStore {
             self.state.changed_log(writer).map_or_else(|| self.state.boot_log(writer).len(), |log| log.len());
         let goes_one_by_one = self.pool.is_some() && run.len() <= SHARED_STEPS_MAX
             || (JOURNAL_FROM..=MAX_KEYS.saturating_sub(run.len())).contains(&keys);
-        if goes_one_by_one && !run.iter().any(sweep::is_sweep) {
+        if goes_one_by_one && !run.iter().any(compaction::is_compaction) {
             return run.iter().map(|write| self.apply_shared(write)).collect();
         }
         self.apply_by_copy(writer, run)
@@ -129,7 +129,7 @@ impl NodeStore {
         let mut new = vec![false; run.len()];
         for (entry, new) in run.iter().zip(&mut new) {
             // Each sweep takes a pass over the whole log, so only one is allowed in a message.
-            let sweeps = sweep::is_sweep(entry);
+            let sweeps = compaction::is_compaction(entry);
             if entry.dot.counter <= version
                 || sweeps && std::mem::replace(&mut has_swept, true)
                 || !log.replace(&entry.key) && log.len() >= MAX_KEYS
@@ -137,7 +137,7 @@ impl NodeStore {
                 continue;
             }
             if sweeps {
-                log.change(|log| log.retain(|earlier| sweep::keeps(entry, earlier)));
+                log.change(|log| log.retain(|earlier| compaction::keeps(entry, earlier)));
             }
             log.push(entry.clone());
             version = entry.dot.counter;
@@ -168,8 +168,8 @@ impl NodeStore {
                 by_key.insert(&entry.key, entry);
             }
         }
-        if let Some(&last_sweep) = by_key.get(sweep::KEY) {
-            by_key.retain(|_, entry| sweep::keeps(last_sweep, entry));
+        if let Some(&last_sweep) = by_key.get(compaction::KEY) {
+            by_key.retain(|_, entry| compaction::keeps(last_sweep, entry));
         }
         let mut log: Vec<Entry> = by_key.into_values().cloned().collect();
         log.sort_unstable_by_key(|entry| entry.dot);
@@ -225,9 +225,9 @@ impl NodeStore {
 
     /// Writes a sweep, which keeps the keys that have got a value above the counter `floor`.
     /// Returns `None` if the list would be too long.
-    pub(crate) fn sweep(&mut self, writer: NodeId, floor: u64) -> Option<Entry> {
-        let value = sweep::value(self.writes_after(writer, floor))?;
-        self.append(writer, floor, Arc::from(sweep::KEY), value, false)
+    pub(crate) fn compact(&mut self, writer: NodeId, floor: u64) -> Option<Entry> {
+        let value = compaction::value(self.writes_after(writer, floor))?;
+        self.append(writer, floor, Arc::from(compaction::KEY), value, false)
     }
 
     fn append(&mut self, writer: NodeId, floor: u64, key: Key, value: Value, deletes: bool) -> Option<Entry> {
@@ -414,7 +414,7 @@ mod tests {
 
     #[test]
     fn nodes_with_a_pool_share_logs_that_they_received_separately() {
-        let pool = Arc::new(Pool::default());
+        let pool = Arc::new(SharedCache::default());
         let mut stores = [0, 1].map(|_| NodeStore::new(Some(Arc::clone(&pool))));
         for store in &mut stores {
             store.load(warm());
@@ -437,7 +437,7 @@ mod tests {
             writes in proptest::collection::vec((0u64..170, 0usize..30, 0u64..300), 1..150),
         ) {
             let writer = NodeId(1);
-            let pool = Arc::new(Pool::default());
+            let pool = Arc::new(SharedCache::default());
             let first: Vec<_> = (1..=127).map(|key| entry(1, key, &key.to_string())).collect();
             let mut nodes = [0, 1].map(|_| (NodeStore::new(Some(Arc::clone(&pool))), first.clone()));
             for (number, (store, plain)) in nodes.iter_mut().enumerate() {
@@ -472,7 +472,7 @@ mod tests {
             for (key, kind, receives) in steps {
                 let key = Arc::from(["a", "b", "c", "d", "e"][key]);
                 let write = match kind {
-                    0 => source.sweep(writer, 0),
+                    0 => source.compact(writer, 0),
                     1 | 2 => source.delete(writer, 0, key),
                     _ => source.write(writer, 0, key, Arc::from([kind])),
                 };

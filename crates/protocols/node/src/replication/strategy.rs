@@ -4,7 +4,7 @@ use std::{fmt::Debug, time::Duration};
 
 use rumormill_protocol::{Counter, Dot, NodeId, Time};
 
-use super::{Patience, Replica, request_timeout};
+use super::{RepairTimeouts, Replica, request_timeout};
 use crate::{node::Context, wire::Body};
 
 /// Decides when a node sends writes, to whom, and in what form.
@@ -34,7 +34,7 @@ pub(crate) trait Strategy: Debug + Send {
     }
 
     /// Both ends of a connection have sent a Hello, so the peer's cursor can be placed.
-    fn greeted(&mut self, replica: &mut Replica, cx: &mut Context, greeting: Greeting);
+    fn hello_exchanged(&mut self, replica: &mut Replica, cx: &mut Context, hello_outcome: HelloOutcome);
 
     /// A batch of local or received writes is about to be applied.
     fn before_writes(&mut self, replica: &Replica, cx: &Context) {}
@@ -64,7 +64,7 @@ pub(crate) trait Strategy: Debug + Send {
     }
 
     /// Pushed writes up to `last` were dropped, because earlier ones by the same writer are missing.
-    fn push_overtook(&mut self, replica: &mut Replica, cx: &Context, from: NodeId, last: Dot) {}
+    fn push_out_of_order(&mut self, replica: &mut Replica, cx: &Context, from: NodeId, last: Dot) {}
 
     /// A message of writes that this node didn't request has been applied.
     fn push_applied(&mut self, replica: &mut Replica, cx: &mut Context, from: NodeId, outcome: PushOutcome) {
@@ -74,14 +74,14 @@ pub(crate) trait Strategy: Debug + Send {
     }
 
     /// How long to wait for an announced write. By default values come only on request, so there's no point in waiting.
-    fn patience(&self, replica: &Replica, cx: &Context) -> Patience {
-        Patience { before_request: Duration::ZERO, for_answer: request_timeout(cx) }
+    fn repair_timeouts(&self, replica: &Replica, cx: &Context) -> RepairTimeouts {
+        RepairTimeouts { before_request: Duration::ZERO, for_response: request_timeout(cx) }
     }
 
     /// Requests the announced writes that are overdue.
     fn request_missing(&mut self, replica: &mut Replica, cx: &mut Context) {
-        for (peer, writers) in replica.take_due_requests(cx, self.patience(replica, cx)) {
-            replica.send_want(cx, peer, false, writers);
+        for (peer, writers) in replica.take_due_requests(cx, self.repair_timeouts(replica, cx)) {
+            replica.send_iwant(cx, peer, false, writers);
         }
     }
 
@@ -116,7 +116,7 @@ pub(crate) enum LinkChange {
 
 /// The outcome of an exchange of Hellos.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Greeting {
+pub(crate) struct HelloOutcome {
     pub(crate) peer: NodeId,
     /// The length of the log when the Hello was sent, if both states were equal then.
     pub(crate) equal_at: Option<u64>,

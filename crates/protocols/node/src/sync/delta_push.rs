@@ -33,7 +33,7 @@ impl Offer for NewValues {
 
     fn send(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) {
         if !replica.has_position(cx, peer) {
-            cx.send(peer, Channel::Stream, Cause::Digest, Body::AskDigest);
+            cx.send(peer, Channel::Stream, Cause::Digest, Body::DigestRequest);
         } else if let Some(unsent) = replica.unsent(cx, peer) {
             // A neighbor has every write before its cursor, so these are exactly the ones it lacks.
             replica.queue_pushes(cx, peer, unsent, Reason::Repair);
@@ -44,5 +44,5 @@ impl Offer for NewValues {
 /// Push doubles the informed nodes in each round, and a value then still has to cross the remaining links.
 /// After three rounds per neighbor, 95% of the links have had an exchange.
 fn warm_up(config: &Config, nodes: usize, _writes_per_second: f64) -> Duration {
-    config.sync_interval * (nodes.ilog2() + 1 + 3 * config.partners.min(nodes - 1) as u32)
+    config.sync_interval * (nodes.ilog2() + 1 + 3 * config.neighbors.min(nodes - 1) as u32)
 }

@@ -18,8 +18,8 @@ use crate::{
     config::{Config, Peers},
     node::Context,
     replication::{
-        Greeting, LinkChange, Patience, PushOutcome, Reason, Reconciliation, Replica, Strategy, SyncTimer,
-        request_timeout, shared_digests,
+        HelloOutcome, LinkChange, PushOutcome, Reason, Reconciliation, RepairTimeouts, Replica, Strategy,
+        SyncTimer, request_timeout, shared_digests,
     },
     util::PeerMap,
     wire::Body,
@@ -107,8 +107,8 @@ impl Strategy for DeltaTree {
         true
     }
 
-    fn greeted(&mut self, replica: &mut Replica, cx: &mut Context, greeting: Greeting) {
-        replica.reset_cursor(cx, greeting, self.recent.begin(recent_since(cx), replica.log_end()));
+    fn hello_exchanged(&mut self, replica: &mut Replica, cx: &mut Context, hello_outcome: HelloOutcome) {
+        replica.reset_cursor(cx, hello_outcome, self.recent.begin(recent_since(cx), replica.log_end()));
     }
 
     fn before_writes(&mut self, replica: &Replica, cx: &Context) {
@@ -146,8 +146,8 @@ impl Strategy for DeltaTree {
         false
     }
 
-    fn push_overtook(&mut self, replica: &mut Replica, cx: &Context, from: NodeId, last: Dot) {
-        replica.missing.add_overtaken(cx.now, last, from);
+    fn push_out_of_order(&mut self, replica: &mut Replica, cx: &Context, from: NodeId, last: Dot) {
+        replica.missing.add_out_of_order(cx.now, last, from);
     }
 
     fn push_applied(&mut self, replica: &mut Replica, cx: &mut Context, from: NodeId, outcome: PushOutcome) {
@@ -162,11 +162,11 @@ impl Strategy for DeltaTree {
 
     /// In a congested tree, an announcement overtakes its write. Requesting it would send the value twice and add to
     /// the congestion, so a node waits twice as long as other announced writes have taken.
-    fn patience(&self, replica: &Replica, cx: &Context) -> Patience {
+    fn repair_timeouts(&self, replica: &Replica, cx: &Context) -> RepairTimeouts {
         let backlog = 2 * replica.missing.lateness(cx.now);
-        Patience {
+        RepairTimeouts {
             before_request: tree_crossing_time(cx).max(cx.config.gossip_interval) + backlog,
-            for_answer: request_timeout(cx) + backlog,
+            for_response: request_timeout(cx) + backlog,
         }
     }
 
@@ -176,14 +176,14 @@ impl Strategy for DeltaTree {
             return replica.missing.postpone(cx.now + cx.config.gossip_interval);
         }
 
-        for (peer, writers) in replica.take_due_requests(cx, self.patience(replica, cx)) {
+        for (peer, writers) in replica.take_due_requests(cx, self.repair_timeouts(replica, cx)) {
             // The peer replaces the link that should have brought the writes. Under congestion they are more likely
             // just late, and another link would add traffic.
             let eager = !replica.missing.is_congested(cx.now);
             if eager {
                 self.add_backup(peer);
             }
-            replica.send_want(cx, peer, eager, writers);
+            replica.send_iwant(cx, peer, eager, writers);
         }
     }
 
@@ -229,7 +229,7 @@ impl DeltaTree {
 impl LinkRole {
     /// After the first wave any connection may be eager, because one end learns of a change of neighbors before the other.
     fn is_eager(self, cx: &Context, peer: NodeId) -> bool {
-        self == Self::Eager || self == Self::Undecided && cx.partners.contains(peer)
+        self == Self::Eager || self == Self::Undecided && cx.neighbors.contains(peer)
     }
 }
 

@@ -9,7 +9,7 @@ use super::SyncSetting;
 use crate::{
     config::Config,
     node::{Context, NodePart},
-    replication::{Greeting, LinkChange, Replica, Strategy, SyncTimer},
+    replication::{HelloOutcome, LinkChange, Replica, Strategy, SyncTimer},
     wire::Body,
 };
 
@@ -75,9 +75,9 @@ impl<O: Offer> Strategy for Periodic<O> {
         let interval = cx.config.sync_interval;
         let mut ready = Vec::new();
         for (index, slot) in self.slots.iter_mut().enumerate().filter(|(_, slot)| slot.due_at <= cx.now) {
-            let is_under_way =
+            let is_in_flight =
                 slot.peer.is_some_and(|peer| replica.is_sending_to(peer) && !replica.is_stalled(cx, peer));
-            if is_under_way || replica.is_congested(cx) {
+            if is_in_flight || replica.is_congested(cx) {
                 slot.due_at = cx.now + interval / TRIES_PER_INTERVAL;
                 self.postponements += u64::from(replica.waits_for_reachable_peer(cx, slot.peer));
             } else {
@@ -109,11 +109,11 @@ impl<O: Offer> Strategy for Periodic<O> {
         }
     }
 
-    fn greeted(&mut self, replica: &mut Replica, cx: &mut Context, greeting: Greeting) {
+    fn hello_exchanged(&mut self, replica: &mut Replica, cx: &mut Context, hello_outcome: HelloOutcome) {
         // A repeated Hello leaves the cursor alone, and an unknown position waits for the next exchange.
-        replica.place_cursor_if_unknown(greeting.peer, greeting.equal_at);
-        if replica.take_owed(greeting.peer) {
-            self.send_offer(replica, cx, greeting.peer);
+        replica.place_cursor_if_unknown(hello_outcome.peer, hello_outcome.equal_at);
+        if replica.take_sync_pending(hello_outcome.peer) {
+            self.send_offer(replica, cx, hello_outcome.peer);
         }
     }
 
@@ -134,7 +134,7 @@ impl<O: Offer> Periodic<O> {
     fn random_free_peer(&self, cx: &mut Context) -> Option<NodeId> {
         let taken: Vec<NodeId> = self.slots.iter().filter_map(|slot| slot.peer).collect();
         if cx.config.is_sticky() {
-            let mut neighbors = cx.connected_partners();
+            let mut neighbors = cx.connected_neighbors();
             neighbors.retain(|peer| !taken.contains(peer));
             neighbors.choose(&mut cx.random[NodePart::Replication]).copied()
         } else {
@@ -158,11 +158,11 @@ impl<O: Offer> Periodic<O> {
             return;
         }
 
-        if cx.links.has_greeted(peer) {
+        if cx.links.has_exchanged_hello(peer) {
             self.offers_sent += 1;
             self.offer.send(replica, cx, peer);
         } else {
-            replica.owe_writes(peer);
+            replica.mark_sync_pending(peer);
         }
     }
 }

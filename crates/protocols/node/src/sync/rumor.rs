@@ -10,7 +10,7 @@ use super::{
 use crate::{
     config::{Config, Peers},
     node::Context,
-    replication::{Greeting, Reason, Reconciliation, Replica, Strategy},
+    replication::{HelloOutcome, Reason, Reconciliation, Replica, Strategy},
 };
 
 pub(super) const DEFINITION: Definition = Definition {
@@ -38,10 +38,10 @@ impl Strategy for Rumor {
         their_state == cx.summary.state || !cx.record_state_mismatch()
     }
 
-    fn greeted(&mut self, replica: &mut Replica, cx: &mut Context, greeting: Greeting) {
-        replica.reset_cursor(cx, greeting, self.recent.begin(recent_since(cx), replica.log_end()));
-        if replica.take_owed(greeting.peer) {
-            push(replica, cx, greeting.peer);
+    fn hello_exchanged(&mut self, replica: &mut Replica, cx: &mut Context, hello_outcome: HelloOutcome) {
+        replica.reset_cursor(cx, hello_outcome, self.recent.begin(recent_since(cx), replica.log_end()));
+        if replica.take_sync_pending(hello_outcome.peer) {
+            push(replica, cx, hello_outcome.peer);
         }
     }
 
@@ -66,15 +66,15 @@ impl Strategy for Rumor {
     }
 
     fn state_differs(&mut self, replica: &mut Replica, cx: &mut Context, peer: NodeId) -> bool {
-        replica.doubt(peer, cx.begin_state_repair());
+        replica.mark_for_resync(peer, cx.begin_state_repair());
         true
     }
 }
 
 /// Sends a peer the writes after its cursor, now or after the next Hello.
 fn push(replica: &mut Replica, cx: &mut Context, peer: NodeId) {
-    if !cx.links.has_greeted(peer) {
-        replica.owe_writes(peer);
+    if !cx.links.has_exchanged_hello(peer) {
+        replica.mark_sync_pending(peer);
     } else if let Some(unsent) = replica.unsent(cx, peer) {
         replica.queue_pushes(cx, peer, unsent, Reason::Rumor);
     }
@@ -92,7 +92,7 @@ fn recent_since(cx: &Context) -> Time {
 fn cost(config: &Config, _: &ClusterShape) -> Cost {
     Cost {
         packets_per_write: Cost::PACKETS_PER_FLOODED_WRITE,
-        write_packets_per_second_max: config.partners as f64 / config.gossip_interval.as_secs_f64(),
+        write_packets_per_second_max: config.neighbors as f64 / config.gossip_interval.as_secs_f64(),
         state_exchange: None,
     }
 }

@@ -3,6 +3,7 @@
 //! A message consists of one header byte `vvkkkkkc` (version, kind, compressed) and the body.
 //! A compressed body consists of its length as a varint and one zstd frame.
 
+mod compression;
 mod entropy;
 #[cfg(test)]
 mod estimate_tests;
@@ -11,14 +12,13 @@ mod page_tests;
 mod quorum;
 mod read;
 mod sizes;
-mod squeeze;
 mod write;
 
 use rumormill_protocol::{DecodeError, MAX_MESSAGE_BYTES, Reader, Sizes, Wire};
 
 use self::{
+    compression::{compressed, compressed_batch, decompressed},
     entropy::is_incompressible,
-    squeeze::{compressed, compressed_batch, decompressed},
     write::Writer,
 };
 use crate::{
@@ -43,7 +43,7 @@ impl Wire for Message {
         let payload = out.len() - start;
         if self.compression == Compression::Zstd
             && payload > COMPRESS_FROM_BYTES
-            && let Some(shorter) = shortened(&self.body, &out[start + 1..])
+            && let Some(shorter) = compress_if_smaller(&self.body, &out[start + 1..])
         {
             out.truncate(start);
             out.push((VERSION << VERSION_SHIFT) | (kind << 1) | 1);
@@ -78,7 +78,7 @@ impl Wire for Message {
 }
 
 /// The compressed form of a body with the bytes `plain`, if that is shorter.
-fn shortened(body: &Body, plain: &[u8]) -> Option<Vec<u8>> {
+fn compress_if_smaller(body: &Body, plain: &[u8]) -> Option<Vec<u8>> {
     match body {
         Body::Delta { entries, .. } | Body::Rumors(entries) | Body::Run { entries, .. } => {
             if is_incompressible(entries, plain.len()) {
@@ -99,25 +99,25 @@ mod kind {
     pub(super) const UPDATES: u8 = 3;
     pub(super) const HELLO: u8 = 4;
     pub(super) const MEMBERS: u8 = 5;
-    pub(super) const ASK_DIGEST: u8 = 6;
+    pub(super) const DIGEST_REQUEST: u8 = 6;
     pub(super) const DIGEST: u8 = 7;
     pub(super) const DELTA: u8 = 8;
     pub(super) const FULL_STATE: u8 = 9;
     pub(super) const RUMORS: u8 = 11;
-    pub(super) const HAVE: u8 = 16;
+    pub(super) const IHAVE: u8 = 16;
     pub(super) const GRAFT: u8 = 17;
     pub(super) const PRUNE: u8 = 18;
     pub(super) const WAVE: u8 = 21;
     pub(super) const NACK: u8 = 12;
     pub(super) const ELECTION: u8 = 19;
     pub(super) const PROPOSAL: u8 = 20;
-    pub(super) const WANT: u8 = 14;
+    pub(super) const IWANT: u8 = 14;
     pub(super) const NAMES: u8 = 13;
     pub(super) const VERSIONS: u8 = 15;
     pub(super) const RUN: u8 = 22;
-    pub(super) const ASK_RECEIPT: u8 = 23;
-    pub(super) const RECEIPT: u8 = 24;
-    pub(super) const CLOSED: u8 = 25;
+    pub(super) const FLOW_ACK_REQUEST: u8 = 23;
+    pub(super) const FLOW_ACK: u8 = 24;
+    pub(super) const PAST_WRITES_HASH: u8 = 25;
     pub(super) const INVENTORY: u8 = 26;
     pub(super) const EXCHANGE: u8 = 27;
     pub(super) const CHANGES: u8 = 28;
@@ -131,25 +131,25 @@ const fn kind_of(body: &Body) -> u8 {
         Body::Updates(_) => kind::UPDATES,
         Body::Hello(_) => kind::HELLO,
         Body::Members { .. } => kind::MEMBERS,
-        Body::AskDigest => kind::ASK_DIGEST,
+        Body::DigestRequest => kind::DIGEST_REQUEST,
         Body::Digest(_) => kind::DIGEST,
         Body::Delta { .. } => kind::DELTA,
         Body::FullState(_) => kind::FULL_STATE,
         Body::Rumors(_) => kind::RUMORS,
-        Body::Have(_) => kind::HAVE,
+        Body::IHave(_) => kind::IHAVE,
         Body::Graft => kind::GRAFT,
         Body::Prune => kind::PRUNE,
         Body::Wave(_) => kind::WAVE,
         Body::Nack { .. } => kind::NACK,
         Body::Election(_) => kind::ELECTION,
         Body::Proposal(_) => kind::PROPOSAL,
-        Body::Want { .. } => kind::WANT,
+        Body::IWant { .. } => kind::IWANT,
         Body::Names { .. } => kind::NAMES,
         Body::Versions(_) => kind::VERSIONS,
         Body::Run { .. } => kind::RUN,
-        Body::AskReceipt => kind::ASK_RECEIPT,
-        Body::Receipt { .. } => kind::RECEIPT,
-        Body::Closed { .. } => kind::CLOSED,
+        Body::FlowAckRequest => kind::FLOW_ACK_REQUEST,
+        Body::FlowAck { .. } => kind::FLOW_ACK,
+        Body::PastWritesHash { .. } => kind::PAST_WRITES_HASH,
         Body::Inventory { .. } => kind::INVENTORY,
         Body::Exchange => kind::EXCHANGE,
         Body::Changes(_) => kind::CHANGES,
@@ -217,7 +217,7 @@ mod tests {
                 members: 2,
                 state: 3,
                 generation: 0,
-                settled: 0,
+                decided: 0,
             }),
             Body::Hello(Hello {
                 answer: true,
@@ -226,10 +226,10 @@ mod tests {
                 members: 2,
                 state: 3,
                 generation: 9,
-                settled: 300,
+                decided: 300,
             }),
             Body::Members { first: 5, more: true, dense: vec![MemberState::alive(1); 200], updates },
-            Body::AskDigest,
+            Body::DigestRequest,
             Body::Digest(Digest {
                 first: 2,
                 end: u32::MAX,
@@ -240,24 +240,24 @@ mod tests {
                 entries: vec![entry(1, 1, b"one"), entry(1, 2, b"two"), entry(2, 1, &[7; 500])],
             },
             Body::Rumors(vec![entry(1, 9, b"one"), entry(7, 2, b"two")]),
-            Body::Have(
+            Body::IHave(
                 [(1, 9), (1, u64::MAX), (700, 1)]
                     .map(|(writer, counter)| Dot { writer: NodeId(writer), counter })
                     .to_vec(),
             ),
             Body::Graft,
-            Body::Want { eager: true, after: vec![(NodeId(1), 0), (NodeId(700), u64::MAX)] },
+            Body::IWant { eager: true, after: vec![(NodeId(1), 0), (NodeId(700), u64::MAX)] },
             Body::Prune,
             Body::Wave(crate::Wave { epoch: 1 << 40, root: NodeId(700), distance: u32::MAX, offers: true }),
             Body::Names { known: u64::MAX, ranked: u32::MAX, answer: true },
-            Body::Closed { hash: u64::MAX },
+            Body::PastWritesHash { hash: u64::MAX },
             Body::Inventory { answer: true, dots: vec![entry(1, 0, b"").dot, entry(700, 1 << 40, b"").dot] },
             Body::Versions(Digest { first: 0, end: 9, versions: vec![(NodeId(2), 8)].into() }),
             Body::Run { after: 1 << 40, entries: vec![entry(1, 9, b"one"), entry(1, 12, b"two")] },
-            Body::AskReceipt,
+            Body::FlowAckRequest,
             Body::Exchange,
             Body::Changes([0, 1, 2, 9, 98, 99, 100].map(|writer| entry(writer, 300, b"").dot).to_vec()),
-            Body::Receipt { arrived_at_us: u32::MAX },
+            Body::FlowAck { arrived_at_us: u32::MAX },
             Body::Rumors(vec![
                 Entry { tag: Tag::new(true, Vec::new()), ..entry(1, 10, b"") },
                 Entry {

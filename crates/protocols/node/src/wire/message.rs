@@ -82,7 +82,7 @@ pub enum Body {
         answer: bool,
     },
     /// Asks for the receiver's digest, because the sender does not know what the receiver lacks.
-    AskDigest,
+    DigestRequest,
     /// The versions of a range of writers.
     Digest(Digest),
     /// Announces the versions of a range of writers. The receiver requests what it lacks, unless that arrives along the tree.
@@ -108,16 +108,16 @@ pub enum Body {
         entries: Vec<Entry>,
     },
     /// Asks for a receipt.
-    AskReceipt,
-    /// Confirms that the sender has received all messages before the receiver's oldest open [`AskReceipt`](Self::AskReceipt).
-    Receipt {
+    FlowAckRequest,
+    /// Confirms that the sender has received all messages before the receiver's oldest open [`FlowAckRequest`](Self::FlowAckRequest).
+    FlowAck {
         /// The arrival of the request on the sender's clock, in microseconds. After the greatest number it starts again at 0.
         arrived_at_us: u32,
     },
     /// Announces writes, ascending. The receiver requests those that it lacks.
-    Have(Vec<Dot>),
+    IHave(Vec<Dot>),
     /// Begins a comparison of the closed writes, which are those of generations that have ended.
-    Closed {
+    PastWritesHash {
         /// The hash of the sender's closed writes.
         hash: u64,
     },
@@ -131,7 +131,7 @@ pub enum Body {
     /// Makes the receiver the sender's parent in the tree: it sends new writes immediately from now on.
     Graft,
     /// Requests writes.
-    Want {
+    IWant {
         /// Whether the receiver also sends new writes immediately from now on.
         eager: bool,
         /// Writers, ascending, and the last counter that the sender has of each. It requests the later writes.
@@ -151,7 +151,7 @@ pub enum Body {
 
 impl Body {
     /// Whether it is a probe or an answer to one, and contains no member names. Their form does not matter then.
-    pub(crate) const fn names_nobody(&self) -> bool {
+    pub(crate) const fn has_no_member_names(&self) -> bool {
         match self {
             Self::Ping { updates, .. } | Self::Ack { updates, .. } => updates.is_empty(),
             Self::Nack { .. } => true,
@@ -207,7 +207,7 @@ pub struct Hello {
     /// Counts the restarts of the sender.
     pub generation: u32,
     /// Hash of the agreed values. 0 if there are none.
-    pub settled: u64,
+    pub decided: u64,
 }
 
 /// The versions of a range of writers.

@@ -88,9 +88,9 @@ impl Rig {
                 let body = match body {
                     Body::Hello(meet) => Body::Hello(Hello { answer: true, ..meet }),
                     Body::Ping { seq, .. } => Body::Ack { seq, updates: Vec::new() },
-                    Body::Closed { hash } => Body::Closed { hash: !hash },
+                    Body::PastWritesHash { hash } => Body::PastWritesHash { hash: !hash },
                     Body::Names { known, ranked, .. } => Body::Names { known, ranked, answer: true },
-                    Body::AskReceipt => Body::Receipt { arrived_at_us: peer.0 << 20 },
+                    Body::FlowAckRequest => Body::FlowAck { arrived_at_us: peer.0 << 20 },
                     Body::Wave(wave) => Body::Wave(Wave { epoch: wave.epoch.wrapping_add(1), ..wave }),
                     other => other,
                 };
@@ -177,8 +177,8 @@ fn things(body: &Body) -> usize {
         Body::Digest(digest) | Body::Versions(digest) => digest.versions.iter().count(),
         Body::Delta { entries, .. } | Body::Rumors(entries) | Body::Run { entries, .. } => entries.len(),
         Body::FullState(part) => part.entries().count(),
-        Body::Have(dots) | Body::Changes(dots) | Body::Inventory { dots, .. } => dots.len(),
-        Body::Want { after, .. } => after.len(),
+        Body::IHave(dots) | Body::Changes(dots) | Body::Inventory { dots, .. } => dots.len(),
+        Body::IWant { after, .. } => after.len(),
         _ => 0,
     }
 }

@@ -19,7 +19,7 @@ fn a_crash_is_suspected_in_time_and_everyone_declares_it_and_nobody_else_dead() 
     world.run(Duration::from_secs(25));
     let suspected = world.events.iter().find(|(_, _, event)| *event == Event::Suspected(victim));
     let first = suspected.expect("somebody suspects it").0.since(crashed_at);
-    // A partner probes the member within `partners` periods, and judges it one period later.
+    // A partner probes the member within `neighbors` periods, and judges it one period later.
     assert!(first <= Duration::from_secs(9), "{first:?}");
     let dead = world.events.iter().filter(|(_, _, event)| *event == Event::DeclaredDead(victim));
     assert_eq!(dead.clone().map(|(_, observer, _)| *observer).collect::<BTreeSet<_>>().len(), 39);

@@ -25,11 +25,11 @@ fn propose(slot: u64, value: u8) -> Command {
 
 /// The nodes that settled each slot.
 /// Asserts that no node settled a slot twice, and that no two nodes settled on different values.
-fn settled(world: &World) -> BTreeMap<u64, BTreeSet<NodeId>> {
+fn decided(world: &World) -> BTreeMap<u64, BTreeSet<NodeId>> {
     let mut nodes = BTreeMap::<u64, BTreeSet<NodeId>>::new();
     let mut values = BTreeMap::new();
     for &(at, node, event) in &world.events {
-        if let Event::Settled { slot, value } = event {
+        if let Event::Decided { slot, value } = event {
             assert!(nodes.entry(slot).or_default().insert(node), "{node} settled {slot} again at {at:?}");
             assert_eq!(*values.entry(slot).or_insert(value), value, "{node} settled {slot} at {at:?}");
         }
@@ -47,7 +47,7 @@ fn all_settle_on_one_of_the_values_that_are_proposed_at_once() {
                 world.command(NodeId(node), propose(slot, node as u8));
             }
             world.run(seconds(15));
-            assert_eq!(settled(&world)[&slot].len(), 50, "{proposers} proposers, {peers:?}");
+            assert_eq!(decided(&world)[&slot].len(), 50, "{proposers} proposers, {peers:?}");
         }
     }
 }
@@ -60,9 +60,9 @@ fn others_settle_the_value_of_a_dead_proposer() {
     // Its values are under way, and it dies before it receives the answers. A hop takes 5 ms.
     world.run(Duration::from_millis(42));
     world.crash(NodeId(7));
-    assert!(settled(&world).is_empty());
+    assert!(decided(&world).is_empty());
     world.run(seconds(20));
-    assert_eq!(settled(&world)[&1].len(), 49);
+    assert_eq!(decided(&world)[&1].len(), 49);
 }
 
 #[test]
@@ -75,13 +75,13 @@ fn a_minority_settles_nothing_and_learns_what_the_majority_settled() {
     world.cut(&many, &few);
     world.command(NodeId(3), propose(1, 3));
     world.run(seconds(20));
-    assert!(settled(&world).is_empty(), "20 of 50 are no majority");
+    assert!(decided(&world).is_empty(), "20 of 50 are no majority");
     world.command(NodeId(30), propose(1, 30));
     world.run(seconds(20));
-    assert!(settled(&world)[&1].iter().all(|node| many.contains(node)));
+    assert!(decided(&world)[&1].iter().all(|node| many.contains(node)));
     world.heal();
     world.run(seconds(30));
-    assert_eq!(settled(&world)[&1].len(), 50);
+    assert_eq!(decided(&world)[&1].len(), 50);
 }
 
 /// In a ring a wave takes 75 hops of 5 ms.
@@ -89,13 +89,13 @@ fn a_minority_settles_nothing_and_learns_what_the_majority_settled() {
 #[test]
 fn a_proposer_waits_as_long_as_answers_arrive() {
     let gossip_interval = Duration::from_millis(20);
-    let mut world = World::warm(150, &Config { partners: 2, gossip_interval, ..Config::default() });
+    let mut world = World::warm(150, &Config { neighbors: 2, gossip_interval, ..Config::default() });
     world.run(seconds(5));
     for node in [3, 40, 90] {
         world.command(NodeId(node), propose(1, node as u8));
     }
     world.run(seconds(60));
-    assert_eq!(settled(&world)[&1].len(), 150);
+    assert_eq!(decided(&world)[&1].len(), 150);
 }
 
 /// They have lost their votes on earlier proposals, and would be a majority.
@@ -120,22 +120,22 @@ fn restarted_nodes_vote_on_later_proposals() {
         }
         world.run(seconds(10));
         // A restarted node receives the values that were settled before.
-        world.events.retain(|(_, _, event)| !matches!(event, Event::Settled { slot: 1, .. }));
+        world.events.retain(|(_, _, event)| !matches!(event, Event::Decided { slot: 1, .. }));
         let all = BTreeSet::from([0, 1, 2, 4].map(NodeId));
-        assert_eq!(settled(&world), BTreeMap::from([(2, all.clone()), (3, all)]), "at once: {at_once}");
+        assert_eq!(decided(&world), BTreeMap::from([(2, all.clone()), (3, all)]), "at once: {at_once}");
     }
 }
 
 /// Random cuts, crashes, restarts and proposals.
 #[test]
 fn two_values_are_never_settled_whatever_happens() {
-    let mut slots_settled = 0;
+    let mut slots_decided = 0;
     for seed in 0..12 {
         let mut random = generator(seed);
-        let mut world = World::warm(15, &Config { partners: 4, ..Config::default() });
+        let mut world = World::warm(15, &Config { neighbors: 4, ..Config::default() });
         world.loss = 0.1;
         world.run(seconds(2));
-        let mut lives = [0; 15];
+        let mut generations = [0; 15];
         for round in 0..25u64 {
             for _ in 0..random.random_range(1..4) {
                 let proposer = NodeId(random.random_range(0..15));
@@ -153,10 +153,10 @@ fn two_values_are_never_settled_whatever_happens() {
                 2 | 3 => world.heal(),
                 4 => {
                     let victim = few[0];
-                    lives[victim.index()] += 1;
+                    generations[victim.index()] += 1;
                     world.crash(victim);
                     world.run(Duration::from_millis(random.random_range(0..3_000)));
-                    world.restart(victim, lives[victim.index()], many[0]);
+                    world.restart(victim, generations[victim.index()], many[0]);
                 }
                 _ => {}
             }
@@ -164,14 +164,14 @@ fn two_values_are_never_settled_whatever_happens() {
         }
         let mut values = BTreeMap::new();
         for &(at, node, event) in &world.events {
-            if let Event::Settled { slot, value } = event {
+            if let Event::Decided { slot, value } = event {
                 let first = *values.entry(slot).or_insert(value);
                 assert_eq!(first, value, "{node} settled {slot} at {at:?}, seed {seed}");
             }
         }
-        slots_settled += values.len();
+        slots_decided += values.len();
     }
-    assert!(slots_settled > 50, "{slots_settled} of about 100 slots were settled at all");
+    assert!(slots_decided > 50, "{slots_decided} of about 100 slots were settled at all");
 }
 
 /// Each of them would be a majority of its own.
@@ -183,5 +183,5 @@ fn a_node_that_has_not_joined_settles_nothing() {
         world.command(NodeId(node), propose(1, node as u8));
     }
     world.run(seconds(20));
-    assert!(settled(&world).is_empty());
+    assert!(decided(&world).is_empty());
 }

@@ -13,7 +13,7 @@ const SUSPECT: NodeId = NodeId(2);
 struct Script {
     node: Node,
     now: Time,
-    dialled: Vec<NodeId>,
+    dialed: Vec<NodeId>,
 }
 
 impl Script {
@@ -24,7 +24,7 @@ impl Script {
         let mut node = Node::new(&Arc::new(config), &start, Time::ZERO);
         let warm = WarmBoot::new((0..members).map(contact).collect(), Vec::new());
         node.handle_command(Time::ZERO, Command::Warm(Arc::new(warm)));
-        let mut script = Self { node, now: Time::ZERO, dialled: Vec::new() };
+        let mut script = Self { node, now: Time::ZERO, dialed: Vec::new() };
         for peer in [REPORTER, SUSPECT] {
             script.node.handle_link(Time::ZERO, peer, LinkEvent::Up);
             for (_, body) in script.sent() {
@@ -41,7 +41,7 @@ impl Script {
         while let Some(output) = self.node.poll_output() {
             match output {
                 Output::Send { to, message, .. } => sent.push((to, message.body)),
-                Output::Connect(peer) => self.dialled.push(peer),
+                Output::Connect(peer) => self.dialed.push(peer),
                 _ => {}
             }
         }
@@ -153,11 +153,11 @@ fn a_partner_that_returns_over_its_old_connection_gets_the_member_table() {
 }
 
 /// The number of partners that receive these updates immediately.
-fn flooded_partners(updates: Vec<Update>) -> usize {
+fn flooded_neighbors(updates: Vec<Update>) -> usize {
     let mut script = Script::new(1_000);
     script.run_until(11);
-    for partner in script.dialled.clone() {
-        script.node.handle_link(script.now, partner, LinkEvent::Up);
+    for neighbor in script.dialed.clone() {
+        script.node.handle_link(script.now, neighbor, LinkEvent::Up);
     }
     // The source is no partner.
     let sent = script.receive(11, NodeId(3), Body::Updates(updates));
@@ -169,10 +169,10 @@ fn flooded_partners(updates: Vec<Update>) -> usize {
 fn few_suspicions_flood_half_of_the_partners() {
     let suspicions =
         |count: u32| (10..10 + count).map(|member| update(NodeId(member), Status::Suspect)).collect();
-    assert_eq!([1, 10, 100].map(suspicions).map(flooded_partners), [4, 4, 8]);
+    assert_eq!([1, 10, 100].map(suspicions).map(flooded_neighbors), [4, 4, 8]);
 }
 
 #[test]
 fn a_refutation_floods_all_partners() {
-    assert_eq!(flooded_partners(vec![Update::new(SUSPECT, MemberState::alive(2))]), 8);
+    assert_eq!(flooded_neighbors(vec![Update::new(SUSPECT, MemberState::alive(2))]), 8);
 }

@@ -127,19 +127,22 @@ fn a_leader_that_is_cut_off_steps_down_before_another_leads_and_follows_afterwar
 #[test]
 fn neither_half_has_a_leader_and_the_whole_has_one_again_within_three_leases() {
     for peers in [Peers::Sticky, Peers::Uniform] {
-        for (count, lasts) in [(4, 9), (10, 60), (40, 25)] {
+        for (count, duration) in [(4, 9), (10, 60), (40, 25)] {
             let mut world = World::warm(count, &Config { election: config().election, ..with_peers(peers) });
             world.run(seconds(10));
             let order = by_rank(count);
             let (left, right) = order.split_at(count as usize / 2);
             world.cut(left, right);
             world.cut(right, left);
-            world.run(seconds(lasts));
+            world.run(seconds(duration));
             assert!(followed(&world, &[]).is_empty(), "half of the members are no majority");
             world.heal();
             world.run(3 * LEASE);
             let followed = followed(&world, &[]);
-            assert!(agreed(&followed, &order).is_some(), "{count} nodes, {lasts} s, {peers:?}: {followed:?}");
+            assert!(
+                agreed(&followed, &order).is_some(),
+                "{count} nodes, {duration} s, {peers:?}: {followed:?}"
+            );
         }
     }
 }

@@ -61,22 +61,22 @@ fn nobody_believes_the_verdicts_of_a_node_that_was_cut_off_alone() {
         world.run(Duration::from_secs(5));
         let returning = [NodeId(7), NodeId(9)];
         // This is shorter than a suspicion, but long enough to declare most others dead.
-        for (node, lasts) in [(returning[0], 6), (returning[1], 100), (returning[0], 40)] {
+        for (node, duration) in [(returning[0], 6), (returning[1], 100), (returning[0], 40)] {
             let others: Vec<NodeId> = world.ids().filter(|other| *other != node).collect();
             world.cut(&[node], &others);
             world.cut(&others, &[node]);
-            world.run(Duration::from_secs(lasts));
+            world.run(Duration::from_secs(duration));
             world.heal();
             world.run(Duration::from_secs(20));
-            assert!(agrees(&world), "{node} was away for {lasts} s, {config:?}");
+            assert!(agrees(&world), "{node} was away for {duration} s, {config:?}");
         }
-        let doubts = world.events.iter().filter(|(_, observer, event)| match event {
+        let suspects_partition = world.events.iter().filter(|(_, observer, event)| match event {
             Event::Suspected(member) | Event::DeclaredDead(member) => {
                 !returning.contains(observer) && !returning.contains(member)
             }
             _ => false,
         });
-        assert_eq!(doubts.count(), 0, "{config:?}");
+        assert_eq!(suspects_partition.count(), 0, "{config:?}");
     }
 }
 
@@ -85,7 +85,7 @@ fn nobody_believes_the_verdicts_of_a_node_that_was_cut_off_alone() {
 fn after_a_cut_into_halves_no_member_is_dead_for_its_own_side() {
     let plain = both().map(|config| Config { lifeguard: Lifeguard::OFF, ..config });
     for config in both().into_iter().chain(plain) {
-        for (lasts, loss, is_one_way) in [
+        for (duration, loss, is_one_way) in [
             (9, 0.0, false),
             (9, 0.05, true),
             (14, 0.1, false),
@@ -105,7 +105,7 @@ fn after_a_cut_into_halves_no_member_is_dead_for_its_own_side() {
             if !is_one_way {
                 world.cut(&halves[1], &halves[0]);
             }
-            world.run(Duration::from_secs(lasts));
+            world.run(Duration::from_secs(duration));
             // Uniform peers may miss a refutation while half of all messages are lost.
             let begin = if config.peers == Peers::Uniform { world.now } else { Time::ZERO };
             world.heal();
@@ -117,8 +117,8 @@ fn after_a_cut_into_halves_no_member_is_dead_for_its_own_side() {
             let wrong = world.events.iter().filter(|(at, observer, event)| {
                 matches!(event, Event::DeclaredDead(member) if *at >= begin && side(*member) == side(*observer))
             });
-            assert_eq!(wrong.count(), 0, "{lasts} s, loss {loss}, one way {is_one_way}, {config:?}");
-            assert!(agrees(&world), "{lasts} s, loss {loss}, one way {is_one_way}, {config:?}");
+            assert_eq!(wrong.count(), 0, "{duration} s, loss {loss}, one way {is_one_way}, {config:?}");
+            assert!(agrees(&world), "{duration} s, loss {loss}, one way {is_one_way}, {config:?}");
         }
     }
 }
@@ -197,7 +197,7 @@ fn restarted_nodes_are_known_in_their_new_generation_and_have_all_writes() {
         world.run(Duration::from_secs(30));
         assert!(agrees(&world), "down for {down} s");
         for node in world.live() {
-            assert!(victims.iter().all(|&victim| node.view().life(victim) == 1));
+            assert!(victims.iter().all(|&victim| node.view().generation_of(victim) == 1));
             assert_eq!(node.view().alive(), 30);
             assert!((0..30).all(|id| node.view().version(NodeId(id)) == if id == 25 { 4 } else { 3 }));
         }

@@ -124,8 +124,8 @@ fn a_suspect_learns_of_the_suspicion_with_the_next_ack() {
         // Until the suspicion has been sent as often as any update.
         (0..10).for_each(|seq| drop(probe(seq)));
         let tells = |output: &Output<Message>| {
-            matches!(output, Output::Send { to: NodeId(1), message: Message { body: Body::Ack { updates: news, .. }, .. }, .. }
-                if news.contains(&record(None)))
+            matches!(output, Output::Send { to: NodeId(1), message: Message { body: Body::Ack { updates, .. }, .. }, .. }
+                if updates.contains(&record(None)))
         };
         assert_eq!(probe(10).iter().any(tells), is_expected, "{peers:?}, {lifeguard:?}");
     }
@@ -138,13 +138,13 @@ fn all_nodes_suspect_a_member_that_several_partners_suspect_and_then_declare_it_
     world.run(Duration::from_secs(10));
     world.crash(NodeId(42));
     world.run(Duration::from_secs(30));
-    let count = |event| world.events.iter().filter(move |(_, _, happened)| *happened == event).count();
+    let count = |event| world.events.iter().filter(move |(_, _, on_event)| *on_event == event).count();
     assert_eq!([Event::Suspected(NodeId(42)), Event::DeclaredDead(NodeId(42))].map(count), [99, 99]);
 }
 
 #[test]
 fn if_a_member_has_two_partners_one_confirmation_is_enough() {
-    let mut world = World::warm(20, &Config { partners: 2, ..Config::default() });
+    let mut world = World::warm(20, &Config { neighbors: 2, ..Config::default() });
     world.run(Duration::from_secs(10));
     world.crash(NodeId(7));
     // The shortest suspicion lasts 5.2 s. After one of three confirmations it would last 18.2 s.
@@ -174,8 +174,8 @@ fn all_nodes_learn_of_a_suspicion_if_the_suspect_has_no_connection() {
         link.into_iter().for_each(|link| node.handle_link(ms(20), NodeId(1), link));
         let emitted = say_until(&mut node, ms(900));
         let tells = |(_, output): &(Time, Output<Message>)| {
-            matches!(output, Output::Send { to, message: Message { body: Body::Updates(news), .. }, .. }
-                if *to != NodeId(1) && news.iter().any(|update| Update { address: None, ..*update } == record(None)))
+            matches!(output, Output::Send { to, message: Message { body: Body::Updates(updates), .. }, .. }
+                if *to != NodeId(1) && updates.iter().any(|update| Update { address: None, ..*update } == record(None)))
         };
         assert_eq!(emitted.iter().any(tells), is_expected, "{link:?}");
     }
@@ -261,9 +261,9 @@ fn a_suspicion_names_its_source_in_plain_swim_too() {
         (2..8).for_each(|peer| node.handle_link(Time::ZERO, NodeId(peer), LinkEvent::Up));
         let updates = say_until(&mut node, ms(5_000)).into_iter().flat_map(|(_, output)| match output {
             Output::Send {
-                message: Message { body: Body::Updates(news) | Body::Ping { updates: news, .. }, .. },
+                message: Message { body: Body::Updates(updates) | Body::Ping { updates, .. }, .. },
                 ..
-            } => news,
+            } => updates,
             _ => Vec::new(),
         });
         let suspicions: Vec<_> = updates.filter(|record| record.state.status() == Status::Suspect).collect();
@@ -279,7 +279,7 @@ fn a_suspicion_names_its_source_in_plain_swim_too() {
 fn a_node_dials_a_uniform_peer_one_period_before_its_probe() {
     let mut node = node_of(Config { lifeguard: Lifeguard::OFF, ..with_peers(Peers::Uniform) });
     let emitted = say_until(&mut node, ms(6_500));
-    let dialled: Vec<(Time, NodeId)> = emitted
+    let dialed: Vec<(Time, NodeId)> = emitted
         .windows(2)
         .filter_map(|pair| match pair {
             [(at, Output::Connect(peer)), (_, Output::Disconnect(same))] if peer == same => {
@@ -296,13 +296,13 @@ fn a_node_dials_a_uniform_peer_one_period_before_its_probe() {
         })
         .collect();
     assert!(
-        dialled.len() >= 4,
+        dialed.len() >= 4,
         "all but one of seven are strangers, and the first of a round is not foreseen"
     );
-    assert!(dialled.iter().all(|(_, peer)| *peer != NodeId(1)), "with that one there is a connection");
+    assert!(dialed.iter().all(|(_, peer)| *peer != NodeId(1)), "with that one there is a connection");
     let last = probed.last().expect("it probes").0;
-    for &(at, peer) in dialled.iter().filter(|(at, _)| *at < last) {
-        assert!(probed.contains(&(at + Duration::from_secs(1), peer)), "{dialled:?} before {probed:?}");
+    for &(at, peer) in dialed.iter().filter(|(at, _)| *at < last) {
+        assert!(probed.contains(&(at + Duration::from_secs(1), peer)), "{dialed:?} before {probed:?}");
     }
 }
 
@@ -311,13 +311,13 @@ fn many_updates_take_few_floods() {
     let mut node = node(Lifeguard::ALL);
     (2..8).for_each(|peer| node.handle_link(Time::ZERO, NodeId(peer), LinkEvent::Up));
     let is_flood = |outputs: &[Output<Message>]| {
-        let news = outputs.iter().filter(|output| {
+        let updates = outputs.iter().filter(|output| {
             let Output::Send { message: Message { body: Body::Updates(updates), .. }, .. } = output else {
                 return false;
             };
             updates.iter().any(|update| update.member == NodeId(7) && update.accuser.is_none())
         });
-        news.count() > 2
+        updates.count() > 2
     };
     let mut floods = 0;
     // For 20 s a peer sends every 20 ms that the member has restarted.

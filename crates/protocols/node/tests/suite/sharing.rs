@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use crate::world::{World, contact, put};
-use rumormill_node::{Config, Node, Pool};
+use rumormill_node::{Config, Node, SharedCache};
 use rumormill_protocol::{Command, NodeId, Protocol};
 
 /// A busy cluster: writes, crashes, restarts, joins, departures, a cut, and rotation of partners.
@@ -43,7 +43,7 @@ fn a_pool_and_messages_without_encoding_change_no_output() {
         let alone = day(&config, false);
         assert!(alone.events.len() > 2_000, "a day without events shows nothing");
         for typed in [false, true] {
-            let pool = Some(Arc::new(Pool::default()));
+            let pool = Some(Arc::new(SharedCache::default()));
             let shared = day(&Config { pool, ..config.clone() }, typed);
             assert_eq!(shared.events, alone.events, "typed {typed}, {config:?}");
             assert_eq!(shared.trace, alone.trace, "typed {typed}, {config:?}");
@@ -51,7 +51,7 @@ fn a_pool_and_messages_without_encoding_change_no_output() {
                 for member in (0..49).map(NodeId) {
                     let belief = |node: &Node| {
                         let view = node.view();
-                        (view.status(member), view.life(member), view.version(member), view.alive())
+                        (view.status(member), view.generation_of(member), view.version(member), view.alive())
                     };
                     assert_eq!(belief(left), belief(right));
                 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use crate::world::{World, put, with_peers, with_sync};
 use rumormill_node::{Config, Node, Peers};
 use rumormill_protocol::{
-    Command, Dot, Event, MAX_KEY_BYTES, MAX_VALUE_BYTES, NodeId, Protocol, Refusal, Status,
+    Command, Dot, Event, MAX_KEY_BYTES, MAX_VALUE_BYTES, NodeId, Protocol, RejectReason, Status,
 };
 
 fn seconds(seconds: u64) -> Duration {
@@ -184,7 +184,7 @@ fn with_digests_a_restarted_node_writes_when_it_has_its_earlier_writes() {
 #[test]
 fn the_node_reports_writes_that_it_refuses() {
     let mut world = World::warm(3, &Config::default());
-    let refused = |world: &mut World, command: Command| {
+    let rejected = |world: &mut World, command: Command| {
         let from = world.events.len();
         world.command(NodeId(1), command);
         world.events[from..].iter().map(|(_, _, event)| *event).collect::<Vec<_>>()
@@ -195,23 +195,26 @@ fn the_node_reports_writes_that_it_refuses() {
         value: vec![1; value].into(),
     };
     for (command, why) in [
-        (long(0, 1), Refusal::KeyLength),
-        (long(MAX_KEY_BYTES + 1, 1), Refusal::KeyLength),
-        (long(1, MAX_VALUE_BYTES + 1), Refusal::ValueLength),
-        (delete("none"), Refusal::Absent),
-        (delete("@none"), Refusal::Absent),
-        (delete(""), Refusal::KeyLength),
+        (long(0, 1), RejectReason::KeyLength),
+        (long(MAX_KEY_BYTES + 1, 1), RejectReason::KeyLength),
+        (long(1, MAX_VALUE_BYTES + 1), RejectReason::ValueLength),
+        (delete("none"), RejectReason::Absent),
+        (delete("@none"), RejectReason::Absent),
+        (delete(""), RejectReason::KeyLength),
     ] {
-        assert_eq!(refused(&mut world, command), [Event::Refused { number: 1, refusal: why }]);
+        assert_eq!(rejected(&mut world, command), [Event::Rejected { number: 1, rejection: why }]);
     }
     let next = Dot { writer: NodeId(1), counter: 4 };
     assert_eq!(
-        refused(&mut world, long(MAX_KEY_BYTES, MAX_VALUE_BYTES)),
+        rejected(&mut world, long(MAX_KEY_BYTES, MAX_VALUE_BYTES)),
         [Event::Wrote { number: 1, dot: next }]
     );
     assert_eq!(
-        refused(&mut world, delete("k1")),
+        rejected(&mut world, delete("k1")),
         [Event::Wrote { number: 1, dot: Dot { counter: 5, ..next } }]
     );
-    assert_eq!(refused(&mut world, delete("k1")), [Event::Refused { number: 1, refusal: Refusal::Absent }]);
+    assert_eq!(
+        rejected(&mut world, delete("k1")),
+        [Event::Rejected { number: 1, rejection: RejectReason::Absent }]
+    );
 }

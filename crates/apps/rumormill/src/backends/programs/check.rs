@@ -1,7 +1,7 @@
 //! Tries a recipe, and prints what it found.
 
 use rumormill_harness::{ClusterError, Error};
-use rumormill_programs::{Checked, PatternFinding, Recipe};
+use rumormill_programs::{CheckReport, PatternFinding, Recipe};
 use rumormill_sweep::files::failed;
 use serde_json::{Value, json};
 
@@ -20,7 +20,7 @@ pub(crate) fn check(given: &str, json: bool) -> Result<(), Error> {
     let interrupted = interruption::flag();
     let checked =
         rumormill_programs::check(recipe, logs.path().to_owned(), interrupted, &mut output::print_error);
-    let Checked { findings, failure } = match checked {
+    let CheckReport { findings, failure } = match checked {
         Ok(checked) => checked,
         Err(ClusterError::Interrupted) => return Err(ClusterError::Interrupted.into()),
         Err(error) => {

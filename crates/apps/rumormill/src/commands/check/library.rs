@@ -93,7 +93,7 @@ fn steps(command: &str, run: &VariantResult, repeated: &VariantResult) -> Vec<Ch
     ];
     if !run.lacks(Unreported::Writes) {
         steps.push(CheckStep::new(
-            run.convergence.unconverged_writes == 0,
+            run.convergence.undelivered_writes == 0,
             "a write reaches all nodes (received or applied)",
         ));
     }

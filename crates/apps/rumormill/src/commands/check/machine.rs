@@ -3,16 +3,18 @@
 use std::cmp::Ordering;
 
 use rumormill_harness::{Backend, Error, NodeFactory, Registry, Resources};
-use rumormill_local::{Capacity, Grade, Local, Needs, PacketCost, ResourceCheck, check_processes};
+use rumormill_local::{
+    Capacity, CapacityRating, Local, PacketCost, ResourceCheck, ResourceEstimate, check_processes,
+};
 use rumormill_protocol::units;
-use rumormill_scenario::{Clock, MatrixCell};
+use rumormill_scenario::{Clock, MatrixPoint};
 use serde_json::json;
 
 use crate::{
     backends,
     clock::{self, ClockRule},
     exit_code::DONE,
-    options::{RunOptions, refuse_epidemic},
+    options::{RunOptions, reject_epidemic},
     terminal::output,
     warm_up,
 };
@@ -34,23 +36,23 @@ pub(super) fn check(
         options.source.preset = Some(PRESET.to_owned());
     }
     let capacity = backends::capacity(&options.backend);
-    let available = Resources::here();
+    let available = Resources::current();
     let mut builder = options.builder(protocols, registry)?;
     clock::choose(ClockRule::Stepped, true, &mut builder, &options.backend)?;
     let mut matrix = builder.into_matrix()?;
     let mut findings = Vec::new();
-    for cell in &mut matrix.cells {
-        warm_up::settle(&mut cell.scenario);
-        refuse_epidemic(&cell.scenario, "check")?;
-        let factory = registry.named("protocol", &cell.scenario.protocol)?;
-        check_processes(capacity.processes, cell.scenario.cluster.nodes)?;
-        factory.check(&cell.scenario, Local::default().name())?;
-        findings.push(MachineCheck::new(cell, factory, &capacity, &available, PacketCost::here()));
+    for point in &mut matrix.points {
+        warm_up::settle(&mut point.scenario);
+        reject_epidemic(&point.scenario, "check")?;
+        let factory = registry.named("protocol", &point.scenario.protocol)?;
+        check_processes(capacity.processes, point.scenario.cluster.nodes)?;
+        factory.check(&point.scenario, Local::default().name())?;
+        findings.push(MachineCheck::new(point, factory, &capacity, &available, PacketCost::current()));
     }
     let hardest = findings.into_iter().max_by(MachineCheck::compare_needs);
     let finding = hardest.expect("a matrix has at least one cell");
     output::print(&if json { finding.json() } else { finding.table() })?;
-    let lacking = finding.lacking_resources();
+    let lacking = finding.insufficient_resources();
     if lacking.is_empty() {
         return Ok(DONE);
     }
@@ -65,33 +67,33 @@ struct MachineCheck {
     scenario: String,
     clock: Clock,
     cores: f64,
-    needs: Needs,
+    needs: ResourceEstimate,
     rows: Vec<ResourceCheck>,
 }
 
 impl MachineCheck {
     fn new(
-        cell: &MatrixCell,
+        point: &MatrixPoint,
         factory: &NodeFactory,
         capacity: &Capacity,
         available: &Resources,
         cost: PacketCost,
     ) -> Self {
-        let scenario = &cell.scenario;
+        let scenario = &point.scenario;
         let footprint = factory.footprint(scenario);
-        let cell_name = if cell.values.is_empty() { String::new() } else { format!(", {}", cell.name()) };
+        let point_name = if point.values.is_empty() { String::new() } else { format!(", {}", point.name()) };
         Self {
             nodes: scenario.cluster.nodes,
-            scenario: scenario.name.clone() + &cell_name,
+            scenario: scenario.name.clone() + &point_name,
             clock: scenario.run.clock,
             cores: available.cores,
-            needs: Needs::new(scenario, &footprint, capacity.processes, cost),
+            needs: ResourceEstimate::new(scenario, &footprint, capacity.processes, cost),
             rows: capacity.examine(scenario, &footprint, available, cost),
         }
     }
 
     /// The verdict on the scarcest resource.
-    fn worst(&self) -> Option<Grade> {
+    fn worst(&self) -> Option<CapacityRating> {
         self.rows.iter().map(|row| row.verdict).max()
     }
 
@@ -100,14 +102,14 @@ impl MachineCheck {
         self.worst().cmp(&other.worst()).then(self.needs.memory_bytes.total_cmp(&other.needs.memory_bytes))
     }
 
-    fn lacking_resources(&self) -> Vec<&'static str> {
+    fn insufficient_resources(&self) -> Vec<&'static str> {
         self.rows.iter().filter(|row| !row.verdict.fits()).map(|row| row.resource).collect()
     }
 
     fn table(&self) -> String {
         let mut lines = vec![["resource", "needed", "there", "verdict"]];
         for row in &self.rows {
-            lines.push([row.resource, &row.needed, &row.there, row.verdict.name()]);
+            lines.push([row.resource, &row.needed, &row.available, row.verdict.name()]);
         }
         let width = |column: usize| lines.iter().map(|line| line[column].chars().count()).max().unwrap_or(0);
         let resource_width = width(0);
@@ -128,7 +130,7 @@ impl MachineCheck {
         for (resource, fix) in fixes {
             text += &format!("{INDENT}{resource:resource_width$}  {fix}\n");
         }
-        let verdict = if self.lacking_resources().is_empty() { "They fit" } else { "They do not fit" };
+        let verdict = if self.insufficient_resources().is_empty() { "They fit" } else { "They do not fit" };
         text + &format!("\n{verdict}. By an estimate: {}.\n", self.needs.estimate(self.cores))
     }
 
@@ -137,7 +139,7 @@ impl MachineCheck {
             "nodes": self.nodes,
             "scenario": self.scenario,
             "clock": self.clock,
-            "fits": self.lacking_resources().is_empty(),
+            "fits": self.insufficient_resources().is_empty(),
             "rows": self.rows,
             "estimate": {
                 "descriptors": self.needs.descriptors,
@@ -170,7 +172,7 @@ mod tests {
         // With this cost, a packet of idle nodes takes 60 µs.
         let cost = PacketCost { small_seconds: 60e-6 / 6.0, ..PacketCost::REFERENCE };
         MachineCheck::new(
-            &matrix.cells[0],
+            &matrix.points[0],
             factory,
             &backends::capacity(&BackendOptions::default()),
             &available,
@@ -196,7 +198,7 @@ mod tests {
     fn the_json_output_has_the_same_content() {
         let json: serde_json::Value = serde_json::from_str(&finding(1_024).json()).expect("JSON");
         assert_eq!(json["fits"], false);
-        assert_eq!(json["rows"][0]["verdict"], "lacking");
+        assert_eq!(json["rows"][0]["verdict"], "insufficient");
         assert_eq!(json["estimate"]["descriptors"], 10_064);
     }
 }

@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 use rumormill_load::LoadResult;
 use rumormill_protocol::{printable, text::width};
 use rumormill_report::{Status, Summary};
-use rumormill_sweep::files::inside;
+use rumormill_sweep::files::confined;
 use serde::Deserialize;
 
 const RUNS: &str = "runs";
@@ -39,6 +39,6 @@ pub(super) fn text() -> String {
 fn read(directory: &Path) -> Option<Entry> {
     let content = [Summary::FILE, LoadResult::NAME]
         .iter()
-        .find_map(|name| inside::read_if_present(directory, name).ok()?)?;
+        .find_map(|name| confined::read_if_present(directory, name).ok()?)?;
     serde_json::from_slice(&content).ok()
 }

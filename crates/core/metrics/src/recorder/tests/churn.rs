@@ -29,9 +29,9 @@ fn a_join_storm_heals_when_old_and_new_nodes_know_each_other() {
     assert_eq!((report.kind.name(), report.nodes, report.at_us), ("join_storm", 2, 1_000_000));
     assert_eq!((report.until_us, report.healed_us, report.agreed_us), (None, Some(1_000_000), None));
     let churn = result(&recorder).churn;
-    assert_eq!((churn.joined, churn.left, churn.known_us.count), (2, 0, 2));
-    assert!(near(churn.known_us.min, 700_000) && near(churn.known_us.max, 1_000_000));
-    assert!(near(churn.knows_us.min, 200_000) && near(churn.knows_us.max, 400_000));
+    assert_eq!((churn.joined, churn.left, churn.join_propagation_us.count), (2, 0, 2));
+    assert!(near(churn.join_propagation_us.min, 700_000) && near(churn.join_propagation_us.max, 1_000_000));
+    assert!(near(churn.join_discovery_us.min, 200_000) && near(churn.join_discovery_us.max, 400_000));
     assert!(near(churn.data_us.min, 800_000) && near(churn.data_us.max, 900_000));
     assert_eq!(recorder.truth.generations.seconds(&(ms(1_000)..END)), [10.0, 10.0, 9.0, 9.0]);
     // The node is up and known, so a suspicion of it is false.
@@ -63,9 +63,12 @@ fn a_leave_must_become_known_and_crashed_nodes_are_not_awaited() {
     assert!(recorder.settled());
     let churn = result(&recorder).churn;
     assert_eq!((churn.joined, churn.left), (2, 2));
-    assert_eq!((churn.known_us.count, churn.knows_us.count, churn.missed_us.count), (2, 1, 2));
-    assert!(near(churn.known_us.max, 1_000_000) && near(churn.knows_us.max, 1_000_000));
-    assert!(near(churn.missed_us.min, 400_000) && near(churn.missed_us.max, 600_000));
+    assert_eq!(
+        (churn.join_propagation_us.count, churn.join_discovery_us.count, churn.leave_propagation_us.count),
+        (2, 1, 2)
+    );
+    assert!(near(churn.join_propagation_us.max, 1_000_000) && near(churn.join_discovery_us.max, 1_000_000));
+    assert!(near(churn.leave_propagation_us.min, 400_000) && near(churn.leave_propagation_us.max, 600_000));
     assert_eq!(recorder.truth.generations.seconds(&(ms(1_000)..END)), [10.0, 2.0, 9.0, 2.0]);
     let detection = detection_of(&recorder);
     assert_eq!((detection.failures, detection.false_positives), (0, 0));
@@ -77,14 +80,14 @@ fn a_leave_is_not_awaited_at_nodes_that_never_knew_the_member() {
     feed(&mut recorder, &[sees_alive(2_100, 0, 2)]);
     recorder.left(NodeId(2), ms(2_200));
     feed(&mut recorder, &[(2_500, 0, Event::Left(NodeId(2)))]);
-    let missed = result(&recorder).churn.missed_us;
+    let missed = result(&recorder).churn.leave_propagation_us;
     assert!(missed.count == 1 && near(missed.max, 300_000), "{missed:?}");
 }
 
 #[test]
 fn a_new_node_must_get_all_writes_and_its_initial_ones_do_not_count() {
     let mut recorder = stormed();
-    recorder.intend(NodeId(0), ms(1_900), &"k0".into(), Some(128));
+    recorder.schedule_write(NodeId(0), ms(1_900), &"k0".into(), Some(128));
     feed(
         &mut recorder,
         &[
@@ -107,7 +110,7 @@ fn a_new_node_must_get_all_writes_and_its_initial_ones_do_not_count() {
     feed(&mut recorder, &[(2_900, 3, Event::Applied(dot(0, 1)))]);
     assert!(recorder.settled());
     let convergence = convergence_of(&recorder);
-    assert_eq!((convergence.writes, convergence.awaited_pairs, convergence.pairs_us.count), (1, 1, 1));
+    assert_eq!((convergence.writes, convergence.expected_deliveries, convergence.pairs_us.count), (1, 1, 1));
     assert!(near(convergence.pairs_us.max, 100_000));
 }
 
@@ -116,7 +119,7 @@ fn writes_that_a_new_node_never_gets_count_from_its_join() {
     let mut recorder = stormed();
     assert_eq!(convergence_of(&recorder).missed_by_new_nodes, Some(0));
     for (number, at) in [(1, 1_900), (2, 3_000), (3, 4_000)] {
-        recorder.intend(NodeId(0), ms(at), &"k0".into(), Some(128));
+        recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(128));
         feed(&mut recorder, &[(at, 0, wrote(number, dot(0, number)))]);
         // A protocol without state spreads each write separately.
         feed(&mut recorder, &[(at, 1, Event::Received(dot(0, number)))]);
@@ -124,6 +127,6 @@ fn writes_that_a_new_node_never_gets_count_from_its_join() {
     feed(&mut recorder, &[(4_100, 2, Event::Received(dot(0, 3)))]);
     let convergence = convergence_of(&recorder);
     // The first write came before the joins. Node 2 missed one of the others, and node 3 both.
-    assert_eq!((convergence.unconverged_writes, convergence.missed_by_new_nodes), (0, Some(3)));
+    assert_eq!((convergence.undelivered_writes, convergence.missed_by_new_nodes), (0, Some(3)));
     assert_eq!(convergence_of(&super::recorder(&[])).missed_by_new_nodes, None);
 }

@@ -8,7 +8,7 @@ fn shared_writes(reports: &[(Dot, Dot)]) -> crate::Conflicts {
     let d = dot(2, 1);
     let mut recorder = recorder(&[]);
     for (writer, at) in [(0, 2_000), (1, 2_001), (1, 2_200), (2, 2_150)] {
-        recorder.intend(NodeId(writer), ms(at), &"@h0".into(), Some(128));
+        recorder.schedule_write(NodeId(writer), ms(at), &"@h0".into(), Some(128));
     }
     feed(
         &mut recorder,
@@ -38,7 +38,7 @@ fn a_conflict_includes_the_writes_that_each_side_superseded() {
     let counts = |reports: &[(Dot, Dot)]| {
         let found = shared_writes(reports);
         assert_eq!((found.writes, found.concurrent_pairs), (4, 4));
-        (found.reported_pairs, found.missed_pairs, found.invented_pairs)
+        (found.reported_pairs, found.missed_pairs, found.spurious_pairs)
     };
     assert_eq!(counts(&[]), (0, 4, 0));
     assert_eq!(counts(&[(c, d)]), (3, 1, 0));
@@ -55,7 +55,7 @@ fn causality_does_not_depend_on_clocks() {
     let b = dot(1, 1);
     let mut recorder = recorder(&[]);
     for (writer, at) in [(0, 2_050), (1, 2_010)] {
-        recorder.intend(NodeId(writer), ms(at), &"@h0".into(), Some(128));
+        recorder.schedule_write(NodeId(writer), ms(at), &"@h0".into(), Some(128));
     }
     feed(&mut recorder, &[(2_000, 1, Event::Applied(a)), (2_010, 1, wrote(2, b)), (2_050, 0, wrote(1, a))]);
     let found = result(&recorder).conflicts.expect("they are followed");
@@ -70,7 +70,7 @@ fn a_lost_write_is_in_no_conflict() {
     let concurrent = |faults: &[(FaultKind, u32)], then: &dyn Fn(&mut Recorder)| {
         let mut recorder = faulty(faults);
         for writer in [0, 1] {
-            recorder.intend(NodeId(writer), ms(2_000), &"@h0".into(), Some(128));
+            recorder.schedule_write(NodeId(writer), ms(2_000), &"@h0".into(), Some(128));
         }
         let events = [(2_000, 0, wrote(1, a)), (2_000, 1, wrote(2, b)), (2_100, 2, Event::Applied(a))];
         feed(&mut recorder, &events);

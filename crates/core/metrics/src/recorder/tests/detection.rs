@@ -78,7 +78,7 @@ fn a_false_positive_after_the_measured_phase_counts_too() {
             .iter()
             .filter(|anomaly| anomaly.kind == AnomalyKind::FalsePositive)
             .count();
-        let counts = [detection.deaths_in_reach.map_or(0, |deaths| deaths.nodes), anomalies as u64];
+        let counts = [detection.false_positive_details.map_or(0, |deaths| deaths.nodes), anomalies as u64];
         assert_eq!(counts, [detection.false_positives; 2]);
         detection.false_positives
     };
@@ -114,7 +114,10 @@ fn a_leave_is_no_failure_and_causes_no_false_alarm() {
     assert_eq!((detection.failures, detection.undetected), (0, 0));
     assert_eq!((detection.false_suspicions, detection.false_positives), (1, 0));
     let membership = result(&recorder).membership;
-    assert_eq!((membership.alive_pairs, membership.phantom_pairs, membership.wrongly_gone_pairs), (4, 0, 0));
+    assert_eq!(
+        (membership.alive_pairs, membership.phantom_pairs, membership.false_positive_pairs),
+        (4, 0, 0)
+    );
     let report = &result(&recorder).faults[0];
     assert_eq!((report.kind.name(), report.nodes, report.at_us), ("leave", 1, 3_000_000));
     assert_eq!((report.until_us, report.healed_us), (None, None));
@@ -150,12 +153,12 @@ fn a_false_positive_says_whether_several_nodes_believed_it() {
     let detection =
         detection_of(&recorder(&[dead(2_000, 0), (3_000, 0, Event::Alive(NodeId(1))), dead(4_000, 2)]));
     assert_eq!(
-        (detection.false_positives, detection.false_positives_by_several),
+        (detection.false_positives, detection.false_positives_multi_observer),
         (1, 0),
         "not at the same time"
     );
     let detection = detection_of(&recorder(&[dead(2_000, 0), dead(3_000, 2)]));
-    assert_eq!((detection.false_positives, detection.false_positives_by_several), (1, 1));
+    assert_eq!((detection.false_positives, detection.false_positives_multi_observer), (1, 1));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-use crate::DeathsInReach;
+use crate::FalsePositiveDetails;
 
 use super::*;
 
@@ -42,7 +42,7 @@ fn false_alarms_shortly_after_a_fault_belong_to_it() {
     recorder.truth.faults.late_alarms = Duration::from_secs(1);
     recorder.begin(0, ms(2_000));
     recorder.end(0, ms(3_000));
-    assert_eq!([3_999, 4_000].map(|at| recorder.can_alarm(ms(at))), [true, false]);
+    assert_eq!([3_999, 4_000].map(|at| recorder.can_report_false_positive(ms(at))), [true, false]);
     // The second suspicion comes too late.
     for (from, until) in [(3_900, 4_500), (5_000, 5_500)] {
         feed(&mut recorder, &[(from, 0, Event::Suspected(NodeId(1))), (until, 0, Event::Alive(NodeId(1)))]);
@@ -63,11 +63,11 @@ fn recurring(fault: &str) -> Recorder {
 
 #[test]
 fn a_node_is_healthy_between_recurring_faults() {
-    let fault = r#"{at = "0s", kind = "pause", for = "1s", every = "5s", during = "10s", nodes = [2], timing = "together"}"#;
+    let fault = r#"{at = "0s", kind = "pause", for = "1s", every = "5s", repeat_for = "10s", nodes = [2], timing = "synchronized"}"#;
     let is_by_fault = |at| {
         let mut recorder = recurring(fault);
         feed(&mut recorder, &[(at, 2, Event::DeclaredDead(NodeId(0)))]);
-        result(&recorder).anomalies.iter().any(|anomaly| anomaly.kind == AnomalyKind::DeathByFault)
+        result(&recorder).anomalies.iter().any(|anomaly| anomaly.kind == AnomalyKind::DeclaredDeadByFault)
     };
     // The node is paused from 1 s to 2 s and from 6 s to 7 s, and unhealthy for 1 s after each pause.
     assert_eq!([1_500, 2_500, 6_500, 7_500].map(is_by_fault), [true; 4]);
@@ -76,7 +76,7 @@ fn a_node_is_healthy_between_recurring_faults() {
 
 #[test]
 fn false_positives_of_healthy_members_exclude_nodes_hit_by_a_fault() {
-    let fault = r#"{at = "0s", kind = "block", for = "1s", every = "5s", during = "10s", nodes = [2]}"#;
+    let fault = r#"{at = "0s", kind = "block", for = "1s", every = "5s", repeat_for = "10s", nodes = [2]}"#;
     let mut recorder = recurring(fault);
     let dead = |at, observer, member| (at, observer, Event::DeclaredDead(NodeId(member)));
     let alive = |at, observer, member| (at, observer, Event::Alive(NodeId(member)));
@@ -139,7 +139,7 @@ fn a_partition_is_noticed_and_heals_step_by_step() {
     }
     let report = &result(&recorder).faults[0];
     assert_eq!(report.declared_dead, 1, "the others are not cut off");
-    let noticed = [report.noticed_50_us, report.noticed_99_us, report.noticed_us];
+    let noticed = [report.detected_50_us, report.detected_99_us, report.detected_us];
     assert_eq!(noticed, [1, 2, 2].map(|seconds| Some(seconds * 1_000_000)));
     let healed = [report.healed_95_us, report.healed_99_us, report.healed_us];
     assert_eq!(healed, [1, 2, 3].map(|seconds| Some(seconds * 1_000_000)));
@@ -159,7 +159,7 @@ fn a_death_after_a_cut_is_one_in_reach_and_delays_the_recovery() {
         ],
     );
     assert_eq!(
-        detection_of(&recorder).deaths_in_reach.map(|deaths| deaths.nodes),
+        detection_of(&recorder).false_positive_details.map(|deaths| deaths.nodes),
         Some(0),
         "the cut explains these"
     );
@@ -178,17 +178,17 @@ fn a_death_after_a_cut_is_one_in_reach_and_delays_the_recovery() {
             (10_000, 2, Event::Alive(NodeId(1))),
         ],
     );
-    let expected = DeathsInReach {
+    let expected = FalsePositiveDetails {
         nodes: 1,
         healthy: 1,
-        lasting: 0,
+        persistent: 0,
         fault: None,
         from_us: 7_000_000,
         to_us: 7_000_000,
         shortest_us: 1_000_000,
         longest_us: 1_000_000,
     };
-    assert_eq!(detection_of(&recorder).deaths_in_reach, Some(expected));
+    assert_eq!(detection_of(&recorder).false_positive_details, Some(expected));
     assert_eq!(result(&recorder).faults[0].no_false_positive_us, Some(4_000_000));
 }
 
@@ -209,7 +209,7 @@ fn nodes_that_others_still_consider_dead_at_the_end_count_as_false_positives() {
         inspect(&mut recorder, 0, [Status::Alive, status, Status::Alive], 0);
         inspect(&mut recorder, 1, [status, Status::Alive, Status::Alive], 0);
         let detection = detection_of(&recorder);
-        (detection.false_positives, detection.deaths_in_reach.map(|deaths| deaths.lasting))
+        (detection.false_positives, detection.false_positive_details.map(|deaths| deaths.persistent))
     };
     assert_eq!([true, false].map(deaths), [(0, Some(0)), (2, Some(2))]);
 }

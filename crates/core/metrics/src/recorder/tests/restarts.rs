@@ -33,7 +33,7 @@ fn late_news_of_an_earlier_life_is_no_false_alarm() {
     let membership = result(&recorder).membership;
     assert_eq!((membership.alive_pairs, membership.suspect_pairs), (6, 1));
     assert_eq!(
-        (membership.unknown_pairs, membership.wrongly_gone_pairs, membership.old_life_pairs),
+        (membership.unknown_pairs, membership.false_positive_pairs, membership.stale_generation_pairs),
         (1, 1, 1)
     );
 }
@@ -74,7 +74,7 @@ fn a_restarted_node_must_be_known_to_others_that_restarted_before() {
 #[test]
 fn a_restarted_node_has_all_data_when_the_last_older_write_arrives() {
     let mut recorder = faulty(&[(FaultKind::Restart, 2)]);
-    recorder.intend(NodeId(0), ms(2_000), &"k0".into(), Some(128));
+    recorder.schedule_write(NodeId(0), ms(2_000), &"k0".into(), Some(128));
     feed(&mut recorder, &[(2_000, 0, wrote(1, dot(0, 1)))]);
     feed(&mut recorder, &[1, 2].map(|node| (2_100, node, Event::Applied(dot(0, 1)))));
 
@@ -93,7 +93,7 @@ fn a_restarted_node_has_all_data_when_the_last_older_write_arrives() {
 #[test]
 fn a_restarted_node_must_get_earlier_writes_again() {
     let mut recorder = faulty(&[(FaultKind::Restart, 2)]);
-    recorder.intend(NodeId(0), ms(2_000), &"k0".into(), Some(128));
+    recorder.schedule_write(NodeId(0), ms(2_000), &"k0".into(), Some(128));
     feed(
         &mut recorder,
         &[
@@ -114,7 +114,7 @@ fn a_restarted_node_must_get_earlier_writes_again() {
     let convergence = convergence_of(&recorder);
     assert!(convergence.pairs_us.count == 2 && near(convergence.t100_us.max, 900_000));
     inspect_generations(&mut recorder, 2, [Status::Alive; 3], [0, 0, 1], 0);
-    assert_eq!(convergence_of(&recorder).unconverged_writes, 1);
+    assert_eq!(convergence_of(&recorder).undelivered_writes, 1);
 }
 
 /// Node 2 restarts at 4 s. It lacks a write from 2 s, which all other nodes had, and gets it at 6 s.
@@ -122,7 +122,7 @@ fn a_restarted_node_must_get_earlier_writes_again() {
 fn a_restarted_node_counts_after_it_has_caught_up() {
     let mut recorder = faulty(&[(FaultKind::Restart, 2)]);
     for at in [2_000, 5_500, 7_000, 8_000] {
-        recorder.intend(NodeId(0), ms(at), &"k0".into(), Some(128));
+        recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(128));
     }
     feed(
         &mut recorder,
@@ -156,7 +156,7 @@ fn a_restarted_node_counts_after_it_has_caught_up() {
     );
     let convergence = convergence_of(&recorder);
     // Node 1 has four writes. Node 2 has one in its first life, and one of two in its second life.
-    assert_eq!((convergence.awaited_pairs, convergence.pairs_us.count), (7, 6));
+    assert_eq!((convergence.expected_deliveries, convergence.pairs_us.count), (7, 6));
     assert!(near(convergence.pairs_us.max, 2_000_000), "{convergence:?}");
     assert!(near(convergence.pairs_us.including_missing().max, micros(END - ms(8_000))), "{convergence:?}");
 
@@ -165,7 +165,7 @@ fn a_restarted_node_counts_after_it_has_caught_up() {
     // on.
     // Node 1 lacks four writes for 0.1 s each. Node 2 lacks the first for 0.1 s, and is stale from 7 s to the end.
     let stale_seconds = 4.0 * 0.1 + 0.1 + 4.0;
-    assert!((stale.share - stale_seconds / (2.0 * (10.0 + 10.0 + 3.0 + 5.0))).abs() < 1e-12, "{stale:?}");
+    assert!((stale.fraction - stale_seconds / (2.0 * (10.0 + 10.0 + 3.0 + 5.0))).abs() < 1e-12, "{stale:?}");
 }
 
 fn dead(at: u64, observer: u32) -> (u64, u32, Event) {
@@ -191,7 +191,7 @@ fn a_restarted_node_is_missing_until_all_that_declared_it_dead_know_it_again() {
 
 #[test]
 fn a_node_that_leaves_for_a_while_is_missing_but_not_declared_dead() {
-    let leave = PlannedFault { lasts: Some(Duration::from_secs(5)), ..planned(FaultKind::Leave, &[2]) };
+    let leave = PlannedFault { duration: Some(Duration::from_secs(5)), ..planned(FaultKind::Leave, &[2]) };
     let mut recorder = cluster(3, 0, vec![leave]);
     recorder.begin(0, ms(2_000));
     feed(&mut recorder, &[0, 1].map(|observer| (2_000, observer, Event::Left(NodeId(2)))));

@@ -6,7 +6,7 @@ fn a_read_is_stale_until_the_write_arrives() {
     let mut recorder = recorder(&[]);
     assert_eq!(result(&recorder).staleness, None);
     for at in [2_000, 3_000] {
-        recorder.intend(NodeId(0), ms(at), &"k0".into(), Some(128));
+        recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(128));
     }
     feed(
         &mut recorder,
@@ -21,7 +21,7 @@ fn a_read_is_stale_until_the_write_arrives() {
     let stale = result(&recorder).staleness.expect("there were writes");
     // Node 1 lacked each write for 0.5 s, node 2 lacked one for 3 s. There are 6 pairs of a reader and a
     // writer, for 10 s.
-    assert!((stale.share - 4.0 / 60.0).abs() < 1e-12, "{stale:?}");
+    assert!((stale.fraction - 4.0 / 60.0).abs() < 1e-12, "{stale:?}");
 }
 
 /// A write of the warm-up reaches node 2 only at 3 s.
@@ -29,7 +29,7 @@ fn a_read_is_stale_until_the_write_arrives() {
 fn a_read_is_stale_while_a_write_of_the_warm_up_is_missing() {
     let mut recorder = recorder(&[]);
     for at in [900, 5_000] {
-        recorder.intend(NodeId(0), ms(at), &"k0".into(), Some(128));
+        recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(128));
     }
     feed(
         &mut recorder,
@@ -44,6 +44,6 @@ fn a_read_is_stale_while_a_write_of_the_warm_up_is_missing() {
     );
     let stale = result(&recorder).staleness.expect("there were writes");
     // Node 2 lacked the write for 2 s. There are 6 pairs of a reader and a writer, for 10 s.
-    assert!((stale.share - 2.0 / 60.0).abs() < 1e-12, "{stale:?}");
+    assert!((stale.fraction - 2.0 / 60.0).abs() < 1e-12, "{stale:?}");
     assert_eq!(convergence_of(&recorder).writes, 1);
 }

@@ -10,7 +10,7 @@ fn throughput(recorder: &Recorder) -> Throughput {
 fn steady_workload(arrival: impl Fn(u64) -> u64) -> Recorder {
     let mut recorder = recorder(&[]);
     for at in (0..11_000).step_by(10) {
-        let number = recorder.intend(NodeId(0), ms(at), &format!("k{at}").into(), Some(128));
+        let number = recorder.schedule_write(NodeId(0), ms(at), &format!("k{at}").into(), Some(128));
         feed(&mut recorder, &[(at, 0, wrote(number, dot(0, number)))]);
         if ms(arrival(at)) < END {
             feed(&mut recorder, &[1, 2].map(|node| (arrival(at), node, Event::Applied(dot(0, number)))));
@@ -26,7 +26,7 @@ fn a_steady_cluster_delivers_the_offered_rate() {
         offered_per_second: 100.0,
         delivered_per_second: 100.0,
         deliveries: 2_000,
-        arrived_share: 1.0,
+        arrived_fraction: 1.0,
         recovery_us: Some(0),
         ..Throughput::default()
     };
@@ -57,21 +57,21 @@ fn writes_that_never_arrive_are_a_growing_backlog() {
 #[test]
 fn a_latency_of_seconds_is_no_backlog() {
     let found = throughput(&steady_workload(|at| at + 6_000));
-    assert!(!found.backlog_grows && found.arrived_share == 0.4, "{found:?}");
+    assert!(!found.backlog_grows && found.arrived_fraction == 0.4, "{found:?}");
 }
 
 #[test]
 fn only_a_replaced_write_that_never_arrived_is_superseded() {
     let mut recorder = recorder(&[]);
     for (at, key) in [(2_000, "k0"), (2_010, "k1"), (2_020, "k0")] {
-        let number = recorder.intend(NodeId(0), ms(at), &key.into(), Some(128));
+        let number = recorder.schedule_write(NodeId(0), ms(at), &key.into(), Some(128));
         feed(&mut recorder, &[(at, 0, wrote(number, dot(0, number)))]);
     }
     feed(&mut recorder, &[1, 2, 3].map(|number| (2_100, 1, Event::Applied(dot(0, number)))));
     // This node reports only its version.
     feed(&mut recorder, &[(11_500, 2, Event::Applied(dot(0, 3)))]);
     let found = throughput(&recorder);
-    assert_eq!((found.deliveries, found.superseded_share, found.arrived_share), (5, 1.0 / 6.0, 1.0));
+    assert_eq!((found.deliveries, found.superseded_fraction, found.arrived_fraction), (5, 1.0 / 6.0, 1.0));
     assert_eq!((found.delivered_per_second, found.recovery_us), (0.15, Some(500_000)));
 }
 
@@ -80,11 +80,11 @@ fn a_write_is_late_unless_a_fault_explains_it() {
     let mut recorder = faulty(&[(FaultKind::Pause, 1)]);
     recorder.begin(0, ms(2_000));
     for (writer, taken) in [(0, 2_100), (0, 2_101), (1, 2_900)] {
-        let number = recorder.intend(NodeId(writer), ms(2_000), &"k0".into(), Some(128));
+        let number = recorder.schedule_write(NodeId(writer), ms(2_000), &"k0".into(), Some(128));
         feed(&mut recorder, &[(taken, writer, wrote(number, dot(writer, number)))]);
     }
     assert_eq!(throughput(&recorder).late_writes, 1);
-    recorder.intend(NodeId(2), ms(3_000), &"k0".into(), Some(128));
+    recorder.schedule_write(NodeId(2), ms(3_000), &"k0".into(), Some(128));
     assert_eq!(throughput(&recorder).late_writes, 2, "its node never took it");
 }
 
@@ -117,7 +117,7 @@ fn a_continued_recorder_ignores_the_writes_of_the_earlier_run() {
     let earlier = steady_workload(|at| at + 5).continued_state(END).earlier_runs;
     let mut recorder = recorder(&[]);
     recorder.continue_after(&earlier);
-    let number = recorder.intend(NodeId(0), ms(2_000), &"k0".into(), Some(128));
+    let number = recorder.schedule_write(NodeId(0), ms(2_000), &"k0".into(), Some(128));
     assert_eq!(number, 1_101);
     feed(
         &mut recorder,
@@ -129,5 +129,5 @@ fn a_continued_recorder_ignores_the_writes_of_the_earlier_run() {
     assert!(recorder.settled());
     let result = result(&recorder);
     assert_eq!((result.convergence.writes, result.convergence.pairs_us.count), (1, 2));
-    assert_eq!(result.conflicts.map(|conflicts| conflicts.invented_pairs), Some(0));
+    assert_eq!(result.conflicts.map(|conflicts| conflicts.spurious_pairs), Some(0));
 }

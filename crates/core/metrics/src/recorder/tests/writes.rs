@@ -4,7 +4,7 @@ use super::*;
 fn write_latency_counts_from_the_scheduled_time_at_each_other_node() {
     let mut recorder = recorder(&[]);
     for at in [900, 2_000, 3_000] {
-        recorder.intend(NodeId(0), ms(at), &"k0".into(), Some(128));
+        recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(128));
     }
     assert!(!recorder.settled());
     feed(
@@ -25,14 +25,14 @@ fn write_latency_counts_from_the_scheduled_time_at_each_other_node() {
     inspect(&mut recorder, 1, [Status::Alive; 3], 3);
     inspect(&mut recorder, 2, [Status::Alive; 3], 2);
     let convergence = convergence_of(&recorder);
-    assert_eq!((convergence.writes, convergence.unconverged_writes), (2, 1));
+    assert_eq!((convergence.writes, convergence.undelivered_writes), (2, 1));
     assert!(convergence.pairs_us.count == 3 && near(convergence.pairs_us.min, 100_000));
     assert_eq!((convergence.t50_us.count, convergence.t90_us.count, convergence.t100_us.count), (2, 1, 1));
     assert!(near(convergence.t50_us.max, 200_000) && near(convergence.t100_us.max, 400_000));
     // The last pair was missing for 8 s, from 3 s until the end.
     let missing =
         [convergence.pairs_us, convergence.t100_us].map(|times| times.at_least.map(|all| all.missing));
-    assert_eq!((convergence.awaited_pairs, missing), (4, [Some(1); 2]));
+    assert_eq!((convergence.expected_deliveries, missing), (4, [Some(1); 2]));
     assert!(
         near(convergence.pairs_us.including_missing().max, 8_000_000)
             && near(convergence.t100_us.including_missing().max, 8_000_000)
@@ -44,8 +44,8 @@ fn write_latency_counts_from_the_scheduled_time_at_each_other_node() {
 #[test]
 fn an_overwritten_write_arrives_with_its_successor() {
     let mut recorder = recorder(&[]);
-    recorder.intend(NodeId(0), ms(2_000), &"k0".into(), Some(128));
-    recorder.intend(NodeId(0), ms(2_100), &"k0".into(), Some(128));
+    recorder.schedule_write(NodeId(0), ms(2_000), &"k0".into(), Some(128));
+    recorder.schedule_write(NodeId(0), ms(2_100), &"k0".into(), Some(128));
     feed(
         &mut recorder,
         &[
@@ -67,13 +67,13 @@ fn an_overwritten_write_arrives_with_its_successor() {
 fn a_write_lost_with_its_writer_is_not_unconverged() {
     for (reached, unconverged) in [(0, 0), (1, 1)] {
         let mut recorder = faulty(&[(FaultKind::Crash, 0)]);
-        recorder.intend(NodeId(0), ms(2_000), &"k0".into(), Some(128));
+        recorder.schedule_write(NodeId(0), ms(2_000), &"k0".into(), Some(128));
         feed(&mut recorder, &[(2_000, 0, wrote(1, dot(0, 1)))]);
         recorder.begin(0, ms(2_001));
         inspect(&mut recorder, 1, [Status::Dead, Status::Alive, Status::Alive], reached);
         inspect(&mut recorder, 2, [Status::Dead, Status::Alive, Status::Alive], 0);
         let convergence = convergence_of(&recorder);
-        assert_eq!((convergence.writes, convergence.unconverged_writes), (1, unconverged));
+        assert_eq!((convergence.writes, convergence.undelivered_writes), (1, unconverged));
     }
 }
 
@@ -82,16 +82,16 @@ fn a_write_of_a_restarted_node_that_all_others_ignore_is_unconverged() {
     let mut recorder = faulty(&[(FaultKind::Restart, 0)]);
     recorder.begin(0, ms(2_000));
     recorder.end(0, ms(3_000));
-    recorder.intend(NodeId(0), ms(4_000), &"k0".into(), Some(128));
+    recorder.schedule_write(NodeId(0), ms(4_000), &"k0".into(), Some(128));
     feed(&mut recorder, &[(4_000, 0, wrote(1, dot(0, 1)))]);
-    assert_eq!(convergence_of(&recorder).unconverged_writes, 1);
+    assert_eq!(convergence_of(&recorder).undelivered_writes, 1);
 }
 
 #[test]
 fn a_node_counts_for_writes_until_it_goes_down() {
     let mut recorder = faulty(&[(FaultKind::Crash, 2)]);
     for at in [2_000, 5_000] {
-        recorder.intend(NodeId(0), ms(at), &"k0".into(), Some(128));
+        recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(128));
     }
     let written = [(2_000, 0, wrote(1, dot(0, 1))), (2_100, 1, Event::Applied(dot(0, 1)))];
     feed(&mut recorder, &written);
@@ -99,7 +99,7 @@ fn a_node_counts_for_writes_until_it_goes_down() {
     recorder.begin(0, ms(4_000));
     feed(&mut recorder, &[(5_000, 0, wrote(2, dot(0, 2))), (5_100, 1, Event::Applied(dot(0, 2)))]);
     let convergence = convergence_of(&recorder);
-    assert_eq!((convergence.awaited_pairs, convergence.pairs_us.count), (3, 3));
+    assert_eq!((convergence.expected_deliveries, convergence.pairs_us.count), (3, 3));
     assert!(near(convergence.pairs_us.max, 1_500_000));
 }
 
@@ -107,13 +107,13 @@ fn a_node_counts_for_writes_until_it_goes_down() {
 fn each_scheduled_write_is_made_or_refused_or_counted_as_never_made() {
     let mut recorder = faulty(&[(FaultKind::Crash, 2)]);
     for (writer, at) in [(0, 900), (0, 2_000), (0, 3_000), (1, 3_000), (2, 3_500), (2, 3_600)] {
-        recorder.intend(NodeId(writer), ms(at), &"k0".into(), Some(128));
+        recorder.schedule_write(NodeId(writer), ms(at), &"k0".into(), Some(128));
     }
     feed(
         &mut recorder,
         &[
             (2_500, 0, wrote(1, dot(0, 1))),
-            (2_500, 0, Event::Refused { number: 2, refusal: Refusal::Absent }),
+            (2_500, 0, Event::Rejected { number: 2, rejection: RejectReason::Absent }),
             (3_550, 2, wrote(5, dot(2, 1))),
         ],
     );
@@ -121,7 +121,7 @@ fn each_scheduled_write_is_made_or_refused_or_counted_as_never_made() {
     let convergence = convergence_of(&recorder);
     // The first write belongs to the warm-up. Nodes 0 and 1 each have one pending write. Node 2 had one when
     // it crashed.
-    assert_eq!((convergence.writes, convergence.refused_writes, convergence.unmade_writes), (1, 1, 3));
+    assert_eq!((convergence.writes, convergence.rejected_writes, convergence.unissued_writes), (1, 1, 3));
     assert!(!recorder.settled());
 }
 
@@ -130,7 +130,7 @@ fn each_scheduled_write_is_made_or_refused_or_counted_as_never_made() {
 fn without_an_ordered_log_each_write_counts_separately() {
     let mut recorder = recorder(&[]);
     for (number, at) in [(1, 2_000), (2, 3_000), (3, 4_000)] {
-        recorder.intend(NodeId(0), ms(at), &"k0".into(), Some(128));
+        recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(128));
         feed(
             &mut recorder,
             &[(at, 0, wrote(number, dot(0, number))), (at + 100, 1, Event::Received(dot(0, number)))],
@@ -142,8 +142,8 @@ fn without_an_ordered_log_each_write_counts_separately() {
     // Without an ordered log, the version does not tell which writes a node has.
     inspect(&mut recorder, 2, [Status::Alive; 3], 0);
     let convergence = convergence_of(&recorder);
-    assert_eq!((convergence.awaited_pairs, convergence.pairs_us.count), (6, 5));
-    assert_eq!((convergence.writes, convergence.unconverged_writes), (3, 1));
+    assert_eq!((convergence.expected_deliveries, convergence.pairs_us.count), (6, 5));
+    assert_eq!((convergence.writes, convergence.undelivered_writes), (3, 1));
     assert!(near(convergence.pairs_us.max, 200_000), "{convergence:?}");
 }
 
@@ -151,19 +151,19 @@ fn without_an_ordered_log_each_write_counts_separately() {
 fn a_refused_write_is_not_confused_with_the_next_one() {
     let mut recorder = recorder(&[]);
     for at in [2_000, 3_000] {
-        recorder.intend(NodeId(0), ms(at), &"k0".into(), Some(128));
+        recorder.schedule_write(NodeId(0), ms(at), &"k0".into(), Some(128));
     }
     feed(
         &mut recorder,
         &[
-            (2_000, 0, Event::Refused { number: 1, refusal: Refusal::Absent }),
+            (2_000, 0, Event::Rejected { number: 1, rejection: RejectReason::Absent }),
             (3_000, 0, wrote(2, dot(0, 1))),
             (3_100, 1, Event::Applied(dot(0, 1))),
             (3_100, 2, Event::Applied(dot(0, 1))),
         ],
     );
     let convergence = convergence_of(&recorder);
-    assert_eq!((convergence.writes, convergence.refused_writes), (1, 1));
+    assert_eq!((convergence.writes, convergence.rejected_writes), (1, 1));
     assert!(near(convergence.pairs_us.max, 100_000) && recorder.settled());
 }
 
@@ -171,10 +171,10 @@ fn a_refused_write_is_not_confused_with_the_next_one() {
 #[test]
 fn the_last_delivery_is_followed_back_to_the_writer() {
     let mut recorder = recorder(&[]);
-    recorder.intend(NodeId(0), ms(2_000), &"k0".into(), Some(128));
+    recorder.schedule_write(NodeId(0), ms(2_000), &"k0".into(), Some(128));
     feed(&mut recorder, &[(2_000, 0, wrote(1, dot(0, 1)))]);
-    for (at, node, from, links_us) in [(2_010, 1, 0, 0), (2_100, 2, 1, 40_000)] {
-        let times = TransitTimes { distance_us: 10_000, links_us, ..TransitTimes::default() };
+    for (at, node, from, queueing_us) in [(2_010, 1, 0, 0), (2_100, 2, 1, 40_000)] {
+        let times = TransitTimes { propagation_us: 10_000, queueing_us, ..TransitTimes::default() };
         let delivery = Some(Delivery { from: NodeId(from), times });
         recorder.event(TimedEvent {
             at: ms(at),
@@ -185,7 +185,7 @@ fn the_last_delivery_is_followed_back_to_the_writer() {
     }
     let convergence = convergence_of(&recorder);
     assert_eq!(convergence.last_hops, Some(2.0));
-    let times = convergence.last_times.expect("the times are known");
+    let times = convergence.critical_path.expect("the times are known");
     // Of 100 ms, two latencies take 20 ms, and the link 40 ms. The write waited in node 1 for the rest.
-    assert_eq!((times.distance_us, times.links_us, times.nodes_us), (20_000, 40_000, 40_000));
+    assert_eq!((times.propagation_us, times.queueing_us, times.processing_us), (20_000, 40_000, 40_000));
 }

@@ -35,7 +35,7 @@ impl ForgottenWrites {
     }
 
     /// The number of writes that a live node lacked at the end. If the writer went down, writes that no node had do not count.
-    pub(super) fn count_lacked(&self, is_writer_throughout: bool) -> u64 {
+    pub(super) fn count_missing(&self, is_writer_throughout: bool) -> u64 {
         let Some(versions) = &self.versions else { return 0 };
         let highest = if is_writer_throughout { u64::MAX } else { *versions.end() };
         self.count_until(highest) - self.count_until(*versions.start())

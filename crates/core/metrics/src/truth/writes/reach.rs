@@ -130,9 +130,9 @@ impl Reach<'_> {
     }
 
     /// Whether a live node lacked the write at the end.
-    pub(crate) fn was_lacked(&self) -> bool {
+    pub(crate) fn was_missing(&self) -> bool {
         if self.is_inspected() {
-            self.write.is_lacked
+            self.write.is_missing
         } else {
             self.live().any(|received_at| received_at.is_none())
         }
@@ -142,7 +142,7 @@ impl Reach<'_> {
     pub(crate) fn was_lost_with_writer(&self) -> bool {
         if self.is_inspected() {
             // After a restart of the writer, the versions of all nodes also cover a write that none of them got.
-            let is_only_covered = !self.has_left_writer && !self.write.is_lacked;
+            let is_only_covered = !self.has_left_writer && !self.write.is_missing;
             !self.is_writer_up && (!self.write.is_held || is_only_covered)
         } else {
             self.cannot_spread()

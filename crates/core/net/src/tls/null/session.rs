@@ -28,9 +28,9 @@ impl ClientConfig for NullIdentity {
         server_name: &str,
         params: &TransportParameters,
     ) -> Result<Box<dyn Session>, ConnectError> {
-        let dialled = node_named(server_name);
-        let dialled = dialled.ok_or_else(|| ConnectError::InvalidServerName(server_name.into()))?;
-        Ok(Box::new(Handshake::dial(self.0, dialled, encode(params))))
+        let dialed = node_named(server_name);
+        let dialed = dialed.ok_or_else(|| ConnectError::InvalidServerName(server_name.into()))?;
+        Ok(Box::new(Handshake::dial(self.0, dialed, encode(params))))
     }
 }
 
@@ -54,7 +54,7 @@ struct Handshake {
     side: Side,
     me: NodeId,
     /// The expected node at the other end. `None` for accepted connections.
-    dialled_peer: Option<NodeId>,
+    dialed_peer: Option<NodeId>,
     peer: Option<NodeId>,
     /// Our transport parameters, until they are sent.
     params: Vec<u8>,
@@ -79,11 +79,11 @@ enum Due {
 }
 
 impl Handshake {
-    fn dial(me: NodeId, dialled: NodeId, params: Vec<u8>) -> Self {
+    fn dial(me: NodeId, dialed: NodeId, params: Vec<u8>) -> Self {
         Self {
             side: Side::Client,
             me,
-            dialled_peer: Some(dialled),
+            dialed_peer: Some(dialed),
             peer: None,
             secret: Secret::handshake(&params),
             params,
@@ -98,7 +98,7 @@ impl Handshake {
         Self {
             side: Side::Server,
             me,
-            dialled_peer: None,
+            dialed_peer: None,
             peer: None,
             secret: Secret::default(),
             params,
@@ -112,11 +112,11 @@ impl Handshake {
     /// Rejects a peer that is not the dialled node. The error text is that of TLS, because it is sent to the
     /// peer.
     fn verify_peer(&self, peer: NodeId) -> Result<(), TransportError> {
-        let Some(dialled) = self.dialled_peer.filter(|&dialled| dialled != peer) else { return Ok(()) };
+        let Some(dialed) = self.dialed_peer.filter(|&dialed| dialed != peer) else { return Ok(()) };
         let reason = format!(
             "invalid peer certificate: certificate not valid for name {:?}; \
              certificate is only valid for DnsName({:?})",
-            server_name(dialled),
+            server_name(dialed),
             server_name(peer),
         );
         Err(alert(BAD_CERTIFICATE, reason))

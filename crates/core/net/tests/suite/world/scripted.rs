@@ -84,7 +84,7 @@ impl View for Scripted {
         Status::Unknown
     }
 
-    fn life(&self, _: NodeId) -> u32 {
+    fn generation_of(&self, _: NodeId) -> u32 {
         0
     }
 

@@ -32,12 +32,12 @@ pub(crate) struct World<P: Protocol> {
     seed: u64,
     /// The writes that each generation of each node has applied.
     applied: BTreeSet<(NodeId, u32, Dot)>,
-    lives: BTreeMap<NodeId, u32>,
+    generations: BTreeMap<NodeId, u32>,
     links: BTreeSet<(NodeId, NodeId)>,
     pins: BTreeSet<(NodeId, NodeId)>,
     /// Nodes that can neither send nor receive.
     cut_off: BTreeSet<NodeId>,
-    under_way: BTreeMap<(Time, u64), (NodeId, Parcel)>,
+    in_flight: BTreeMap<(Time, u64), (NodeId, Parcel)>,
     sent: u64,
 }
 
@@ -51,11 +51,11 @@ impl<P: Protocol> World<P> {
             config: config.clone(),
             seed,
             applied: BTreeSet::new(),
-            lives: BTreeMap::new(),
+            generations: BTreeMap::new(),
             links: BTreeSet::new(),
             pins: BTreeSet::new(),
             cut_off: BTreeSet::new(),
-            under_way: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             sent: 0,
         };
         world.nodes = (0..count).map(|number| Some(world.node(NodeId(number), 0))).collect();
@@ -101,7 +101,7 @@ impl<P: Protocol> World<P> {
         self.nodes[victim.index()] = None;
         self.links.retain(|(node, peer)| *node != victim && *peer != victim);
         self.pins.retain(|(node, _)| *node != victim);
-        self.under_way.retain(|_, (to, _)| *to != victim);
+        self.in_flight.retain(|_, (to, _)| *to != victim);
     }
 
     /// Restarts a crashed node. Its old connections end immediately.
@@ -110,7 +110,7 @@ impl<P: Protocol> World<P> {
             self.post(peer, DELAY, Parcel::Link(NodeId(node), LinkEvent::Down));
         }
         self.nodes[node as usize] = Some(self.node(NodeId(node), generation));
-        self.lives.insert(NodeId(node), generation);
+        self.generations.insert(NodeId(node), generation);
         self.join(node, seeds);
     }
 
@@ -142,7 +142,7 @@ impl<P: Protocol> World<P> {
 
     fn post(&mut self, to: NodeId, after: Duration, parcel: Parcel) {
         self.sent += 1;
-        self.under_way.insert((self.now + after, self.sent), (to, parcel));
+        self.in_flight.insert((self.now + after, self.sent), (to, parcel));
     }
 
     fn drain(&mut self, from: NodeId) {
@@ -182,8 +182,8 @@ impl<P: Protocol> World<P> {
 
     fn note(&mut self, node: NodeId, event: Event) {
         if let Event::Applied(dot) = event {
-            let life = self.lives.get(&node).copied().unwrap_or(0);
-            assert!(self.applied.insert((node, life, dot)), "{node} applied {dot:?} twice");
+            let generation = self.generations.get(&node).copied().unwrap_or(0);
+            assert!(self.applied.insert((node, generation, dot)), "{node} applied {dot:?} twice");
         }
         self.events.push((self.now, node, event));
     }
@@ -205,14 +205,14 @@ impl<P: Protocol> World<P> {
         true
     }
 
-    pub(crate) fn run(&mut self, lasts: Duration) {
-        let end = self.now + lasts;
+    pub(crate) fn run(&mut self, duration: Duration) {
+        let end = self.now + duration;
         loop {
             let timers = (0u32..).zip(&self.nodes);
             let timers =
                 timers.filter_map(|(number, node)| Some((node.as_ref()?.poll_timeout()?, NodeId(number))));
             let timer = timers.min();
-            let parcel = self.under_way.keys().next().map(|(at, _)| *at);
+            let parcel = self.in_flight.keys().next().map(|(at, _)| *at);
             let next = timer.map(|(at, _)| at).into_iter().chain(parcel).min().filter(|at| *at <= end);
             let Some(next) = next else { break };
             self.now = self.now.max(next);
@@ -225,7 +225,7 @@ impl<P: Protocol> World<P> {
                     woken
                 }
                 _ => {
-                    let (_, (to, parcel)) = self.under_way.pop_first().expect("a parcel came first");
+                    let (_, (to, parcel)) = self.in_flight.pop_first().expect("a parcel came first");
                     self.deliver(to, parcel);
                     to
                 }
@@ -259,9 +259,9 @@ impl<P: Protocol> World<P> {
     }
 
     /// Runs the cluster for this time, and returns the number of messages with these causes.
-    pub(crate) fn count(&mut self, lasts: Duration, causes: &[Cause]) -> usize {
+    pub(crate) fn count(&mut self, duration: Duration, causes: &[Cause]) -> usize {
         let before = self.sent_by_cause;
-        self.run(lasts);
+        self.run(duration);
         causes.iter().map(|cause| self.sent_by_cause[cause.index()] - before[cause.index()]).sum()
     }
 

@@ -30,10 +30,10 @@ impl Membership {
     /// Pings each suspected partner.
     /// The ping tells it of the suspicion, and does not wait for the stream's back-off after an outage.
     pub(crate) fn check_suspects(&mut self, cx: &mut Context) {
-        if self.suspicions.next().is_none() || !cx.config.partners_decide() {
+        if self.suspicions.next().is_none() || !cx.config.neighbors_decide() {
             return;
         }
-        for peer in cx.connected_partners() {
+        for peer in cx.connected_neighbors() {
             if self.suspects(cx, peer) {
                 self.ping(cx, peer, Channel::Datagram, UNNUMBERED, Cause::Probe);
                 if self.has_stayed_silent(cx, peer) {
@@ -48,7 +48,7 @@ impl Membership {
     /// it is reachable. Without a connection to the suspect, this node pings other silent peers,
     /// whose answers would show the end of the outage.
     pub(super) fn send_last_ping(&mut self, cx: &mut Context, member: NodeId) -> bool {
-        if !cx.config.partners_decide() || !self.suspects(cx, member) {
+        if !cx.config.neighbors_decide() || !self.suspects(cx, member) {
             return false;
         }
         let targets = if cx.links.is_up(member) { vec![member] } else { self.witnesses(cx) };
@@ -70,7 +70,7 @@ impl Membership {
     /// Some connected peers that this node suspects or has declared dead. Empty unless there are several, which points to a cut.
     pub(super) fn witnesses(&self, cx: &Context) -> Vec<NodeId> {
         let silent: Vec<NodeId> =
-            cx.links.peers().filter(|peer| self.distrusts(cx, *peer)).take(WITNESSES).collect();
+            cx.links.peers().filter(|peer| self.is_suspect_or_dead(cx, *peer)).take(WITNESSES).collect();
         if silent.len() > 1 { silent } else { Vec::new() }
     }
 
@@ -88,7 +88,7 @@ impl Membership {
 
     /// Whether this node suspects a member, openly or among the partners of the member.
     pub(super) fn suspects(&self, cx: &Context, member: NodeId) -> bool {
-        cx.members.status(member) == Status::Suspect || self.accused_as(cx, member).is_some()
+        cx.members.status(member) == Status::Suspect || self.locally_suspected_as(cx, member).is_some()
     }
 
     /// Whether a suspect has sent nothing since the suspicion began, although this node could have received it.
@@ -108,13 +108,13 @@ impl Membership {
         let me = cx.start.me;
         let Some(accusers) = self.suspicions.accusers_if_unconfirmed(member, suspect) else { return };
         if !accusers.contains(&me) {
-            self.accuse(cx, member);
+            self.suspect_locally(cx, member);
         }
         if self.suspicions.accusers_if_unconfirmed(member, suspect).is_some_and(|accusers| accusers.len() > 1)
         {
-            for partner in cx.partners_of(member) {
-                if cx.members.status(partner) == Status::Suspect {
-                    self.suspicions.confirm(cx.now, member, suspect, partner);
+            for neighbor in cx.neighbors_of(member) {
+                if cx.members.status(neighbor) == Status::Suspect {
+                    self.suspicions.confirm(cx.now, member, suspect, neighbor);
                 }
             }
         }

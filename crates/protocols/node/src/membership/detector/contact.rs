@@ -49,7 +49,8 @@ impl Membership {
     /// A connection with `peer` begins. A cut that separates this node from others may have separated it from this peer, too.
     pub(in crate::membership) fn begin_contact(&mut self, cx: &mut Context, peer: NodeId) {
         if cx.config.is_sticky()
-            && (self.distrusts(cx, peer) || cx.partners.iter().any(|partner| self.distrusts(cx, partner)))
+            && (self.is_suspect_or_dead(cx, peer)
+                || cx.neighbors.iter().any(|neighbor| self.is_suspect_or_dead(cx, neighbor)))
         {
             self.regain_contact(cx, peer);
         }
@@ -65,19 +66,22 @@ impl Membership {
         let Some(contact) = cx.links.contact_mut(peer) else { return };
         let silence = cx.now.since(std::mem::replace(&mut contact.heard_at, cx.now));
         // The first condition is seldom true. It saves the logarithm in the second one.
-        if silence >= cx.config.protocol_period * (cx.config.partners as u32 + LATE_PERIODS)
+        if silence >= cx.config.protocol_period * (cx.config.neighbors as u32 + LATE_PERIODS)
             && silence >= cx.shortest_suspicion()
         {
             self.regain_contact(cx, peer);
-            if cx.config.partners_decide() && self.distrusts(cx, peer) && !self.witnesses(cx).is_empty() {
-                self.record_end_of_cut(cx);
+            if cx.config.neighbors_decide()
+                && self.is_suspect_or_dead(cx, peer)
+                && !self.witnesses(cx).is_empty()
+            {
+                self.record_partition_healed(cx);
             }
         }
     }
 
     /// Decides whether the death of `member` that `peer` reports may be a verdict from the other side of a cut.
     /// Such a death counts as a suspicion, which the member can refute. Returns the length of this suspicion.
-    pub(in crate::membership) fn doubt_death(
+    pub(in crate::membership) fn downgrade_to_suspicion(
         &self,
         cx: &Context,
         peer: NodeId,
@@ -86,33 +90,33 @@ impl Membership {
         let shortest = cx.shortest_suspicion();
         // A dead member was silent for at least as long as a suspicion lasts.
         let was_heard = Self::last_heard_at(cx, member).is_some_and(|heard| cx.now.since(heard) < shortest);
-        let follows_a_cut = was_heard
-            || self.distrusts(cx, peer)
+        let follows_partition = was_heard
+            || self.is_suspect_or_dead(cx, peer)
             || self.is_fresh(cx, peer, shortest)
-            || self.isolation.doubts(cx.now, peer, cx.refutation_timeout())
-            || self.is_sudden(cx, member, shortest);
-        if follows_a_cut {
+            || self.isolation.suspects_partition(cx.now, peer, cx.refutation_timeout())
+            || self.is_premature_death(cx, member, shortest);
+        if follows_partition {
             return Some(cx.refutation_timeout());
         }
-        self.misses_partners(cx).then(|| published_length(shortest))
+        self.misses_neighbors(cx).then(|| published_length(shortest))
     }
 
     /// Whether this node suspects several partners. Then a cut is more likely than as many crashes.
-    fn misses_partners(&self, cx: &Context) -> bool {
+    fn misses_neighbors(&self, cx: &Context) -> bool {
         self.suspicions.next().is_some()
-            && cx.partners.iter().filter(|partner| self.distrusts(cx, *partner)).nth(1).is_some()
+            && cx.neighbors.iter().filter(|neighbor| self.is_suspect_or_dead(cx, *neighbor)).nth(1).is_some()
     }
 
     /// Whether a death comes too soon after the suspicion. Nodes receive a suspicion long before it runs out, unless it
     /// was raised on the other side of a cut.
-    fn is_sudden(&self, cx: &Context, member: NodeId, timeout: Duration) -> bool {
+    fn is_premature_death(&self, cx: &Context, member: NodeId, timeout: Duration) -> bool {
         let was_refuted = cx.config.is_sticky() && !self.suspects(cx, member);
         was_refuted
             || self.suspicions.started_at(member).is_none_or(|since| cx.now.since(since) < timeout / 2)
     }
 
     /// Whether this node suspects a peer or has declared it dead.
-    pub(super) fn distrusts(&self, cx: &Context, peer: NodeId) -> bool {
-        cx.members.state(peer).is_doubtful() || self.accused_as(cx, peer).is_some()
+    pub(super) fn is_suspect_or_dead(&self, cx: &Context, peer: NodeId) -> bool {
+        cx.members.state(peer).is_refutable() || self.locally_suspected_as(cx, peer).is_some()
     }
 }

@@ -55,7 +55,7 @@ impl Membership {
         let late = planned.map_or(Duration::ZERO, |planned| cx.now.since(planned.max(self.woke_late_at)));
         if late >= cx.config.probe_timeout / LATE_WAKE_DIVISOR {
             self.woke_late_at = cx.now;
-            self.prober.discount_probe();
+            self.prober.invalidate_probe();
             self.suspicions.postpone(cx.now, late);
             self.health.worsen(1);
         }

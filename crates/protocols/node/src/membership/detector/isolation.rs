@@ -22,7 +22,7 @@ use crate::{
 const SILENT_PERIODS: u32 = 4;
 
 /// The approximate number of nodes that contact a member whose reported death they doubt.
-const DOUBTING_NODES: f64 = 8.0;
+const VERIFYING_NODES: f64 = 8.0;
 
 /// The decisions of a node since it last heard from another.
 #[derive(Debug, Default)]
@@ -33,7 +33,7 @@ pub(crate) struct Isolation {
     /// The last member that refuted its death, and when.
     last_return: Option<(NodeId, Time)>,
     /// Until when deaths are doubted.
-    doubts_until: Time,
+    suspects_partition_until: Time,
 }
 
 impl Isolation {
@@ -42,8 +42,8 @@ impl Isolation {
     }
 
     /// Whether several members, or `peer` alone, refuted their deaths less than `timeout` ago.
-    pub(super) fn doubts(&self, now: Time, peer: NodeId, timeout: Duration) -> bool {
-        now < self.doubts_until
+    pub(super) fn suspects_partition(&self, now: Time, peer: NodeId, timeout: Duration) -> bool {
+        now < self.suspects_partition_until
             || self.last_return.is_some_and(|(member, at)| member == peer && now.since(at) <= timeout)
     }
 }
@@ -75,9 +75,9 @@ impl Membership {
         let was_isolated = self.is_isolated(cx);
         let judged = self.end_isolation(cx.now);
         if was_isolated {
-            self.prober.discount_probe();
+            self.prober.invalidate_probe();
             for member in self.suspicions.members() {
-                self.acquit(cx, member);
+                self.clear_local_suspicion(cx, member);
                 self.suspicions.forget(member);
                 self.withdraw(cx, member);
             }
@@ -89,7 +89,7 @@ impl Membership {
 
     /// Withdraws a suspicion or a death that this node has not spread.
     fn withdraw(&mut self, cx: &mut Context, member: NodeId) {
-        if cx.members.state(member).is_doubtful() {
+        if cx.members.state(member).is_refutable() {
             self.link_queue.withdraw(member);
             self.piggyback.withdraw(member);
             cx.members_divergence.record_change(cx.now);
@@ -108,22 +108,22 @@ impl Membership {
         if before.is_none_or(|(other, at)| other == member || cx.now.since(at) > timeout) {
             return;
         }
-        self.record_end_of_cut(cx);
+        self.record_partition_healed(cx);
     }
 
     /// A cut has probably ended. All suspects get more time to refute, and this node doubts reported deaths for a while.
-    pub(super) fn record_end_of_cut(&mut self, cx: &Context) {
+    pub(super) fn record_partition_healed(&mut self, cx: &Context) {
         let timeout = cx.refutation_timeout();
-        if cx.now >= self.isolation.doubts_until {
+        if cx.now >= self.isolation.suspects_partition_until {
             self.suspicions.postpone(cx.now, timeout);
         }
-        self.isolation.doubts_until = cx.now + timeout;
+        self.isolation.suspects_partition_until = cx.now + timeout;
     }
 
     /// Applies what a member table says. After a cut, each side has declared the other one dead. So this node doubts each death.
     pub(crate) fn apply_table(&mut self, cx: &mut Context, from: NodeId, update: Update) {
         if cx.members.state(update.member).is_member() && update.state.status() == Status::Dead {
-            self.apply_doubted_death(cx, from, update, cx.refutation_timeout());
+            self.apply_unverified_death(cx, from, update, cx.refutation_timeout());
         } else {
             self.apply(cx, Some(from), update);
         }
@@ -131,7 +131,7 @@ impl Membership {
 
     /// Applies a reported death as a suspicion, which the member can refute. The reporter has waited for the end
     /// of a suspicion already. So the new suspicion lasts at most `timeout`, even without confirmations.
-    pub(in crate::membership) fn apply_doubted_death(
+    pub(in crate::membership) fn apply_unverified_death(
         &mut self,
         cx: &mut Context,
         from: NodeId,
@@ -140,12 +140,12 @@ impl Membership {
     ) {
         let member = death.member;
         let suspect = death.state.with(Status::Suspect);
-        let is_news = suspect > cx.members.state(member);
+        let is_new_update = suspect > cx.members.state(member);
         self.apply(cx, Some(from), Update::new(member, suspect));
         self.suspicions.cap_duration(cx.now, member, suspect, timeout);
         // The member may be on this side, and all its partners on the other. Then only a node of this side can tell it.
-        let share = (DOUBTING_NODES / cx.members.count() as f64).min(1.0);
-        if is_news && cx.config.is_sticky() && cx.random[NodePart::Membership].random_bool(share) {
+        let fraction = (VERIFYING_NODES / cx.members.count() as f64).min(1.0);
+        if is_new_update && cx.config.is_sticky() && cx.random[NodePart::Membership].random_bool(fraction) {
             self.notify_accused(cx, member, suspect);
         }
     }

@@ -34,7 +34,7 @@ pub(crate) struct Probe {
     /// The time to repeat the ping. `None` once the node has done it.
     repeat_at: Option<Time>,
     /// The time to ask helpers. `None` once the node has done it.
-    ask_helpers_at: Option<Time>,
+    indirect_probe_at: Option<Time>,
     fails_at: Time,
     /// Helpers, and those of them that reported a missing ack.
     helpers: u8,
@@ -63,7 +63,7 @@ struct Relay {
 
 /// The probe that an ack belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Answered {
+pub(crate) enum AckTarget {
     /// This node's own probe. `round_trip` is the new mean.
     Own { round_trip: Duration },
     /// A probe that has ended.
@@ -79,17 +79,17 @@ impl Prober {
         now: Time,
         target: NodeId,
         repeat_at: Option<Time>,
-        ask_helpers_at: Time,
+        indirect_probe_at: Time,
         fails_at: Time,
     ) -> u16 {
         let seq = self.next_seq();
-        let ask_helpers_at = Some(ask_helpers_at);
+        let indirect_probe_at = Some(indirect_probe_at);
         self.current = Some(Probe {
             target,
             seq,
             began_at: now,
             repeat_at,
-            ask_helpers_at,
+            indirect_probe_at,
             fails_at,
             helpers: 0,
             nacked: 0,
@@ -132,10 +132,10 @@ impl Prober {
     /// This node could not have received an ack in time. It asks no helpers,
     /// and the failure of the probe means nothing. The probe still lasts its full time,
     /// so that the next one does not start early.
-    pub(crate) const fn discount_probe(&mut self) {
+    pub(crate) const fn invalidate_probe(&mut self) {
         if let Some(probe) = &mut self.current {
             probe.repeat_at = None;
-            probe.ask_helpers_at = None;
+            probe.indirect_probe_at = None;
             probe.excused = true;
         }
     }
@@ -144,7 +144,7 @@ impl Prober {
     /// The time until the node asks helpers starts now, as in memberlist. The end of the probe stays the same.
     pub(crate) fn restart_timeout(&mut self, now: Time, timeout: Duration) {
         let Some(probe) = &mut self.current else { return };
-        for (at, time) in [(&mut probe.repeat_at, timeout / 2), (&mut probe.ask_helpers_at, timeout)] {
+        for (at, time) in [(&mut probe.repeat_at, timeout / 2), (&mut probe.indirect_probe_at, timeout)] {
             *at = at.map(|at| (now + time).min(probe.fails_at).max(at));
         }
     }
@@ -157,7 +157,7 @@ impl Prober {
     /// The probe for which this node must ask helpers now.
     pub(crate) fn poll_indirect_probe(&mut self, now: Time) -> Option<Probe> {
         let probe = self.current.as_mut()?;
-        probe.ask_helpers_at.take_if(|at| *at <= now)?;
+        probe.indirect_probe_at.take_if(|at| *at <= now)?;
         Some(*probe)
     }
 
@@ -178,9 +178,9 @@ impl Prober {
     /// The next time for [`Self::poll_ping_retry`], [`Self::poll_indirect_probe`] or [`Self::poll_nack`].
     pub(crate) fn next_deadline(&self) -> Option<Time> {
         let probe = self.current.as_ref();
-        let (repeat_at, ask_helpers_at) =
-            probe.map_or((None, None), |probe| (probe.repeat_at, probe.ask_helpers_at));
-        earliest([repeat_at, ask_helpers_at, self.next_nack])
+        let (repeat_at, indirect_probe_at) =
+            probe.map_or((None, None), |probe| (probe.repeat_at, probe.indirect_probe_at));
+        earliest([repeat_at, indirect_probe_at, self.next_nack])
     }
 
     fn update_next_nack(&mut self) {
@@ -217,7 +217,7 @@ impl Prober {
     }
 
     /// An ack arrived, from the member itself or from a helper.
-    pub(crate) fn handle_ack(&mut self, now: Time, from: NodeId, seq: u16) -> Answered {
+    pub(crate) fn handle_ack(&mut self, now: Time, from: NodeId, seq: u16) -> AckTarget {
         if let Some(probe) = self.current.take_if(|probe| probe.seq == seq) {
             // An ack from a helper also includes the time before this node asked it. If that counted,
             // a node that reaches few members directly would ask its helpers later and later, and in the end too late.
@@ -226,12 +226,14 @@ impl Prober {
                 self.round_trip =
                     if self.round_trip.is_zero() { took } else { (self.round_trip * 7 + took) / 8 };
             }
-            return Answered::Own { round_trip: self.round_trip };
+            return AckTarget::Own { round_trip: self.round_trip };
         }
-        let Some(at) = self.relays.iter().position(|relay| relay.seq == seq) else { return Answered::Nobody };
+        let Some(at) = self.relays.iter().position(|relay| relay.seq == seq) else {
+            return AckTarget::Nobody;
+        };
         let relay = self.relays.remove(at).expect("the position was just found");
         self.update_next_nack();
-        Answered::For { requester: relay.requester, seq: relay.requester_seq }
+        AckTarget::For { requester: relay.requester, seq: relay.requester_seq }
     }
 
     const fn next_seq(&mut self) -> u16 {
@@ -251,7 +253,7 @@ mod tests {
         let other = prober.relay(NodeId(7), 99, NodeId(2), None);
         assert_eq!(
             prober.handle_ack(Time(2), NodeId(2), other),
-            Answered::For { requester: NodeId(7), seq: 99 }
+            AckTarget::For { requester: NodeId(7), seq: 99 }
         );
         assert!(prober.poll_ping_retry(Time(2)).is_none() && prober.poll_ping_retry(Time(3)).is_some());
         assert!(prober.poll_ping_retry(Time(4)).is_none(), "the ping is repeated once");
@@ -259,7 +261,7 @@ mod tests {
         assert!(prober.poll_indirect_probe(Time(5)).is_some());
         assert!(prober.poll_indirect_probe(Time(6)).is_none(), "helpers are asked once");
         assert!(prober.is_waiting(Time(8)) && !prober.is_waiting(Time(9)));
-        assert!(matches!(prober.handle_ack(Time(9), NodeId(1), own), Answered::Own { .. }));
+        assert!(matches!(prober.handle_ack(Time(9), NodeId(1), own), AckTarget::Own { .. }));
         assert!(prober.finish().is_none());
     }
 
@@ -269,7 +271,7 @@ mod tests {
         for (took, from, mean) in [(80, 1, 80), (160, 1, 90), (300, 7, 90), (10, 1, 80)] {
             let seq = prober.start(Time(100), NodeId(1), None, Time(500), Time(900));
             let round_trip = Duration::from_nanos(mean);
-            assert_eq!(prober.handle_ack(Time(100 + took), NodeId(from), seq), Answered::Own { round_trip });
+            assert_eq!(prober.handle_ack(Time(100 + took), NodeId(from), seq), AckTarget::Own { round_trip });
         }
     }
 
@@ -299,12 +301,12 @@ mod tests {
         assert!(prober.finish().is_none());
         assert_eq!(
             prober.handle_ack(Time(3), NodeId(2), seqs[2]),
-            Answered::Nobody,
+            AckTarget::Nobody,
             "each requester gets one ack"
         );
         assert_eq!(
             prober.handle_ack(Time(3), NodeId(3), seqs[1]),
-            Answered::For { requester: NodeId(8), seq: 2 }
+            AckTarget::For { requester: NodeId(8), seq: 2 }
         );
     }
 
@@ -319,7 +321,7 @@ mod tests {
         assert_eq!((prober.poll_nack(Time(5)), prober.next_deadline()), (None, Some(Time(6))));
         assert_eq!(
             prober.handle_ack(Time(6), NodeId(2), first),
-            Answered::For { requester: NodeId(7), seq: 9 }
+            AckTarget::For { requester: NodeId(7), seq: 9 }
         );
     }
 

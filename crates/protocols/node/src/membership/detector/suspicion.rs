@@ -80,8 +80,8 @@ fn length(min: Duration, max: Duration, confirmations: usize, enough: usize) -> 
     if confirmations >= enough {
         return min;
     }
-    let share = (confirmations as f64 + 1.0).ln() / (enough as f64 + 1.0).ln();
-    max.saturating_sub(max.saturating_sub(min).mul_f64(share)).max(min)
+    let fraction = (confirmations as f64 + 1.0).ln() / (enough as f64 + 1.0).ln();
+    max.saturating_sub(max.saturating_sub(min).mul_f64(fraction)).max(min)
 }
 
 /// The part of the shortest suspicion for which all nodes know it. The partners of the member know it earlier.

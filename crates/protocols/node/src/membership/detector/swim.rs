@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rand::seq::SliceRandom;
 use rumormill_protocol::{Cause, Channel, NodeId, Output, Status, Time};
 
-use super::{PERIODS_PER_PROBE, health::nack_timeout, probe::Answered, suspicion::Timeouts};
+use super::{PERIODS_PER_PROBE, health::nack_timeout, probe::AckTarget, suspicion::Timeouts};
 use crate::{
     config::Peers,
     membership::Membership,
@@ -42,7 +42,7 @@ impl Membership {
             if cx.config.lifeguard.probe {
                 self.health.worsen(1 + failed.missed_nacks());
             }
-            self.accuse(cx, failed.target);
+            self.suspect_locally(cx, failed.target);
         }
         let target = self.choose_probe_target(cx)?;
         let period = self.health.scale_timeout(cx.config.protocol_period);
@@ -86,16 +86,16 @@ impl Membership {
             );
         }
         // A partner that others suspect comes first. This node has a connection with it and can check.
-        let suspected = cx.partners.iter().find(|peer| self.suspicions.claim_check(cx.start.me, *peer));
+        let suspected = cx.neighbors.iter().find(|peer| self.suspicions.claim_check(cx.start.me, *peer));
         self.periods = self.periods.wrapping_add(1);
         let is_due = suspected.is_some()
             || self.periods.is_multiple_of(PERIODS_PER_PROBE)
-            || self.suspicions.next().is_some() && cx.partners.iter().any(|peer| self.suspects(cx, peer));
+            || self.suspicions.next().is_some() && cx.neighbors.iter().any(|peer| self.suspects(cx, peer));
         if !is_due {
             return None;
         }
         let heard_at = |peer| cx.links.contact(peer).map(|contact| contact.heard_at);
-        cx.partners.choose_probe_target(cx.now, &cx.members, suspected, heard_at)
+        cx.neighbors.choose_probe_target(cx.now, &cx.members, suspected, heard_at)
     }
 
     /// Contacts a dead member or an absent seed node now and then. If that node is up, it refutes its state and returns.
@@ -143,14 +143,14 @@ impl Membership {
 
     pub(crate) fn handle_ack(&mut self, cx: &mut Context, from: NodeId, seq: u16) {
         match self.prober.handle_ack(cx.now, from, seq) {
-            Answered::Own { round_trip } => {
+            AckTarget::Own { round_trip } => {
                 cx.round_trip = round_trip;
                 self.health.improve();
             }
-            Answered::For { requester, seq } => {
+            AckTarget::For { requester, seq } => {
                 self.acknowledge(cx, requester, Channel::Datagram, Cause::Indirect, seq);
             }
-            Answered::Nobody => {}
+            AckTarget::Nobody => {}
         }
     }
 
@@ -159,7 +159,7 @@ impl Membership {
     }
 
     /// A member has shown that it is alive. Acknowledges all pings that others requested.
-    pub(in crate::membership) fn answer_helped(&mut self, cx: &mut Context, member: NodeId) {
+    pub(in crate::membership) fn relay_ack(&mut self, cx: &mut Context, member: NodeId) {
         for (requester, seq) in self.prober.resolve_as_alive(member) {
             self.acknowledge(cx, requester, Channel::Datagram, Cause::Indirect, seq);
         }
@@ -212,7 +212,7 @@ impl Membership {
 
     /// Declares members dead whose suspicions have run out.
     pub(crate) fn expire_suspicions(&mut self, cx: &mut Context) {
-        if cx.stall.is_blocked() && cx.config.partners_decide() {
+        if cx.stall.is_blocked() && cx.config.neighbors_decide() {
             // Refutations may wait among the blocked packets.
             return self.suspicions.postpone(cx.now, cx.config.protocol_period);
         }
@@ -240,16 +240,16 @@ impl Membership {
 fn helpers(cx: &mut Context, suspect: NodeId) -> Vec<NodeId> {
     let count = cx.config.indirect_probes;
     let near = match cx.config.peers {
-        Peers::Sticky => cx.partners_of(suspect),
+        Peers::Sticky => cx.neighbors_of(suspect),
         Peers::Uniform => BTreeSet::new(),
     };
     let mut helpers: Vec<NodeId> = near.into_iter().filter(|helper| may_help(cx, suspect, *helper)).collect();
     helpers.shuffle(&mut cx.random[NodePart::Membership]);
     let others = match cx.config.peers {
         Peers::Sticky => {
-            let mut partners: Vec<NodeId> = cx.partners.iter().collect();
-            partners.shuffle(&mut cx.random[NodePart::Membership]);
-            partners
+            let mut neighbors: Vec<NodeId> = cx.neighbors.iter().collect();
+            neighbors.shuffle(&mut cx.random[NodePart::Membership]);
+            neighbors
         }
         // One more than needed, because the suspect may be among them.
         Peers::Uniform => cx.random_members(NodePart::Membership, count + 1),
@@ -277,8 +277,8 @@ pub(in crate::membership) fn suspicion_timeouts(cx: &Context, member: NodeId) ->
     let max = cx.config.suspicion_timeout(members).mul_f64(cx.config.suspicion_max_mult).max(min);
     let timeouts = Timeouts::until_confirmed(min, max, members);
     // Among sticky peers, a member's partners confirm suspicions to each other. Other nodes receive no confirmations.
-    if cx.partners.contains(member) {
-        return timeouts.with_at_most(cx.partners_of(member).len().saturating_sub(1));
+    if cx.neighbors.contains(member) {
+        return timeouts.with_at_most(cx.neighbors_of(member).len().saturating_sub(1));
     }
     timeouts
 }

@@ -1,6 +1,6 @@
 use rumormill_protocol::{NodeId, Time};
 
-use super::rings::{Neighbours, Rings, Search};
+use super::rings::{RingNeighbors, Rings, Search};
 use crate::membership::Members;
 
 /// The places of all roster members on the rings during a short span of time, in order.
@@ -41,13 +41,13 @@ impl RingIndex {
     }
 
     /// The neighbours of `node` on every ring at a time within the span.
-    pub(crate) fn neighbours(&self, node: NodeId, members: &Members, now: Time) -> Vec<Neighbours> {
+    pub(crate) fn ring_neighbors(&self, node: NodeId, members: &Members, now: Time) -> Vec<RingNeighbors> {
         let is_other = |member: NodeId| member != node && members.state(member).is_member();
         // The index does not contain members outside the roster.
         let beyond = NodeId(self.roster as u32);
         let outside: Vec<NodeId> =
             members.known_from(beyond).map(|(member, _)| member).filter(|member| is_other(*member)).collect();
-        let mut neighbours = Vec::with_capacity(self.by_ring.len());
+        let mut ring_neighbors = Vec::with_capacity(self.by_ring.len());
         for (number, ring) in self.by_ring.iter().enumerate() {
             let mine = self.rings.position(node, number, now);
             let mut search = Search::new(mine);
@@ -64,9 +64,9 @@ impl RingIndex {
             for member in moved.filter(|member| is_other(*member)).chain(outside.iter().copied()) {
                 search.consider(self.rings.position(member, number, now), member);
             }
-            neighbours.extend(search.neighbours());
+            ring_neighbors.extend(search.ring_neighbors());
         }
-        neighbours
+        ring_neighbors
     }
 }
 
@@ -93,7 +93,7 @@ mod tests {
             roster in 0u32..120,
             reported in proptest::collection::vec((0u32..140, 0u32..4), 0..60),
             rotate_ms in 1u64..100_000,
-            partners in 2usize..10,
+            neighbors in 2usize..10,
             times in proptest::collection::vec(0u64..1_000_000_000_000_000, 1..6),
         ) {
             let address = ([127, 0, 0, 1], 1).into();
@@ -105,14 +105,14 @@ mod tests {
                 let status = [Status::Alive, Status::Suspect, Status::Dead, Status::Left][status as usize];
                 membership.merge(NodeId(member), MemberState::alive(2).with(status));
             }
-            let rings = Rings::new(partners, Duration::from_millis(rotate_ms));
+            let rings = Rings::new(neighbors, Duration::from_millis(rotate_ms));
             // The moments of the moves are the difficult ones.
             let moves = times.iter().map(|&at| rings.next_move(NodeId(at as u32 % 140), 0, Time(at)));
             for now in moves.chain(times.iter().copied().map(Time)) {
                 let index = RingIndex::new(rings.clone(), roster as usize, rings.span_of(now));
                 for node in (0..140).map(NodeId) {
                     let full = rings.search(node, membership.iter(), now);
-                    prop_assert_eq!(index.neighbours(node, &membership, now), full);
+                    prop_assert_eq!(index.ring_neighbors(node, &membership, now), full);
                 }
             }
         }

@@ -31,14 +31,14 @@ pub(crate) struct Rings {
 
 /// A member's neighbours on one ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Neighbours {
+pub(crate) struct RingNeighbors {
     pub(crate) predecessor: NodeId,
     pub(crate) successor: NodeId,
 }
 
 impl Rings {
-    pub(crate) fn new(partners: usize, rotate_every: Duration) -> Self {
-        let rings = (partners / 2).max(1);
+    pub(crate) fn new(neighbors: usize, rotate_every: Duration) -> Self {
+        let rings = (neighbors / 2).max(1);
         let stay = rotate_every.as_nanos().saturating_mul(CONNECTIONS_PER_MOVE * rings as u128);
         Self { rings, zones: None, stay_ns: u64::try_from(stay).unwrap_or(u64::MAX).max(1) }
     }
@@ -54,7 +54,7 @@ impl Rings {
         node: NodeId,
         members: impl Iterator<Item = NodeId>,
         now: Time,
-    ) -> Vec<Neighbours> {
+    ) -> Vec<RingNeighbors> {
         let mut searches: Vec<Search> =
             (0..self.rings).map(|ring| Search::new(self.position(node, ring, now))).collect();
         for member in members.filter(|member| *member != node) {
@@ -63,7 +63,7 @@ impl Rings {
                 search.consider(self.place_at_phase(member, phase, ring, now), member);
             }
         }
-        searches.iter().filter_map(Search::neighbours).collect()
+        searches.iter().filter_map(Search::ring_neighbors).collect()
     }
 
     /// Whether `newcomer` is nearer to `node` on some ring than the known neighbours.
@@ -71,14 +71,14 @@ impl Rings {
         &self,
         newcomer: NodeId,
         node: NodeId,
-        known: &[Neighbours],
+        known: &[RingNeighbors],
         now: Time,
     ) -> bool {
-        known.iter().enumerate().any(|(ring, neighbours)| {
+        known.iter().enumerate().any(|(ring, ring_neighbors)| {
             let me = self.position(node, ring, now);
             let new = self.position(newcomer, ring, now).wrapping_sub(me);
-            let successor = self.position(neighbours.successor, ring, now).wrapping_sub(me);
-            let predecessor = self.position(neighbours.predecessor, ring, now).wrapping_sub(me);
+            let successor = self.position(ring_neighbors.successor, ring, now).wrapping_sub(me);
+            let predecessor = self.position(ring_neighbors.predecessor, ring, now).wrapping_sub(me);
             new <= successor || new >= predecessor
         })
     }
@@ -157,8 +157,8 @@ impl Search {
         }
     }
 
-    pub(crate) fn neighbours(&self) -> Option<Neighbours> {
-        Some(Neighbours { predecessor: self.farthest?.1, successor: self.nearest?.1 })
+    pub(crate) fn ring_neighbors(&self) -> Option<RingNeighbors> {
+        Some(RingNeighbors { predecessor: self.farthest?.1, successor: self.nearest?.1 })
     }
 }
 

@@ -52,7 +52,7 @@ enum Urgency {
 impl Flood {
     /// An update with this state waits for the partners.
     pub(crate) fn add(&mut self, state: MemberState) {
-        self.needs_all_rings |= !state.is_doubtful();
+        self.needs_all_rings |= !state.is_refutable();
         let is_routine = state == MemberState::first_of_generation(0) || state.status() == Status::Left;
         self.waiting = self.waiting.max(Some(if is_routine { Urgency::Routine } else { Urgency::Urgent }));
     }

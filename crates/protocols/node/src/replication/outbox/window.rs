@@ -19,7 +19,7 @@ const MAX_BYTES: usize = 4 << 20;
 const SLOWER_PATH_AFTER: Duration = Duration::from_secs(10);
 
 /// The number of receipts for one window.
-const RECEIPTS: usize = 4;
+const FLOW_ACKS: usize = 4;
 /// The greatest factor from the bytes in flight to the next window size.
 const GROWTH_FACTOR_MAX: f64 = 2.0;
 
@@ -59,7 +59,7 @@ impl Default for Window {
     fn default() -> Self {
         Self {
             size_bytes: INITIAL_BYTES,
-            message_bytes: INITIAL_BYTES / RECEIPTS,
+            message_bytes: INITIAL_BYTES / FLOW_ACKS,
             unconfirmed_bytes: 0,
             unrequested_bytes: 0,
             requests: VecDeque::new(),
@@ -95,8 +95,8 @@ impl Window {
     }
 
     /// The bytes between two requests for a receipt.
-    pub(super) const fn receipt_bytes(&self) -> usize {
-        self.size_bytes / RECEIPTS
+    pub(super) const fn flow_ack_bytes(&self) -> usize {
+        self.size_bytes / FLOW_ACKS
     }
 
     pub(super) const fn record_sent(&mut self, bytes: usize) {
@@ -108,7 +108,7 @@ impl Window {
     pub(super) fn poll_request(&mut self, now: Time) -> bool {
         // The first request leaves before any values, so it measures the path without their queue.
         let is_first = self.one_way_min_us.is_none() && self.requests.is_empty();
-        if self.unrequested_bytes < self.receipt_bytes() && !is_first {
+        if self.unrequested_bytes < self.flow_ack_bytes() && !is_first {
             return false;
         }
         let bytes = std::mem::take(&mut self.unrequested_bytes);
@@ -118,7 +118,7 @@ impl Window {
 
     /// The receipt for the oldest request arrived. `arrived_at_us` is on the peer's clock.
     /// `is_sender_busy` tells whether any link of this node [`is_busy`](Self::is_busy).
-    pub(super) fn handle_receipt(&mut self, now: Time, arrived_at_us: u32, is_sender_busy: bool) {
+    pub(super) fn handle_flow_ack(&mut self, now: Time, arrived_at_us: u32, is_sender_busy: bool) {
         let Some(request) = self.requests.pop_front() else { return };
         self.unconfirmed_bytes -= request.bytes;
         let round_trip = now.since(request.sent_at).max(Duration::from_nanos(1));
@@ -136,7 +136,7 @@ impl Window {
         if request.in_flight_bytes > 0 {
             let passing_bytes = request.in_flight_bytes as f64 * QUEUE_DELAY.div_duration_f64(queued);
             self.message_bytes =
-                (passing_bytes as usize).clamp(BASE_BYTES, RECEIPTS * self.size_bytes) / RECEIPTS;
+                (passing_bytes as usize).clamp(BASE_BYTES, FLOW_ACKS * self.size_bytes) / FLOW_ACKS;
         }
         if self.size_bytes >= SMALL_BYTES || is_sender_busy {
             self.small_since = None;
@@ -188,7 +188,7 @@ mod tests {
                 busy += sending;
             }
             now = receipts.pop_front().expect("a closed window waits for a receipt");
-            window.handle_receipt(now, clock_us(now).wrapping_sub(123_456_789), window.is_busy());
+            window.handle_flow_ack(now, clock_us(now).wrapping_sub(123_456_789), window.is_busy());
         }
         (busy.div_duration_f64(free_at.since(Time::ZERO)), free_at.since(now))
     }

@@ -300,8 +300,8 @@ mod tests {
             self.note(node, outcome);
         }
 
-        fn sweep(&mut self, node: usize) {
-            self.stores[node].sweep(NodeId(node as u32), 0).expect("there is room");
+        fn compact(&mut self, node: usize) {
+            self.stores[node].compact(NodeId(node as u32), 0).expect("there is room");
         }
 
         /// Sends a node at most `most` writes of a writer that another node has and it lacks.
@@ -381,7 +381,7 @@ mod tests {
                     0 | 1 => model.write(node, KEY, false),
                     2 => model.write(node, KEY, true),
                     3 => model.write(node, "own", false),
-                    4 => model.sweep(node),
+                    4 => model.compact(node),
                     5 => (0..WRITERS).for_each(|writer| model.tell(node, peer, writer, usize::MAX)),
                     _ => model.tell(node, peer, writer, most),
                 }

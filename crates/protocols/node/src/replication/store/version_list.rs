@@ -93,7 +93,7 @@ impl VersionList {
             has_idle_writers: changes.iter().any(|change| change.before == start.lowest_version),
         };
         // The warm boot then does not show which nodes write, and they may follow a pattern that random writers lack.
-        if activity.has_idle_writers && changes.len() > start.unequal_neighbours {
+        if activity.has_idle_writers && changes.len() > start.unequal_neighbors {
             return None;
         }
         let mut known = start.compressed_bytes.lock().unwrap_or_else(PoisonError::into_inner);
@@ -170,7 +170,7 @@ pub(crate) struct BootVersions {
     by_writer: Vec<u64>,
     lowest_version: u64,
     /// The number of writers whose version differs from that of the previous writer.
-    unequal_neighbours: usize,
+    unequal_neighbors: usize,
     roster: u32,
     /// Whether all writers belong to the roster.
     in_roster: bool,
@@ -189,10 +189,10 @@ impl BootVersions {
         let numbers = writer_numbers(0, &versions).chain(versions.iter().map(|(_, version)| *version));
         let bytes = varint_len(versions.len() as u64) + numbers.map(varint_len).sum::<usize>();
         let lowest_version = versions.iter().map(|(_, version)| *version).min().unwrap_or(0);
-        let unequal_neighbours = versions.windows(2).filter(|pair| pair[0].1 != pair[1].1).count();
+        let unequal_neighbors = versions.windows(2).filter(|pair| pair[0].1 != pair[1].1).count();
         Self {
             by_writer: (0..roster).map(|writer| warm.version(NodeId(writer))).collect(),
-            unequal_neighbours,
+            unequal_neighbors,
             in_roster: versions.last().is_none_or(|(writer, _)| writer.0 < roster),
             versions,
             lowest_version,

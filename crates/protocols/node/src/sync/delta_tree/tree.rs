@@ -110,9 +110,15 @@ impl Tree {
         self.enter(now, settle_time, writes, Wave { epoch, root: me, distance: 0, offers: false }, None);
     }
 
-    /// A wave arrived from a peer. If it is new, this node waits for an offer for at most `patience`.
+    /// A wave arrived from a peer. If it is new, this node waits for an offer for at most `repair_timeouts`.
     /// Returns whether the peer has declined this node's own offer.
-    pub(crate) fn receive(&mut self, now: Time, patience: Duration, from: NodeId, theirs: Wave) -> bool {
+    pub(crate) fn receive(
+        &mut self,
+        now: Time,
+        repair_timeouts: Duration,
+        from: NodeId,
+        theirs: Wave,
+    ) -> bool {
         if self.wave.is_some_and(|mine| mine.is_same(&theirs)) {
             self.distances.insert(from, theirs.distance);
             return self.withdraw_offer(from);
@@ -123,7 +129,7 @@ impl Tree {
                 wave: theirs,
                 distances: PeerMap::new(),
                 offered_by: None,
-                due_at: now + patience,
+                due_at: now + repair_timeouts,
             });
         }
         if let Some(next) = self.next.as_mut().filter(|next| next.wave.is_same(&theirs)) {

@@ -54,7 +54,7 @@ impl DeltaTree {
             self.tree.settle_again(cx.now + settle_time(cx));
         }
         if has_declined {
-            for peer in shuffled_partners(cx) {
+            for peer in shuffled_neighbors(cx) {
                 if let Some(offer) = self.wave_for(cx, peer).filter(|wave| wave.offers) {
                     cx.send(peer, Channel::Stream, Cause::Announce, Body::Wave(offer));
                 }
@@ -79,7 +79,7 @@ impl DeltaTree {
         for peer in cx.links.peers().collect::<Vec<_>>() {
             if self.tree.contains(peer) {
                 self.set_role(peer, LinkRole::Eager);
-            } else if self.tree.has_entered(peer) || !cx.partners.contains(peer) {
+            } else if self.tree.has_entered(peer) || !cx.neighbors.contains(peer) {
                 self.set_role(peer, LinkRole::Lazy);
                 replica.announce_backlog(cx, peer);
             }
@@ -88,7 +88,7 @@ impl DeltaTree {
 
     /// Sends the wave to all connected partners except the parent. Some random ones get an offer.
     fn pass_wave_on(&mut self, cx: &mut Context, parent: Option<NodeId>) {
-        for peer in shuffled_partners(cx) {
+        for peer in shuffled_neighbors(cx) {
             if Some(peer) != parent {
                 self.send_wave(cx, peer);
             }
@@ -149,7 +149,8 @@ impl DeltaTree {
         if !self.tree.is_orphan() {
             return;
         }
-        if let Some(peer) = self.tree.choose_parent(|peer| cx.partners.contains(peer) && cx.links.is_up(peer))
+        if let Some(peer) =
+            self.tree.choose_parent(|peer| cx.neighbors.contains(peer) && cx.links.is_up(peer))
         {
             self.graft(replica, cx, peer);
             self.flush(replica, cx);
@@ -185,10 +186,10 @@ impl DeltaTree {
     }
 }
 
-fn shuffled_partners(cx: &mut Context) -> Vec<NodeId> {
-    let mut partners = cx.connected_partners();
-    partners.shuffle(&mut cx.random[NodePart::Replication]);
-    partners
+fn shuffled_neighbors(cx: &mut Context) -> Vec<NodeId> {
+    let mut neighbors = cx.connected_neighbors();
+    neighbors.shuffle(&mut cx.random[NodePart::Replication]);
+    neighbors
 }
 
 /// The time from a wave until the links outside its tree become lazy.

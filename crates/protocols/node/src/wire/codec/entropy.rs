@@ -69,7 +69,7 @@ mod tests {
     use rumormill_protocol::{Dot, NodeId, Tag, generator};
 
     use super::{
-        super::{squeeze::compressed, write::Writer},
+        super::{compression::compressed, write::Writer},
         *,
     };
     use crate::wire::{Body, Names};

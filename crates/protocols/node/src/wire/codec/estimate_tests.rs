@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rand::{Rng, RngExt};
 use rumormill_protocol::{Contact, Dot, Entry, NodeId, Random, Tag, WarmBoot, Wire, generator};
 
-use super::{squeeze::compressed, write::Writer};
+use super::{compression::compressed, write::Writer};
 use crate::{
     StatePage, VersionList,
     config::Compression,

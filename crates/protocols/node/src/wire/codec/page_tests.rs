@@ -40,8 +40,8 @@ fn the_page_has_the_kinds_of_the_code_and_a_section_for_each() {
         assert!(PAGE.contains(&format!("\n### {number} {name}\n")), "a section on {name}");
     }
     for number in 0..32 {
-        let refused = Message::decode(&[1 << 6 | number << 1]) == Err(DecodeError::Tag(number));
-        assert_eq!(refused, !in_page().contains_key(&number), "kind {number}");
+        let rejected = Message::decode(&[1 << 6 | number << 1]) == Err(DecodeError::Tag(number));
+        assert_eq!(rejected, !in_page().contains_key(&number), "kind {number}");
     }
 }
 
@@ -88,7 +88,7 @@ fn the_examples_are_what_is_written() {
             members: 2,
             state: 3,
             generation: 9,
-            settled: 300,
+            decided: 300,
         }),
         Body::Members {
             first: 5,
@@ -96,7 +96,7 @@ fn the_examples_are_what_is_written() {
             dense: vec![alive, alive.with(Status::Suspect)],
             updates: Vec::new(),
         },
-        Body::AskDigest,
+        Body::DigestRequest,
         Body::Digest(Digest { first: 2, end: u32::MAX, versions: versions.into() }),
         Body::Delta { complete: true, entries: vec![entry(1)] },
         Body::FullState(vec![entry(1)].into()),
@@ -107,8 +107,8 @@ fn the_examples_are_what_is_written() {
             ..entry(9)
         }]),
         Body::Nack { seq: 1 },
-        Body::Want { eager: true, after: vec![(NodeId(2), 8), (NodeId(40), 1)] },
-        Body::Have(vec![dot(9), dot(10)]),
+        Body::IWant { eager: true, after: vec![(NodeId(2), 8), (NodeId(40), 1)] },
+        Body::IHave(vec![dot(9), dot(10)]),
         Body::Graft,
         Body::Prune,
         Body::Election(ElectionMessage {
@@ -140,11 +140,11 @@ fn the_examples_are_what_is_written() {
         Body::Names { known: 300, ranked: 9, answer: true },
         Body::Versions(Digest { first: 0, end: 9, versions: vec![(NodeId(2), 8)].into() }),
         Body::Run { after: 6, entries: vec![entry(9)] },
-        Body::AskReceipt,
+        Body::FlowAckRequest,
         Body::Exchange,
         Body::Changes([3, 4, 5, 9].map(|writer| Dot { writer: NodeId(writer), counter: 8 }).to_vec()),
-        Body::Receipt { arrived_at_us: 300 },
-        Body::Closed { hash: 300 },
+        Body::FlowAck { arrived_at_us: 300 },
+        Body::PastWritesHash { hash: 300 },
         Body::Inventory { answer: false, dots: vec![entry(9).dot, entry(10).dot] },
     ];
     let mut written: BTreeMap<u8, Vec<Vec<u8>>> = BTreeMap::new();

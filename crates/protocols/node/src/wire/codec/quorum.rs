@@ -13,7 +13,7 @@ const PREPARE: u64 = 0;
 const ACCEPT: u64 = 1;
 const PREPARED: u64 = 2;
 const ACCEPTED: u64 = 3;
-const SETTLED: u64 = 4;
+const DECIDED: u64 = 4;
 
 impl<S: Sink> Writer<'_, S> {
     pub(super) fn put_election(&mut self, election: &ElectionMessage) {
@@ -54,8 +54,8 @@ impl<S: Sink> Writer<'_, S> {
                     self.put_text(value);
                 }
             }
-            ProposalBody::Settled(value) => {
-                self.put_number(SETTLED);
+            ProposalBody::Decided(value) => {
+                self.put_number(DECIDED);
                 self.put_text(value);
             }
         }
@@ -96,7 +96,7 @@ pub(super) fn proposal(reader: &mut Reader<'_>) -> Result<Proposal, DecodeError>
             };
             ProposalBody::Echo { accept: kind == ACCEPTED, tally: Promises { count, number, accepted } }
         }
-        SETTLED => ProposalBody::Settled(value(reader)?),
+        DECIDED => ProposalBody::Decided(value(reader)?),
         other => return Err(DecodeError::Tag(u8::try_from(other).unwrap_or(u8::MAX))),
     };
     Ok(Proposal { slot, ballot, content })
@@ -149,7 +149,7 @@ mod tests {
                 accept,
                 tally: Promises { count, number, accepted },
             }),
-            values().prop_map(ProposalBody::Settled),
+            values().prop_map(ProposalBody::Decided),
         ];
         prop_oneof![
             (candidacy, election_said)
@@ -186,7 +186,7 @@ mod tests {
     #[test]
     fn a_value_over_its_limit_is_refused() {
         let value = Arc::from(vec![0; MAX_PROPOSAL_BYTES + 1]);
-        let content = ProposalBody::Settled(value);
+        let content = ProposalBody::Decided(value);
         let body = Body::Proposal(Proposal { slot: 1, ballot: Ballot::default(), content });
         let mut bytes = Vec::new();
         Message { names: Names::Full, compression: Compression::None, body }.encode(&mut bytes);

@@ -41,10 +41,10 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
             let state = u64::from_le_bytes(reader.array()?);
             let number = reader.varint()?;
             let generation = u32::try_from(number >> 2).map_err(|_| DecodeError::Range)?;
-            let settled = if reader.remaining() > 0 { u64::from_le_bytes(reader.array()?) } else { 0 };
+            let decided = if reader.remaining() > 0 { u64::from_le_bytes(reader.array()?) } else { 0 };
             let answer = number & 1 == 1;
             let joining = number & 2 == 2;
-            Body::Hello(Hello { answer, joining, roster, members, state, generation, settled })
+            Body::Hello(Hello { answer, joining, roster, members, state, generation, decided })
         }
         kind::MEMBERS => {
             let number = reader.varint()?;
@@ -56,11 +56,11 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
             }
             Body::Members { first, more: number & 1 == 1, dense, updates: updates(&mut reader)? }
         }
-        kind::ASK_DIGEST => Body::AskDigest,
+        kind::DIGEST_REQUEST => Body::DigestRequest,
         kind::DIGEST => Body::Digest(digest(&mut reader)?),
         kind::DELTA => Body::Delta { complete: reader.varint()? & 1 == 1, entries: entries(&mut reader)? },
         kind::RUMORS => Body::Rumors(entries(&mut reader)?),
-        kind::HAVE => Body::Have(dots(&mut reader)?),
+        kind::IHAVE => Body::IHave(dots(&mut reader)?),
         kind::GRAFT => Body::Graft,
         kind::PRUNE => Body::Prune,
         kind::WAVE => Body::Wave(wave(&mut reader)?),
@@ -70,12 +70,12 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
             let ranked = u32::try_from(number >> 1).map_err(|_| DecodeError::Range)?;
             Body::Names { known, ranked, answer: number & 1 == 1 }
         }
-        kind::CLOSED => Body::Closed { hash: u64::from_le_bytes(reader.array()?) },
+        kind::PAST_WRITES_HASH => Body::PastWritesHash { hash: u64::from_le_bytes(reader.array()?) },
         kind::INVENTORY => Body::Inventory { answer: reader.varint()? & 1 == 1, dots: dots(&mut reader)? },
         kind::VERSIONS => Body::Versions(digest(&mut reader)?),
         kind::RUN => Body::Run { after: reader.varint()?, entries: entries(&mut reader)? },
-        kind::ASK_RECEIPT => Body::AskReceipt,
-        kind::RECEIPT => Body::Receipt { arrived_at_us: u32::from_le_bytes(reader.array()?) },
+        kind::FLOW_ACK_REQUEST => Body::FlowAckRequest,
+        kind::FLOW_ACK => Body::FlowAck { arrived_at_us: u32::from_le_bytes(reader.array()?) },
         kind::EXCHANGE => Body::Exchange,
         kind::CHANGES => Body::Changes(
             versions(&mut reader, 0)?.into_iter().map(|(writer, counter)| Dot { writer, counter }).collect(),
@@ -83,7 +83,7 @@ pub(super) fn body(kind: u8, mut reader: Reader<'_>) -> Result<Body, DecodeError
         kind::ELECTION => Body::Election(quorum::election(&mut reader)?),
         kind::PROPOSAL => Body::Proposal(quorum::proposal(&mut reader)?),
         kind::FULL_STATE => Body::FullState(entries(&mut reader)?.into()),
-        kind::WANT => Body::Want { eager: reader.varint()? & 1 == 1, after: after(&mut reader)? },
+        kind::IWANT => Body::IWant { eager: reader.varint()? & 1 == 1, after: after(&mut reader)? },
         other => return Err(DecodeError::Tag(other)),
     };
     reader.finish()?;

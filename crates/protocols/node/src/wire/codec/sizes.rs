@@ -234,16 +234,16 @@ mod tests {
 
     fn bodies() -> impl Strategy<Value = Body> {
         let checksum = any::<(u16, u16)>().prop_map(|(members, state)| StateChecksum { members, state });
-        let settled = any::<u64>();
-        let meet = (any::<[u64; 3]>(), any::<[bool; 2]>(), any::<u32>(), settled).prop_map(
-            |([roster, members, state], [answer, joining], generation, settled)| Hello {
+        let decided = any::<u64>();
+        let meet = (any::<[u64; 3]>(), any::<[bool; 2]>(), any::<u32>(), decided).prop_map(
+            |([roster, members, state], [answer, joining], generation, decided)| Hello {
                 answer,
                 joining,
                 roster,
                 members,
                 state,
                 generation,
-                settled,
+                decided,
             },
         );
         let digest =
@@ -260,7 +260,7 @@ mod tests {
             proptest::collection::btree_map(0u32..300, any::<u64>(), 0..100).prop_map(|versions| {
                 let versions = versions.into_iter();
                 let after = versions.map(|(writer, version)| (NodeId(writer), version)).collect();
-                Body::Want { eager: false, after }
+                Body::IWant { eager: false, after }
             });
         let states = proptest::collection::vec((1u32..1000).prop_map(MemberState::alive), 0..100);
         prop_oneof![
@@ -280,7 +280,7 @@ mod tests {
                 dense,
                 updates
             }),
-            Just(Body::AskDigest),
+            Just(Body::DigestRequest),
             digest.prop_map(Body::Digest),
             versions,
             (any::<bool>(), entries()).prop_map(|(complete, entries)| Body::Delta { complete, entries }),

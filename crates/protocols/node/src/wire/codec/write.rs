@@ -32,8 +32,8 @@ impl<S: Sink> Writer<'_, S> {
                 }
                 let flags = (u64::from(hello.joining) << 1) | u64::from(hello.answer);
                 self.put_number((u64::from(hello.generation) << 2) | flags);
-                if hello.settled != 0 {
-                    self.out.put(&hello.settled.to_le_bytes());
+                if hello.decided != 0 {
+                    self.out.put(&hello.decided.to_le_bytes());
                 }
             }
             Body::Members { first, more, dense, updates } => {
@@ -58,24 +58,24 @@ impl<S: Sink> Writer<'_, S> {
                 self.put_number(*after);
                 self.put_entries(entries);
             }
-            Body::Have(dots) => self.put_dot_runs(dots),
+            Body::IHave(dots) => self.put_dot_runs(dots),
             Body::Changes(dots) => {
                 self.put_versions(0, &dots.iter().map(|dot| (dot.writer, dot.counter)).collect::<Vec<_>>());
             }
-            Body::Closed { hash } => self.out.put(&hash.to_le_bytes()),
+            Body::PastWritesHash { hash } => self.out.put(&hash.to_le_bytes()),
             Body::Inventory { answer, dots } => {
                 self.put_number(u64::from(*answer));
                 self.put_dot_runs(dots);
             }
-            Body::Want { eager, after } => {
+            Body::IWant { eager, after } => {
                 self.put_number(u64::from(*eager));
                 for (writer, version) in after {
                     self.put_name(*writer);
                     self.put_number(*version);
                 }
             }
-            Body::AskDigest | Body::Graft | Body::Prune | Body::AskReceipt | Body::Exchange => {}
-            Body::Receipt { arrived_at_us } => self.out.put(&arrived_at_us.to_le_bytes()),
+            Body::DigestRequest | Body::Graft | Body::Prune | Body::FlowAckRequest | Body::Exchange => {}
+            Body::FlowAck { arrived_at_us } => self.out.put(&arrived_at_us.to_le_bytes()),
             Body::Wave(wave) => {
                 self.put_number(wave.epoch);
                 self.put_name(wave.root);

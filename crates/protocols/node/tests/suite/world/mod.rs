@@ -51,7 +51,7 @@ pub(crate) struct World {
     held: Vec<(NodeId, NodeId, Result<Vec<u8>, Message>)>,
     /// Blocked nodes, and their waiting messages.
     blocked: BTreeMap<NodeId, Vec<Waiting>>,
-    under_way: BTreeMap<(Time, u64), (NodeId, Parcel)>,
+    in_flight: BTreeMap<(Time, u64), (NodeId, Parcel)>,
     sent: u64,
     random: Random,
     /// A hash of all outputs in their order, byte by byte.
@@ -80,7 +80,7 @@ impl World {
             bytes: BTreeMap::new(),
             held: Vec::new(),
             blocked: BTreeMap::new(),
-            under_way: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             sent: 0,
             random: generator(99),
             trace: 0,
@@ -210,7 +210,7 @@ impl World {
 
     fn post(&mut self, to: NodeId, after: Duration, parcel: Parcel) {
         self.sent += 1;
-        self.under_way.insert((self.now + after, self.sent), (to, parcel));
+        self.in_flight.insert((self.now + after, self.sent), (to, parcel));
     }
 
     pub(crate) fn drain(&mut self, from: NodeId) {
@@ -302,14 +302,14 @@ impl World {
         }
     }
 
-    pub(crate) fn run(&mut self, lasts: Duration) {
-        let end = self.now + lasts;
+    pub(crate) fn run(&mut self, duration: Duration) {
+        let end = self.now + duration;
         loop {
             let timer = (0u32..)
                 .zip(&self.nodes)
                 .filter_map(|(number, node)| Some((node.as_ref()?.poll_timeout()?, NodeId(number))))
                 .min();
-            let parcel = self.under_way.keys().next().copied();
+            let parcel = self.in_flight.keys().next().copied();
             let timer_first = match (timer, parcel) {
                 (Some((at, _)), Some((arrives, _))) => at < arrives,
                 (timer, _) => timer.is_some(),
@@ -325,7 +325,7 @@ impl World {
                 }
                 woken
             } else {
-                let (_, (to, parcel)) = self.under_way.pop_first().expect("a parcel came first");
+                let (_, (to, parcel)) = self.in_flight.pop_first().expect("a parcel came first");
                 self.deliver(to, parcel);
                 to
             };

@@ -1,0 +1,72 @@
+//! Simulated networks with rate limits on the command line.
+
+use serde_json::Value;
+
+use crate::support::{codes, count, run};
+
+/// A cluster that writes more than its links can carry. `limit` is a setting of `[network]`.
+fn overloaded(limit: &str, protocol: &str, options: &[&str]) -> Value {
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let write_bytes = if protocol == "memberlist" { 400 } else { 10_000 };
+    let scenario = format!(
+        r#"
+name = "overloaded"
+protocol = "{protocol}"
+[cluster]
+nodes = 8
+[network]
+{limit}
+[workload]
+writes_per_second = 30.0
+write_bytes = {write_bytes}
+[phases]
+warm_up = "2s"
+measure = "5s"
+cool_down = "5s"
+"#
+    );
+    run(home.path(), &scenario, options)
+}
+
+/// The mean bytes on the wire per node and second. Their parts must add up, and none may be negative.
+fn wire(variant: &Value) -> f64 {
+    let bandwidth = &variant["bandwidth"];
+    let causes = bandwidth["by_cause_bytes_per_node_per_second"].as_object().expect("a table");
+    let parts: Vec<f64> = causes.values().map(|bytes| bytes.as_f64().expect("a rate")).collect();
+    let wire = bandwidth["wire_bytes_per_node_per_second"]["mean"].as_f64().expect("a rate");
+    assert!(parts.iter().all(|part| *part >= 0.0), "{causes:?}");
+    assert!((parts.iter().sum::<f64>() - wire).abs() < 1e-6 * wire, "{causes:?}");
+    wire
+}
+
+/// 100 kbit/s are 12.5 kB/s. Packets count when they leave, so the queue of a node adds nothing.
+/// Some acknowledgements of TCP do not wait in it.
+#[test]
+fn packets_that_wait_for_the_uplink_count_when_they_leave() {
+    for (protocol, options) in [
+        ("rumormill", ["--fidelity", "quic"]),
+        ("rumormill", ["--fidelity", "message"]),
+        ("cassandra", ["--threads", "1"]),
+        ("memberlist", ["--threads", "1"]),
+    ] {
+        let variant = overloaded(r#"rate = "100kbit""#, protocol, &options);
+        let wire = wire(&variant);
+        assert!(wire > 3_000.0 && wire < 13_000.0, "{protocol} {options:?}: {wire}");
+    }
+}
+
+/// The queue of a downlink has room for 256 KiB, so a node loses packets and the result warns.
+#[test]
+fn a_full_downlink_loses_packets_and_is_reported() {
+    // Our own node slows down before a queue overflows.
+    for (protocol, options) in [
+        ("all-to-all", ["--fidelity", "quic"]),
+        ("all-to-all", ["--fidelity", "message"]),
+        ("cassandra", ["--threads", "1"]),
+    ] {
+        let variant = overloaded(r#"downlink_rate = "1mbit""#, protocol, &options);
+        assert!(wire(&variant) > 50_000.0);
+        assert!(count(&variant["transport"]["downlink_drops"]) > 0, "{protocol} {options:?}");
+        assert!(codes(&variant).contains(&"link-drops"), "{protocol} {options:?}: {}", variant["verdict"]);
+    }
+}

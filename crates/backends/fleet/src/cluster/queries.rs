@@ -1,0 +1,283 @@
+//! Questions that all agents answer at the same time of the run. Those of a measurement leave far ahead.
+
+use std::{
+    collections::BTreeSet,
+    thread,
+    time::{Duration, Instant},
+};
+
+use rumormill_harness::{
+    Cluster, ClusterError, CounterSnapshot, MeasurementSchedule, OUTAGE_MAX, ProgressSample, RemoteCluster,
+};
+use rumormill_protocol::Time;
+
+use super::{
+    FleetCluster,
+    connection::ConnectionError,
+    link::{AgentLink, Received},
+};
+use crate::message::{AgentRequest, Query, QueryId, QueryResponse};
+
+/// The frequent looks of the boot are ordered only this long ahead, because nobody knows when it ends.
+const BOOT_SAMPLE_LEAD: Duration = Duration::from_secs(1);
+
+/// The interval between two progress snapshots until the first warm-up.
+const BOOT_SAMPLE_INTERVAL: Duration = Duration::from_millis(200);
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Reading the state of nodes delays them. So the interval between two looks is at least this time for each node of an agent.
+const SAMPLE_PAUSE_PER_NODE: Duration = Duration::from_micros(500);
+
+/// The pause between two checks for reports. The actions of this time leave in one message.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The use of an order's answers.
+#[derive(PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// They become the next look.
+    ProgressSample,
+    /// The runner asks this question when the cluster has advanced to its time.
+    Reading(Query),
+}
+
+/// The times of the looks. They are the multiples of an interval, and of a shorter one during the boot.
+pub(super) struct SampleTimes {
+    every: Duration,
+    has_boot_samples: bool,
+    /// The time of the last call of [`take`](Self::take).
+    taken_at: Option<Time>,
+}
+
+impl SampleTimes {
+    pub(super) fn new(nodes_per_agent: usize) -> Self {
+        let pause_min = SAMPLE_PAUSE_PER_NODE * nodes_per_agent as u32;
+        Self {
+            every: SECOND * pause_min.as_secs_f64().ceil().max(1.0) as u32,
+            has_boot_samples: pause_min <= BOOT_SAMPLE_INTERVAL,
+            taken_at: None,
+        }
+    }
+
+    /// The times of the looks that have to leave now, and that reach the agents at `arrival`.
+    fn take(&mut self, arrival: Time) -> BTreeSet<Time> {
+        let multiples = |every: Duration, lead: Duration| {
+            let every_ns = every.as_nanos() as u64;
+            let after = self.taken_at.map_or(arrival, |at| arrival.max(at + lead));
+            (after.nanos() / every_ns + 1..=(arrival + lead).nanos() / every_ns)
+                .map(move |number| Time(number * every_ns))
+        };
+        let mut times: BTreeSet<_> = multiples(self.every, OUTAGE_MAX).collect();
+        if self.has_boot_samples {
+            times.extend(
+                multiples(BOOT_SAMPLE_INTERVAL, BOOT_SAMPLE_LEAD)
+                    .filter(|at| (*at - Time::ZERO).subsec_nanos() > 0),
+            );
+        }
+        self.taken_at = self.taken_at.max(Some(arrival));
+        times
+    }
+}
+
+impl RemoteCluster for FleetCluster {
+    fn clock(&self) -> Time {
+        let drift_ns = self
+            .reference_offset_ns
+            .map_or(0, |offset_ns| self.agents[0].pinged_offset_ns.saturating_sub(offset_ns));
+        Time(self.own_clock_ns().saturating_add_signed(drift_ns))
+    }
+
+    fn latency(&self) -> Duration {
+        self.latency
+    }
+
+    fn schedule_queries(&mut self, measurement_schedule: &MeasurementSchedule) {
+        let measured = &measurement_schedule.measured;
+        let mut planned = vec![(measured.start, Query::Snapshot), (measured.start, Query::BeginUsage)];
+        let second_ends =
+            (1..).map(|seconds| measured.start + SECOND * seconds).take_while(|&end| end < measured.end);
+        planned.extend(second_ends.map(|end| (end, Query::SentBytes(measurement_schedule.ip))));
+        planned.extend(measurement_schedule.part_ends.iter().map(|&end| (end, Query::Snapshot)));
+        planned.push((measured.end, Query::EndUsage));
+        planned.sort_by_key(|(at, _)| *at);
+        self.planned = planned.into();
+        self.started_at = measurement_schedule.start;
+        // The first estimates of the clocks are rough, and no measured time uses them.
+        self.agents.iter_mut().for_each(|link| link.uncertainty_ns_max = 0);
+        self.sample_times.has_boot_samples = false;
+    }
+
+    fn await_connections(&mut self) {
+        let begun = Instant::now();
+        let sent_ns = self.own_clock_ns();
+        self.agents.iter().for_each(|link| link.connection.send_request(AgentRequest::Ping(Some(sent_ns))));
+        // The next poll gives up an agent that does not answer.
+        while !self.has_lost_agent()
+            && begun.elapsed() < self.wait_policy.response_timeout()
+            && self.agents.iter().any(|link| link.connection.awaits_pong(sent_ns, &self.wait_policy))
+        {
+            self.send_due();
+            thread::sleep(Duration::from_millis(1));
+        }
+    }
+
+    fn has_lost_agent(&self) -> bool {
+        self.agents.iter().any(|link| link.result.lost)
+    }
+
+    fn poll_reports(&mut self, until: Time) -> bool {
+        if self.has_lost_agent() {
+            return true;
+        }
+        self.send_due();
+        let own_clock_ns = self.own_clock_ns();
+        let mut is_complete = true;
+        for number in 0..self.agents.len() {
+            let link = &mut self.agents[number];
+            match link.receive_until(until, own_clock_ns, self.reference_offset_ns, &self.wait_policy) {
+                Ok(has_reported) => is_complete &= has_reported,
+                Err(error) => self.lose(number, &error),
+            }
+        }
+        if !is_complete {
+            let begun = Instant::now();
+            thread::sleep(POLL_INTERVAL);
+            self.slept += begun.elapsed();
+        }
+        is_complete
+    }
+
+    fn sampled_at(&self) -> Time {
+        self.sample.as_ref().map_or(self.now, |(at, _)| *at)
+    }
+}
+
+impl FleetCluster {
+    /// Sends the waiting actions, and the questions that have to leave now.
+    fn send_due(&mut self) {
+        self.agents.iter_mut().for_each(AgentLink::flush);
+        let clock = self.clock();
+        let arrival = clock + self.latency;
+        let count = self.planned.partition_point(|(at, _)| *at <= arrival + OUTAGE_MAX);
+        for (at, query) in self.planned.drain(..count).collect::<Vec<_>>() {
+            let id = self.send_query(Some(at), &query);
+            self.orders.insert(id, Purpose::Reading(query));
+        }
+        for at in self.sample_times.take(arrival) {
+            let id = self.send_query(Some(at), &Query::ProgressSample);
+            self.orders.insert(id, Purpose::ProgressSample);
+        }
+    }
+
+    /// Without a time, the agents answer immediately.
+    fn send_query(&mut self, due: Option<Time>, query: &Query) -> QueryId {
+        self.orders_sent += 1;
+        let id = QueryId { at: due.unwrap_or_else(|| self.clock().max(self.now)), number: self.orders_sent };
+        for link in &mut self.agents {
+            link.ask(id, due, query.clone());
+        }
+        id
+    }
+
+    /// Takes the looks until now, and forgets older readings. Only an interrupted run leaves such readings.
+    pub(super) fn pass_queries(&mut self) {
+        let is_over = |id: &QueryId, purpose: &Purpose| {
+            id.at < self.now || id.at == self.now && *purpose == Purpose::ProgressSample
+        };
+        let until_now = self.orders.iter().take_while(|(id, _)| id.at <= self.now);
+        let over: Vec<_> =
+            until_now.filter(|(id, purpose)| is_over(id, purpose)).map(|(id, _)| *id).collect();
+        for id in over {
+            let is_missed = self.agents.iter().any(|link| {
+                matches!(link.answers.get(&id), Some(Received::Other(QueryResponse::MissedSample)))
+            });
+            if self.orders.remove(&id) == Some(Purpose::ProgressSample) && !is_missed {
+                let parts = self.take_snapshots(id);
+                self.sample = Some((
+                    id.at,
+                    ProgressSample { busiest_host: self.busiest_host(), ..self.sum_up(parts).into() },
+                ));
+            } else {
+                for link in &mut self.agents {
+                    link.answers.remove(&id);
+                }
+            }
+        }
+    }
+
+    /// Returns the order of this question for the present time, after all its answers have arrived.
+    /// If there is none, the agents get the question now, and the cluster advances to the time at which it leaves.
+    pub(super) fn await_responses(&mut self, query: Query) -> Result<QueryId, ClusterError> {
+        let mut until_now = self.orders.iter().take_while(|(id, _)| id.at <= self.now);
+        let ordered =
+            until_now.find(|(_, purpose)| matches!(purpose, Purpose::Reading(asked) if *asked == query));
+        if let Some(id) = ordered.map(|(id, _)| *id) {
+            self.orders.remove(&id);
+            return Ok(id);
+        }
+        self.send_due();
+        let id = self.send_query(None, &query);
+        self.advance_to(id.at)?;
+        Ok(id)
+    }
+
+    /// The answer of each agent, parsed by `read`. All answers are `None` after the loss of any agent.
+    /// An agent counts as lost if `read` refuses its answer.
+    pub(super) fn ask<T>(
+        &mut self,
+        query: Query,
+        read: impl Fn(&mut AgentLink, QueryResponse) -> Option<T>,
+    ) -> Result<Vec<Option<T>>, ClusterError> {
+        let id = self.await_responses(query)?;
+        let values = self.take_responses(id, |link, received| match received {
+            Received::Other(answer) => read(link, answer),
+            Received::Snapshot(_) => None,
+        });
+        Ok(values)
+    }
+
+    /// The snapshot of each agent. After the loss of an agent, all keep their last one.
+    pub(super) fn take_snapshots(&mut self, id: QueryId) -> Vec<CounterSnapshot> {
+        self.take_responses(id, |link, received| {
+            let Received::Snapshot(answer) = received else { return None };
+            let (snapshot, usage) = *answer;
+            link.reached = snapshot;
+            link.recent_usage = usage.unwrap_or(link.recent_usage);
+            Some(())
+        });
+        self.agents.iter().map(|link| link.in_run_time(link.reached.clone())).collect()
+    }
+
+    fn take_responses<T>(
+        &mut self,
+        id: QueryId,
+        read: impl Fn(&mut AgentLink, Received) -> Option<T>,
+    ) -> Vec<Option<T>> {
+        if self.has_lost_agent() {
+            return self.agents.iter().map(|_| None).collect();
+        }
+        let mut values = Vec::new();
+        for number in 0..self.agents.len() {
+            let link = &mut self.agents[number];
+            let value = link.answers.remove(&id).and_then(|received| read(link, received));
+            if value.is_none() {
+                self.lose(number, &ConnectionError::InvalidResponse);
+            }
+            values.push(value);
+        }
+        values
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn looks_come_at_whole_multiples_and_less_often_for_many_nodes() {
+        let at = |ms| Time::ZERO + Duration::from_millis(ms);
+        let times =
+            |nodes| SampleTimes::new(nodes).take(at(4_450)).range(..=at(5_000)).copied().collect::<Vec<_>>();
+        assert_eq!(times(100), [at(4_600), at(4_800), at(5_000)]);
+        assert_eq!(times(10_000), [at(5_000)]);
+    }
+}

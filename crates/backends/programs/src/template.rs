@@ -1,0 +1,84 @@
+use anyhow::bail;
+use serde::Deserialize;
+
+/// A text with placeholders such as `{name}`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(transparent)]
+pub struct Template(String);
+
+impl Template {
+    /// Replaces each placeholder by its value. Other braces stay unchanged.
+    pub(crate) fn fill(&self, values: &[(&str, &str)]) -> String {
+        let mut filled = String::with_capacity(self.0.len());
+        let mut rest = self.0.as_str();
+        while let Some((before, name, after)) = next(rest) {
+            filled.push_str(before);
+            match values.iter().find(|(known, _)| *known == name) {
+                Some((_, value)) => filled.push_str(value),
+                None => filled.extend(["{", name, "}"]),
+            }
+            rest = after;
+        }
+        filled + rest
+    }
+
+    /// The text after this prefix. `None` if the text begins differently.
+    pub(crate) fn strip_prefix(&self, prefix: &str) -> Option<&str> {
+        self.0.strip_prefix(prefix)
+    }
+
+    /// Whether the text has this placeholder.
+    pub(crate) fn mentions(&self, wanted: &str) -> bool {
+        self.names().any(|name| name == wanted)
+    }
+
+    /// Whether a shell reads each placeholder of this command as a plain word.
+    /// Quotes, comments, substitutions and here-documents can change that.
+    pub(crate) fn has_plain_words(&self) -> bool {
+        !self.0.contains(['\'', '"', '`', '\\', '#', '$', '<', '('])
+    }
+
+    /// Whether the text is for nodes that have a seed node.
+    pub(crate) fn mentions_seed(&self) -> bool {
+        ["seed_ip", "seed_name", "peer_ips"].into_iter().any(|name| self.mentions(name))
+    }
+
+    /// Returns an error if the text has an unknown placeholder.
+    pub(crate) fn check(&self, known: &[&str]) -> anyhow::Result<()> {
+        match self.names().find(|name| !known.contains(name)) {
+            Some(name) => bail!("there is no {{{name}}}, but {{{}}}", known.join("}, {")),
+            None => Ok(()),
+        }
+    }
+
+    fn names(&self) -> impl Iterator<Item = &str> {
+        let mut rest = self.0.as_str();
+        std::iter::from_fn(move || {
+            let (_, name, after) = next(rest)?;
+            rest = after;
+            Some(name)
+        })
+    }
+}
+
+/// The text before the next placeholder, its name, and the text after it. A name has small letters and underscores.
+fn next(text: &str) -> Option<(&str, &str, &str)> {
+    text.match_indices('{').find_map(|(at, _)| {
+        let (name, after) = text[at + 1..].split_once('}')?;
+        let is_name = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
+        is_name.then(|| (&text[..at], name, after))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn placeholders_are_filled_and_other_braces_stay() {
+        let text = Template("{ \"a\": {name} } ${HOME} {name}{ip} {".to_owned());
+        assert_eq!(text.fill(&[("name", "n1"), ("ip", "{name}")]), "{ \"a\": n1 } ${HOME} n1{name} {");
+        assert_eq!(text.names().collect::<Vec<_>>(), ["name", "name", "ip"]);
+        assert!(text.check(&["name", "ip"]).is_ok() && text.check(&["name"]).is_err());
+    }
+}

@@ -1,0 +1,98 @@
+//! A write in the command of a recipe.
+
+use rumormill_protocol::{Dot, NodeId};
+
+use crate::template::Template;
+
+/// The length of a name such as `w9999x999999999`, with a separator.
+pub(crate) const NAME_BYTES_MAX: usize = 16;
+
+/// A write as the placeholders `{value}` and `{payload}`.
+pub(crate) struct WriteTemplate {
+    pub(crate) name: String,
+    pub(crate) payload: String,
+}
+
+impl WriteTemplate {
+    /// The payload is the value itself if the command [`takes`] it.
+    /// Otherwise letters and digits fill the name up to the length of the value.
+    pub(crate) fn new(dot: Dot, value: &[u8], command: &Template) -> Self {
+        let name = format!("w{}x{}", dot.writer.0, dot.counter);
+        let payload = match str::from_utf8(value) {
+            Ok(text) if takes(command, value) && is_tcp(command) => text.to_owned(),
+            Ok(text) if takes(command, value) => format!("'{}'", text.replace('\'', r"'\''")),
+            _ => to_letters(value.get(name.len()..).unwrap_or_default()),
+        };
+        Self { name, payload }
+    }
+}
+
+/// Whether a command can pass a value to its program unchanged. The value must be one line of text.
+/// A shell gets it in quotes, which are safe only among plain words.
+pub(crate) fn takes(command: &Template, value: &[u8]) -> bool {
+    let is_line = str::from_utf8(value).is_ok_and(|text| !text.contains(['\0', '\r', '\n']));
+    is_line && command.mentions("payload") && (is_tcp(command) || command.has_plain_words())
+}
+
+fn is_tcp(command: &Template) -> bool {
+    command.strip_prefix("tcp ").is_some()
+}
+
+/// Parses the name of a write.
+pub(crate) fn parse(name: &str) -> Option<Dot> {
+    let (writer, counter) = name.strip_prefix('w')?.split_once('x')?;
+    Some(Dot { writer: NodeId(writer.parse().ok()?), counter: counter.parse().ok()? })
+}
+
+/// Maps each byte to a letter or digit, which keeps the length but loses a quarter of the information.
+fn to_letters(value: &[u8]) -> String {
+    const LETTERS: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+    value.iter().map(|&byte| char::from(LETTERS[usize::from(byte) % LETTERS.len()])).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use serde::{
+        Deserialize,
+        de::value::{Error, StrDeserializer},
+    };
+
+    use super::*;
+    use crate::process::shell;
+
+    const DOT: Dot = Dot { writer: NodeId(12), counter: 345 };
+
+    fn command(text: &str) -> Template {
+        Template::deserialize(StrDeserializer::<Error>::new(text)).expect("any text is a command")
+    }
+
+    #[test]
+    fn a_binary_write_is_known_by_its_name_and_as_long_as_asked() {
+        let WriteTemplate { name, payload } =
+            WriteTemplate::new(DOT, &[0xff; 256], &command("put {value} {payload}"));
+        assert_eq!((parse(&name), name.len() + payload.len()), (Some(DOT), 256));
+        assert_eq!([parse("w12"), parse("12x3"), parse("w-1x2")], [None; 3]);
+    }
+
+    #[test]
+    fn a_shell_passes_a_text_unchanged_or_gets_letters() {
+        let value = r#"{"it's": "$(exit 1); `exit 2` \ * {value} é"}"#;
+        let printed = |text: &str| {
+            let command = command(text);
+            let line =
+                command.fill(&[("payload", &WriteTemplate::new(DOT, value.as_bytes(), &command).payload)]);
+            let output = shell(&line, Path::new("."), &[]).output().expect("there is a shell");
+            String::from_utf8(output.stdout).expect("the shell prints text")
+        };
+        assert_eq!(printed("printf %s {payload}"), value);
+        for quoted in ["printf %s '{payload}'", r#"printf %s "{payload}""#] {
+            assert!(printed(quoted).bytes().all(|byte| byte.is_ascii_alphanumeric()), "{quoted}");
+        }
+        assert_eq!(
+            WriteTemplate::new(DOT, value.as_bytes(), &command("tcp 7001 {value} {payload}")).payload,
+            value
+        );
+    }
+}

@@ -1,0 +1,86 @@
+//! Packets that the simulator counts without delivering them, such as acknowledgements. An event for each would double the work.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicU64, Ordering},
+};
+
+use rumormill_net::{NetworkConfig, TrafficCounters};
+use rumormill_protocol::NodeId;
+
+/// The packets that all nodes have received by a [`ElidedPackets`]. Sums do not depend on the order of the threads.
+pub(crate) struct ElidedCounters {
+    network: Arc<NetworkConfig>,
+    by_receiver: Box<[ReceivedCounts]>,
+}
+
+#[derive(Default)]
+struct ReceivedCounts {
+    packets: AtomicU64,
+    /// With UDP and IP headers.
+    wire_bytes: AtomicU64,
+}
+
+impl ElidedCounters {
+    pub(crate) fn new(network: Arc<NetworkConfig>, nodes: usize) -> Self {
+        Self { network, by_receiver: (0..nodes).map(|_| ReceivedCounts::default()).collect() }
+    }
+
+    /// Adds what a node has received.
+    pub(crate) fn add_traffic_to(&self, node: NodeId, counters: &mut TrafficCounters) {
+        let Some(received) = self.by_receiver.get(node.index()) else { return };
+        counters.packets_received += received.packets.load(Ordering::Relaxed);
+        counters.wire_bytes_received += received.wire_bytes.load(Ordering::Relaxed);
+    }
+
+    /// `bytes` is the total UDP payload of the packets.
+    fn add_bytes(&self, to: NodeId, packets: u64, bytes: u64) {
+        if let Some(received) = self.by_receiver.get(to.index()) {
+            let wire_bytes = bytes + packets * self.network.ip.header_bytes();
+            received.wire_bytes.fetch_add(wire_bytes, Ordering::Relaxed);
+        }
+    }
+}
+
+/// Counts the packets of one sender as received when they are sent.
+pub(crate) struct ElidedPackets {
+    shared: Arc<ElidedCounters>,
+    /// Receivers and numbers of packets that no CPU has worked for yet. Empty if packets need no CPU time.
+    unpaid: Vec<(NodeId, u32)>,
+}
+
+impl ElidedPackets {
+    pub(crate) fn new(shared: &Arc<ElidedCounters>) -> Self {
+        Self { shared: Arc::clone(shared), unpaid: Vec::new() }
+    }
+
+    /// Counts packets for their sender and their receiver. `bytes` is their total UDP payload.
+    pub(crate) fn send(&mut self, sender: &mut TrafficCounters, to: NodeId, packets: u64, bytes: u64) {
+        self.shared.network.count(sender, to, packets, bytes);
+        self.receive(to, packets, bytes);
+    }
+
+    /// Like [`send`](Self::send), for packets that the receiver counts with the next flight. It gets only their bytes now.
+    pub(crate) fn send_ahead(&self, sender: &mut TrafficCounters, to: NodeId, packets: u64, bytes: u64) {
+        self.shared.network.count(sender, to, packets, bytes);
+        self.shared.add_bytes(to, packets, bytes);
+    }
+
+    /// Counts packets only for their receiver, because the uplink of the sender has counted them.
+    pub(crate) fn receive(&mut self, to: NodeId, packets: u64, bytes: u64) {
+        if packets == 0 {
+            return;
+        }
+        let Some(received) = self.shared.by_receiver.get(to.index()) else { return };
+        received.packets.fetch_add(packets, Ordering::Relaxed);
+        self.shared.add_bytes(to, packets, bytes);
+        if !self.shared.network.cpu_per_packet.is_zero() {
+            self.unpaid.push((to, packets as u32));
+        }
+    }
+
+    /// The receiver and the number of packets that still need CPU time at both ends.
+    pub(crate) fn poll_uncharged(&mut self) -> Option<(NodeId, u32)> {
+        self.unpaid.pop()
+    }
+}

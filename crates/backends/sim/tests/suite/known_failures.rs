@@ -1,0 +1,129 @@
+//! Effects of faults that are known from real systems, in virtual time.
+
+use rumormill_metrics::VariantResult;
+
+use crate::simulated::{registry, simulate};
+
+/// A setting with which a result counts pairs of nodes.
+pub(crate) const ONE_ZONE: &str = r#"zones=[{name = "all", nodes = "100%"}]"#;
+
+/// The pairs of an observer and a live node that it declared dead, also across a partition. The scenario needs [`ONE_ZONE`].
+pub(crate) fn false_positive_pairs(variant: &VariantResult) -> u64 {
+    variant.detection.by_zone["all"].false_positive_pairs.values().sum()
+}
+
+/// Measures 12 nodes for 60 s with this fault.
+fn measure(protocol: &str, fault: &str) -> VariantResult {
+    measure_with(protocol, fault, &[])
+}
+
+fn measure_with(protocol: &str, fault: &str, settings: &[&str]) -> VariantResult {
+    let mut builder = registry().builder();
+    let protocol = format!("protocol={protocol}");
+    let fault = format!("fault=[{{at = \"5s\", {fault}}}]");
+    let usual = ["on=sim", "cluster.nodes=12", "phases.measure=60s", &protocol, &fault];
+    for setting in usual.iter().chain(settings) {
+        builder.set(setting).expect("a valid setting");
+    }
+    simulate(builder).variants.remove(0)
+}
+
+/// A Serf agent that says goodbye is no failure, and becomes a member again when it joins.
+#[test]
+fn a_node_that_leaves_for_some_time_is_no_failure_and_is_known_again() {
+    for protocol in ["rumormill", "memberlist"] {
+        let variant = measure(protocol, r#"kind = "leave", for = "20s", nodes = [3, 7]"#);
+        let detection = &variant.detection;
+        let membership = &variant.membership;
+        assert_eq!((detection.failures, detection.false_positives), (0, 0), "{protocol}");
+        assert_eq!((membership.observers, membership.alive_pairs), (12, 144), "{protocol}");
+        assert!(variant.faults[0].healed_us.is_some(), "{protocol}");
+    }
+}
+
+/// memberlist also pings a silent node over TCP. If only this ping is answered, Serf warns of a wrong network
+/// configuration and does not suspect the node.
+#[test]
+fn memberlist_suspects_nobody_if_a_firewall_passes_only_tcp() {
+    let asks_others = |variant: &VariantResult| {
+        variant.bandwidth.by_cause_bytes_per_node_per_second.get("indirect").is_some_and(|bytes| *bytes > 0.0)
+    };
+    let variant = measure("memberlist", r#"kind = "filter", for = "40s", nodes = [3], max_udp_bytes = 0"#);
+    assert_eq!((variant.detection.false_suspicions, variant.detection.false_positives), (0, 0));
+    assert!(asks_others(&variant), "pings over UDP fail");
+    // memberlist limits its UDP packets to 1400 bytes.
+    let variant = measure("memberlist", r#"kind = "filter", for = "40s", nodes = [3], max_udp_bytes = 1400"#);
+    assert!(!asks_others(&variant));
+    let variant = measure("memberlist", r#"kind = "partition", for = "40s", nodes = [3]"#);
+    assert_eq!(variant.faults[0].declared_dead, 1);
+}
+
+/// memberlist forgets dead members, so something has to reconnect to them or rejoin. Serf reconnects every 30 s.
+#[test]
+fn a_partition_of_five_minutes_heals_only_if_nodes_reconnect() {
+    for (setting, heals) in [
+        ("node.preset=lan", false),
+        ("node.rejoin_interval=1m", true),
+        ("node.reconnect_interval=10s", true),
+        ("node.preset=serf", true),
+    ] {
+        let settings = ["phases.measure=6m", "phases.cool_down=2m", setting];
+        let variant = measure_with("memberlist", r#"kind = "partition", for = "5m", nodes = 6"#, &settings);
+        assert_eq!(variant.faults[0].healed_us.is_some(), heals, "{setting}");
+    }
+}
+
+/// The `generation` tag saturates at 9 restarts, which must not look like a restart that nobody noticed.
+#[test]
+fn all_nodes_know_a_node_after_its_twelfth_restart() {
+    let fault = r#"kind = "restart", nodes = [2], for = "2s", every = "10s", repeat_for = "115s""#;
+    for preset in ["node.preset=lan", "node.preset=consul"] {
+        let variant = measure_with("memberlist", fault, &["cluster.nodes=4", "phases.measure=4m", preset]);
+        assert_eq!(variant.membership.stale_generation_pairs, 0, "{preset}");
+        assert_eq!(variant.membership.alive_pairs, 16, "{preset}");
+    }
+}
+
+/// The kernel resets the connections of a killed process and refuses new ones, whereas a dead host stays silent.
+#[test]
+fn only_a_live_host_refuses_connections_to_a_killed_process() {
+    let failed_dials = |host| {
+        let fault = format!(r#"kind = "crash", nodes = [3], host = "{host}""#);
+        measure_with("cassandra", &fault, &["phases.measure=10s", "phases.cool_down=1s"])
+            .transport
+            .handshakes_failed
+    };
+    assert_eq!(failed_dials("down"), 0);
+    assert!(failed_dials("up") > 0);
+}
+
+/// Indirect probes are in SWIM for this case: the link fails, but the node lives.
+#[test]
+fn nobody_dies_if_one_node_does_not_reach_one_other() {
+    let fault = r#"kind = "partition", for = "40s", between = [[3], [7]], direction = "out""#;
+    for protocol in ["rumormill", "memberlist"] {
+        assert_eq!(measure(protocol, fault).detection.false_positives, 0, "{protocol}");
+    }
+}
+
+/// Its acks are lost, and so are its refutations.
+#[test]
+fn all_others_declare_a_node_dead_that_receives_but_cannot_send() {
+    let fault = r#"kind = "partition", for = "40s", nodes = [3], direction = "out""#;
+    for protocol in ["rumormill", "memberlist"] {
+        assert!(false_positive_pairs(&measure_with(protocol, fault, &[ONE_ZONE])) >= 11, "{protocol}");
+    }
+}
+
+/// Serf's documentation requires the same key on all agents. Without a keyring, an agent has only one key.
+#[test]
+fn nodes_with_different_keys_declare_each_other_dead_if_the_change_takes_long() {
+    for protocol in ["rumormill", "memberlist"] {
+        let change = |over| {
+            let variant = measure(protocol, &format!(r#"kind = "rekey", nodes = "100%", over = "{over}""#));
+            (variant.detection.false_positives, variant.membership.alive_pairs)
+        };
+        assert_eq!(change("1s"), (0, 144), "{protocol}");
+        assert!(change("40s").0 > 0, "{protocol}");
+    }
+}

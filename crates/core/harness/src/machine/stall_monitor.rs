@@ -1,0 +1,70 @@
+use std::time::Duration;
+
+use rumormill_metrics::Stall;
+use rumormill_protocol::Time;
+
+/// The shortest stall that is recorded. It has to be longer than [`StallMonitor::EVERY`].
+const STALL_MIN: Duration = Duration::from_millis(100);
+
+/// The maximum number of recorded stalls per thread. A run with so many is saturated anyway.
+const STALLS_MAX: usize = 8_192;
+
+/// Finds stalls of one thread, which must call [`beat`](Self::beat) regularly. Typical causes are a stopped
+/// process, a suspended machine, or too few cores.
+#[derive(Debug, Default)]
+pub struct StallMonitor {
+    last: Option<Time>,
+    stalls: Vec<Stall>,
+}
+
+impl StallMonitor {
+    /// The interval at which to call [`beat`](Self::beat).
+    pub const EVERY: Duration = Duration::from_millis(50);
+
+    /// Reports that the thread runs at `now`.
+    pub fn beat(&mut self, now: Time) {
+        let Some(began) = self.last.replace(now) else { return };
+        self.note(Stall { began, lasted: now - began });
+    }
+
+    /// Records a stall found by other means, if it is long enough.
+    pub fn note(&mut self, stall: Stall) {
+        if stall.lasted >= STALL_MIN && self.stalls.len() < STALLS_MAX {
+            self.stalls.push(stall);
+        }
+    }
+
+    /// The recorded stalls.
+    pub fn stalls(&self) -> &[Stall] {
+        &self.stalls
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const fn at(ms: u64) -> Time {
+        Time(ms * 1_000_000)
+    }
+
+    #[test]
+    fn only_a_late_beat_is_a_stall() {
+        let mut stall_monitor = StallMonitor::default();
+        for ms in [1_000, 1_050, 1_149, 6_200, 6_250] {
+            stall_monitor.beat(at(ms));
+        }
+        assert_eq!(
+            stall_monitor.stalls(),
+            [Stall { began: at(1_149), lasted: Duration::from_millis(5_051) }]
+        );
+    }
+
+    #[test]
+    fn each_late_beat_of_a_busy_thread_is_a_short_stall() {
+        let mut stall_monitor = StallMonitor::default();
+        (0..20).for_each(|beat| stall_monitor.beat(at(110 * beat)));
+        assert_eq!(stall_monitor.stalls().len(), 19);
+        assert!(stall_monitor.stalls().iter().all(|stall| stall.lasted == Duration::from_millis(110)));
+    }
+}

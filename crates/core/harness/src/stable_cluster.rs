@@ -1,0 +1,52 @@
+use std::collections::BTreeMap;
+
+use rumormill_metrics::BootResult;
+use rumormill_protocol::{Event, NodeId};
+use rumormill_scenario::Scenario;
+
+use crate::{
+    Phase, TimedEvent, boot::boot, observer::ObservedCluster, progress::Ticker, steady::wait_until_steady,
+    stop::Abort,
+};
+
+/// A cluster that has formed.
+pub(crate) struct StableCluster {
+    pub(crate) boot: BootResult,
+    /// Whether traffic was steady at the end.
+    pub(crate) is_steady: bool,
+    /// The last event of each node about its leader and its initial writes.
+    pub(crate) events: Vec<TimedEvent>,
+}
+
+impl Default for StableCluster {
+    fn default() -> Self {
+        Self { boot: BootResult::default(), is_steady: true, events: Vec::new() }
+    }
+}
+
+impl StableCluster {
+    /// Boots the cluster, and waits for steady traffic.
+    pub(crate) fn form_cluster(
+        &mut self,
+        scenario: &Scenario,
+        cluster: &mut ObservedCluster<'_>,
+        ticker: &mut Ticker<'_>,
+    ) -> Result<(), Abort> {
+        let newcomers = scenario.cluster.nodes.min(cluster.nodes())..cluster.nodes();
+        ticker.set_presence(newcomers.map(|number| NodeId(number as u32)), false);
+        let mut leaders = BTreeMap::new();
+        let mut initial = BTreeMap::new();
+        let mut record = |timed: TimedEvent| {
+            match timed.event {
+                Event::LeaderChosen { .. } | Event::LeaderLost => leaders.insert(timed.node, timed),
+                Event::Wrote { .. } => initial.insert(timed.node, timed),
+                _ => None,
+            };
+        };
+        boot(scenario, cluster, ticker, &mut self.boot, &mut record)?;
+        ticker.begin(Phase::Settle, cluster.now(), None);
+        self.is_steady = wait_until_steady(scenario, cluster, ticker, &mut self.boot, &mut record)?;
+        self.events = leaders.into_values().chain(initial.into_values()).collect();
+        Ok(())
+    }
+}

@@ -1,0 +1,345 @@
+//! A cluster with fixed delays, so that a test can compute every metric.
+
+use std::{
+    cell::Cell,
+    collections::{BTreeMap, BTreeSet},
+    net::{Ipv4Addr, SocketAddr},
+    rc::Rc,
+    thread,
+    time::Duration,
+};
+
+use rumormill_harness::{
+    Action, Capabilities, Cluster, ClusterError, CounterSnapshot, Impairment, Inspection, NodeSnapshot,
+    Stall, TimedEvent,
+};
+use rumormill_metrics::Histogram;
+use rumormill_protocol::{Cause, Command, Dot, Event, NodeId, RejectReason, Sizes, Status, Time};
+use rumormill_scenario::Clock;
+
+/// From a write until all nodes have applied it.
+pub(crate) const SPREAD: Duration = Duration::from_millis(100);
+/// From the last packet of a node until others suspect it.
+pub(crate) const SUSPECTED: Duration = Duration::from_secs(1);
+/// From the last packet of a node until others declare it dead.
+pub(crate) const DEAD: Duration = Duration::from_secs(2);
+/// From a sign of life or a leave until others know about it.
+pub(crate) const HEARD: Duration = Duration::from_millis(300);
+
+/// Nodes that apply a write after 100 ms, suspect a silent node after 1 s and declare it dead after 2 s. All
+/// nodes do so at the same time. They learn after 300 ms that the node is back. Each node sends one probe per
+/// second, with 10 bytes and 28 bytes of headers.
+pub(crate) struct Clockwork {
+    pub(crate) clock: Rc<Cell<Time>>,
+    /// Whether nodes find each other at the boot.
+    pub(crate) boots: bool,
+    /// Whether there is always one node that is replacing a partner.
+    pub(crate) rotates: bool,
+    /// Whether traffic keeps growing.
+    pub(crate) grows: bool,
+    /// Number of other members that a node knows, if it has a partial view.
+    pub(crate) neighbors: Option<usize>,
+    /// Whether all nodes follow node 0 from the boot on.
+    pub(crate) elects: bool,
+    /// Wall-clock time per cluster time.
+    pub(crate) slowness: u32,
+    /// A stall of the process that runs the nodes. If set, the nodes run in real time.
+    pub(crate) stall: Option<Stall>,
+    /// Nodes wake up 1 s late until this time. If set, they run in real time.
+    pub(crate) late_until: Option<Time>,
+    pub(crate) did: Rc<Cell<usize>>,
+    nodes: u32,
+    written: BTreeMap<NodeId, u64>,
+    /// The time of the crash.
+    crashed: BTreeMap<NodeId, Time>,
+    generations: BTreeMap<NodeId, u32>,
+    left: Vec<NodeId>,
+    /// Nodes that have not joined yet.
+    absent: BTreeSet<NodeId>,
+    /// Slots with a settled value.
+    slots: BTreeSet<u64>,
+    paused: Vec<NodeId>,
+    impaired: BTreeMap<(NodeId, u32), Impairment>,
+    /// The time since which an observer gets no packets from a member.
+    silent: BTreeMap<(NodeId, NodeId), Time>,
+    to_come: Vec<TimedEvent>,
+}
+
+impl Clockwork {
+    pub(crate) fn new(nodes: u32) -> Box<Self> {
+        Box::new(Self {
+            clock: Rc::new(Cell::new(Time::ZERO)),
+            boots: true,
+            rotates: false,
+            grows: false,
+            neighbors: None,
+            elects: false,
+            slowness: 0,
+            stall: None,
+            late_until: None,
+            did: Rc::default(),
+            nodes,
+            written: BTreeMap::new(),
+            crashed: BTreeMap::new(),
+            generations: BTreeMap::new(),
+            left: Vec::new(),
+            absent: BTreeSet::new(),
+            slots: BTreeSet::new(),
+            paused: Vec::new(),
+            impaired: BTreeMap::new(),
+            silent: BTreeMap::new(),
+            to_come: Vec::new(),
+        })
+    }
+
+    /// A cluster of `residents` nodes, and of `newcomers` nodes that join later.
+    pub(crate) fn with_newcomers(residents: u32, newcomers: u32) -> Box<Self> {
+        let absent = (residents..residents + newcomers).map(NodeId).collect();
+        Box::new(Self { absent, ..*Self::new(residents + newcomers) })
+    }
+
+    fn ids(&self) -> impl Iterator<Item = NodeId> + use<> {
+        (0..self.nodes).map(NodeId)
+    }
+
+    fn others(&self, but: NodeId) -> Vec<NodeId> {
+        let live = |node: &NodeId| {
+            !self.crashed.contains_key(node) && !self.left.contains(node) && !self.absent.contains(node)
+        };
+        self.ids().filter(|node| *node != but && live(node)).collect()
+    }
+
+    fn at_all(&mut self, nodes: &[NodeId], after: Duration, event: Event) {
+        let at = self.now() + after;
+        self.to_come.extend(nodes.iter().map(|&node| TimedEvent { at, node, event, delivery: None }));
+    }
+
+    fn fall_silent(&mut self, member: NodeId, observers: &[NodeId]) {
+        let now = self.now();
+        self.silent.extend(observers.iter().map(|&observer| ((observer, member), now)));
+        self.at_all(observers, SUSPECTED, Event::Suspected(member));
+        self.at_all(observers, DEAD, Event::DeclaredDead(member));
+    }
+
+    fn speak_again(&mut self, member: NodeId, observers: &[NodeId]) {
+        let about =
+            |event| matches!(event, Event::Suspected(who) | Event::DeclaredDead(who) if who == member);
+        self.to_come.retain(|event| !(about(event.event) && observers.contains(&event.node)));
+        for &observer in observers {
+            let since = self.silent.remove(&(observer, member));
+            if since.is_some_and(|since| self.now() - since >= SUSPECTED) {
+                self.at_all(&[observer], HEARD, Event::Alive(member));
+            }
+        }
+    }
+
+    fn restart(&mut self, node: NodeId) {
+        *self.generations.entry(node).or_default() += 1;
+        let observers = self.others(node);
+        self.speak_again(node, &observers);
+        // Others hear about the new life even if they did not notice the end of the old one.
+        self.to_come.retain(|event| event.event != Event::Alive(node));
+        self.at_all(&observers, HEARD, Event::Alive(node));
+        self.learn(node);
+    }
+
+    /// A node gets all earlier writes.
+    fn learn(&mut self, node: NodeId) {
+        for (&writer, &counter) in &self.written {
+            let event = Event::Applied(Dot { writer, counter });
+            self.to_come.push(TimedEvent { at: self.clock.get() + HEARD, node, event, delivery: None });
+        }
+    }
+
+    fn command(&mut self, node: NodeId, command: Command) {
+        match command {
+            Command::Warm(warm) => {
+                self.written.insert(node, warm.version(node));
+                if self.elects {
+                    self.at_all(&[node], Duration::ZERO, Event::LeaderChosen { leader: NodeId(0), term: 1 });
+                }
+            }
+            Command::Join { seeds } => {
+                assert!(!seeds.is_empty() && seeds.iter().all(|seed| seed.id != node), "{seeds:?}");
+                if self.generations.contains_key(&node) {
+                    assert!(seeds.iter().all(|seed| !self.crashed.contains_key(&seed.id)), "{seeds:?}");
+                }
+                if self.absent.remove(&node) {
+                    let others = self.others(node);
+                    assert!(seeds.iter().all(|seed| others.contains(&seed.id)), "{seeds:?}");
+                    self.at_all(&others, HEARD, Event::Alive(node));
+                    for other in others {
+                        self.at_all(&[node], HEARD, Event::Alive(other));
+                    }
+                    self.learn(node);
+                }
+            }
+            Command::Put { number, .. } => {
+                assert!(!self.left.contains(&node), "{node} has left");
+                let counter = self.written.entry(node).or_default();
+                *counter += 1;
+                let dot = Dot { writer: node, counter: *counter };
+                self.at_all(&[node], Duration::ZERO, Event::Wrote { number, dot });
+                self.at_all(&self.others(node), SPREAD, Event::Applied(dot));
+            }
+            Command::Propose { slot, value } => {
+                // The first proposed value wins. Later proposals have no effect.
+                let decided = Event::Decided { slot, value: u64::from(value[0]) };
+                if self.slots.insert(slot) {
+                    self.at_all(&[node], Duration::ZERO, decided);
+                    self.at_all(&self.others(node), SPREAD, decided);
+                }
+            }
+            Command::Delete { number, .. } => {
+                self.at_all(
+                    &[node],
+                    Duration::ZERO,
+                    Event::Rejected { number, rejection: RejectReason::Unsupported },
+                );
+            }
+            Command::Leave => {
+                self.left.push(node);
+                self.at_all(&self.others(node), HEARD, Event::Left(node));
+            }
+        }
+    }
+}
+
+impl Cluster for Clockwork {
+    fn addresses(&self) -> Vec<SocketAddr> {
+        self.ids().map(|id| SocketAddr::from((Ipv4Addr::LOCALHOST, id.0 as u16 + 1))).collect()
+    }
+
+    fn capabilities(&self) -> Capabilities {
+        let is_real_time = self.stall.is_some() || self.late_until.is_some();
+        Capabilities { clock: is_real_time.then_some(Clock::Real), ..Capabilities::default() }
+    }
+
+    fn lag(&mut self) -> Result<Histogram, ClusterError> {
+        let mut lag = Histogram::default();
+        lag.add_entries(self.late_until.map(|until| (1_000_000, until.min(self.now()).nanos())));
+        Ok(lag)
+    }
+
+    fn now(&self) -> Time {
+        self.clock.get()
+    }
+
+    fn advance_to(&mut self, until: Time) -> Result<(), ClusterError> {
+        thread::sleep((until - self.now()) * self.slowness);
+        self.clock.set(self.now().max(until));
+        Ok(())
+    }
+
+    fn act(&mut self, node: NodeId, action: Action) -> Result<(), ClusterError> {
+        let down = self.crashed.contains_key(&node);
+        assert!(!down || matches!(action, Action::Restart { .. }), "{node} has crashed: {action:?}");
+        self.did.set(self.did.get() + 1);
+        let others = self.others(node);
+        match action {
+            Action::Command(command) => self.command(node, command),
+            Action::Crash | Action::Kill => {
+                self.crashed.insert(node, self.now());
+                self.to_come.retain(|event| event.node != node);
+                self.silent.retain(|(observer, _), _| *observer != node);
+                self.fall_silent(node, &others);
+            }
+            Action::Restart { .. } => {
+                assert!(self.crashed.remove(&node).is_some(), "{node} had not crashed");
+                self.restart(node);
+            }
+            Action::Pause => {
+                self.paused.push(node);
+                self.fall_silent(node, &others);
+            }
+            Action::Resume => {
+                self.paused.retain(|&paused| paused != node);
+                let now = self.now();
+                // Late events of the pause happen now.
+                for late in self.to_come.iter_mut().filter(|event| event.node == node) {
+                    late.at = late.at.max(now);
+                }
+                self.speak_again(node, &others);
+            }
+            Action::Block { .. } | Action::Unblock | Action::ClockRate(_) => {}
+            Action::Impair { fault, impairment } => {
+                let toward = impairment.toward.clone().expect("faults of a scenario name a side");
+                assert!(!toward.contains(node));
+                let cut_off: Vec<_> = others.into_iter().filter(|&other| toward.contains(other)).collect();
+                self.fall_silent(node, &cut_off);
+                self.impaired.insert((node, fault), impairment);
+            }
+            Action::Heal { fault } => {
+                assert!(self.impaired.remove(&(node, fault)).is_some(), "{node} was not impaired by {fault}");
+                let cut_off: Vec<_> =
+                    others.into_iter().filter(|&other| self.silent.contains_key(&(other, node))).collect();
+                self.speak_again(node, &cut_off);
+            }
+        }
+        Ok(())
+    }
+
+    fn drain_events(&mut self, into: &mut dyn FnMut(TimedEvent)) {
+        let now = self.now();
+        let paused = &self.paused;
+        let due = |event: &mut TimedEvent| event.at <= now && !paused.contains(&event.node);
+        self.to_come.extract_if(.., due).for_each(into);
+    }
+
+    fn snapshot(&mut self) -> Result<CounterSnapshot, ClusterError> {
+        let moment = self.now().nanos() / 200_000_000;
+        let changes_neighbor = |id: NodeId| self.rotates && moment % u64::from(self.nodes) == u64::from(id.0);
+        let node = |id: NodeId| {
+            let crashed = self.crashed.get(&id);
+            if self.absent.contains(&id) {
+                return NodeSnapshot { alive: 1, ..NodeSnapshot::default() };
+            }
+            let mut node = NodeSnapshot {
+                links_up: 2,
+                links_pending: usize::from(!self.boots && id.0 == 0 || changes_neighbor(id)),
+                alive: self.neighbors.map_or(self.nodes as usize - self.absent.len(), |others| 1 + others),
+                crashed: crashed.is_some(),
+                ..NodeSnapshot::default()
+            };
+            let seconds = crashed.unwrap_or(&self.now()).nanos() / 1_000_000_000;
+            for _ in 0..seconds {
+                node.traffic_counters.checks += 1;
+                node.traffic_counters.message(Cause::Probe, Sizes { payload: 10, compressed: 10 });
+                node.traffic_counters.packets += 1;
+                node.traffic_counters.quic_bytes += 10;
+            }
+            if self.grows {
+                node.traffic_counters.quic_bytes += (100.0 * 1.2f64.powf(seconds as f64)) as u64;
+            }
+            node
+        };
+        let is_over = |stall: &Stall| stall.began + stall.lasted <= self.now();
+        let stalls = self.stall.into_iter().filter(is_over).collect();
+        Ok(CounterSnapshot { nodes: self.ids().map(node).collect(), stalls, ..CounterSnapshot::default() })
+    }
+
+    fn inspect(&mut self, members: &[NodeId], writers: &[NodeId]) -> Result<Vec<Inspection>, ClusterError> {
+        let inspect = |node| {
+            let status = |&member: &NodeId| match self.silent.get(&(node, member)) {
+                _ if self.left.contains(&member) => Status::Left,
+                _ if self.absent.contains(&member) => Status::Unknown,
+                Some(&since) if self.now() - since >= DEAD => Status::Dead,
+                Some(&since) if self.now() - since >= SUSPECTED => Status::Suspect,
+                _ => Status::Alive,
+            };
+            Inspection {
+                node,
+                statuses: members.iter().map(status).collect(),
+                generations: members
+                    .iter()
+                    .map(|member| self.generations.get(member).copied().unwrap_or(0))
+                    .collect(),
+                versions: writers
+                    .iter()
+                    .map(|writer| self.written.get(writer).copied().unwrap_or(0))
+                    .collect(),
+            }
+        };
+        Ok(self.ids().filter(|node| !self.crashed.contains_key(node)).map(inspect).collect())
+    }
+}

@@ -1,0 +1,167 @@
+use quinn_proto::{ConnectionHandle, EndpointEvent, Event, Side, StreamEvent};
+use rumormill_protocol::{NodeId, Time};
+
+use super::QuicNode;
+use crate::{
+    connection::{Connection, Stage},
+    links::CloseReason,
+};
+
+impl QuicNode {
+    /// Runs the timers of a connection that has no more packets to send, and handles its events.
+    pub(super) fn settle(&mut self, now: Time, handle: ConnectionHandle) {
+        self.expire(now, handle);
+        let last = self.forward_endpoint_events(handle);
+        let mut lost = false;
+        while let Some(event) = self.connections.get_mut(handle).and_then(|connection| connection.quic.poll())
+        {
+            match event {
+                Event::Connected => self.handle_connected(now, handle),
+                Event::ConnectionLost { .. } => lost = true,
+                Event::Stream(event) => self.handle_stream(now, handle, &event),
+                // These events need no action, because `receive` below reads all datagrams.
+                Event::DatagramReceived | Event::DatagramsUnblocked | Event::HandshakeDataReady => {}
+            }
+        }
+        self.receive(now, handle);
+        // The end of the connection is handled last, so that earlier messages are still delivered.
+        if lost {
+            self.handle_lost(now, handle);
+        }
+        if let Some(last) = last {
+            self.endpoint.handle_event(handle, last);
+            self.connections.remove(handle);
+            return;
+        }
+        let Some(connection) = self.connections.get_mut(handle) else { return };
+        let timeout = connection.quic.poll_timeout().map(|instant| self.clock.time(instant));
+        let deadline = connection.refresh_deadline();
+        self.connections.set_deadline(handle, timeout.into_iter().chain(deadline).min());
+    }
+
+    fn expire(&mut self, now: Time, handle: ConnectionHandle) {
+        let instant = self.clock.instant(now);
+        let Some(connection) = self.connections.get_mut(handle) else { return };
+        let stage = connection.stage;
+        let is_late = connection.refresh_deadline().is_some_and(|deadline| deadline <= now);
+        if connection.quic.poll_timeout().is_some_and(|timeout| timeout <= instant) {
+            connection.quic.handle_timeout(instant);
+            self.connections.mark_needs_transmit(handle);
+        }
+        match stage {
+            Stage::Up(peer) if is_late => self.abandon(now, peer, handle, CloseReason::TimedOut),
+            _ if is_late => self.close(now, handle, CloseReason::TimedOut),
+            _ => {}
+        }
+    }
+
+    /// Forwards events from the connection to the endpoint. The final event is returned instead, because the
+    /// endpoint may reuse the handle after it. The connection can still have other events.
+    fn forward_endpoint_events(&mut self, handle: ConnectionHandle) -> Option<EndpointEvent> {
+        let Connection { quic, .. } = self.connections.get_mut(handle)?;
+        let mut last = None;
+        let mut answered = false;
+        while let Some(event) = quic.poll_endpoint_events() {
+            if event.is_drained() {
+                last = Some(event);
+            } else if let Some(answer) = self.endpoint.handle_event(handle, event) {
+                quic.handle_event(answer);
+                answered = true;
+            }
+        }
+        if answered {
+            self.connections.mark_needs_transmit(handle);
+        }
+        last
+    }
+
+    fn handle_stream(&mut self, now: Time, handle: ConnectionHandle, event: &StreamEvent) {
+        let Some(connection) = self.connections.get_mut(handle) else { return };
+        match (connection.handle_stream(event), connection.stage) {
+            (Ok(false), _) => {}
+            (Ok(true), _) => self.connections.mark_needs_transmit(handle),
+            (Err(reason), Stage::Up(peer)) => self.abandon(now, peer, handle, reason),
+            (Err(reason), _) => self.close(now, handle, reason),
+        }
+    }
+
+    fn handle_connected(&mut self, now: Time, handle: ConnectionHandle) {
+        let Some(connection) = self.connections.get_mut(handle) else { return };
+        let identity = (self.identify)(&connection.quic).filter(|&peer| peer != self.me);
+        let Some(peer) = identity.filter(|&peer| connection.stage.accepts_peer(peer)) else {
+            let stage = connection.stage;
+            self.close(now, handle, CloseReason::Identity);
+            self.handle_dial_failure(now, stage);
+            return;
+        };
+        let dialer = match connection.quic.side() {
+            Side::Client => self.me,
+            Side::Server => peer,
+        };
+        connection.stage = Stage::Up(peer);
+        // The server gives up after this time if the client's last handshake packets do not arrive. So the
+        // client gives up too if the server has not confirmed the handshake. QUIC itself would retry until
+        // the idle timeout.
+        connection.confirm_by = (dialer == self.me).then(|| now + self.accept_timeout);
+        self.links.connected(now, peer, handle, dialer);
+        // The protocol must learn about the connection before it receives messages on it.
+        self.apply_link_actions(now);
+    }
+
+    fn handle_lost(&mut self, now: Time, handle: ConnectionHandle) {
+        let Some(connection) = self.connections.get_mut(handle) else { return };
+        let stage = std::mem::replace(&mut connection.stage, Stage::Closed);
+        match stage {
+            Stage::Up(peer) => self.links.lost(now, peer, handle),
+            Stage::Dialing(_) | Stage::Accepting(_) => {
+                self.traffic_counters.handshakes_failed += 1;
+                self.handle_dial_failure(now, stage);
+            }
+            Stage::Closed => {}
+        }
+    }
+
+    fn handle_dial_failure(&mut self, now: Time, stage: Stage) {
+        if let Stage::Dialing(peer) = stage {
+            self.links.dial_failed(now, peer);
+        }
+    }
+
+    /// Delivers the messages of a connection to the protocol.
+    fn receive(&mut self, now: Time, handle: ConnectionHandle) {
+        let Some(connection) = self.connections.get_mut(handle) else { return };
+        let Stage::Up(peer) = connection.stage else { return };
+        let protocol = &mut self.protocol;
+        let traffic_counters = &mut self.traffic_counters;
+        let outcome = connection.receive(|bytes| {
+            let Ok(message) = protocol.decode(&bytes) else {
+                traffic_counters.malformed_messages += 1;
+                return false;
+            };
+            protocol.handle_message(now, peer, message);
+            true
+        });
+        match outcome {
+            Ok(received) => {
+                if received.has_messages {
+                    self.links.received(now, peer);
+                }
+                if received.credit {
+                    self.connections.mark_needs_transmit(handle);
+                }
+            }
+            Err(reason) => self.abandon(now, peer, handle, reason),
+        }
+    }
+}
+
+impl Stage {
+    /// Whether this peer is acceptable at this stage.
+    fn accepts_peer(self, peer: NodeId) -> bool {
+        match self {
+            Self::Dialing(expected) => expected == peer,
+            Self::Accepting(_) => true,
+            Self::Up(_) | Self::Closed => false,
+        }
+    }
+}

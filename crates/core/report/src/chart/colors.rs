@@ -1,0 +1,56 @@
+//! Protocols and the two sides of a diff keep their color on every page. Other names take the free colors in order.
+
+use rumormill_metrics::VariantResult;
+
+use super::VARIANTS_MAX;
+
+/// The variant names that own each colour. Names that share a colour never appear in the same chart.
+const OWNERS: [&[&str]; VARIANTS_MAX] = [
+    &["rumormill", "new"],
+    &["memberlist"],
+    &["foca"],
+    &["js-libp2p"],
+    &["chitchat"],
+    &["cassandra"],
+    &["all-to-all"],
+    &["central", "old"],
+    &[],
+    &[],
+    &["nomad"],
+    &[],
+    &[],
+    &["iroh", "iroh-gossip"],
+    &[],
+    &["serf"],
+];
+
+/// The number of the colour that a name owns.
+fn own_color(name: &str) -> Option<usize> {
+    OWNERS.iter().position(|owners| owners.contains(&name))
+}
+
+/// The number of the colour of each name. The first [`VARIANTS_MAX`] names have different ones.
+pub(crate) fn colors<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<usize> {
+    let names: Vec<_> = names.into_iter().collect();
+    let mut order: Vec<_> = (0..names.len()).collect();
+    order.sort_by_key(|&at| own_color(names[at]).is_none());
+    let mut colors = vec![None; names.len()];
+    for at in order {
+        let name = names[at];
+        let wanted = own_color(name).unwrap_or(0);
+        colors[at] = (wanted..wanted + VARIANTS_MAX)
+            .map(|color| color % VARIANTS_MAX)
+            .find(|color| !colors.contains(&Some(*color)));
+    }
+    colors.into_iter().map(Option::unwrap_or_default).collect()
+}
+
+/// The number of the colour of each variant.
+pub(crate) fn variant_colors(variants: &[VariantResult]) -> Vec<usize> {
+    colors(variants.iter().map(|variant| variant.name.as_str()))
+}
+
+/// The CSS class of a colour.
+pub(crate) fn color(number: usize) -> String {
+    format!("s{number}")
+}

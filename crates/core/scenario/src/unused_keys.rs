@@ -1,0 +1,238 @@
+//! Finds keys that were changed but have no effect.
+
+use rumormill_protocol::{Declared, Range};
+use toml::{Table, Value};
+
+use crate::{
+    Boot, DeclaredProtocol, Fault, FaultKind, ProtocolSettings, Protocols, Scenario, builder::join,
+    protocols::PRESET, settings::SIMULATED_LATENCY, values, workload::named,
+};
+
+/// The keys that the scenario changes without effect. `behave_the_same` tells whether nodes with two sets of
+/// settings are indistinguishable.
+pub fn without_effect(
+    scenario: &Scenario,
+    protocols: &Protocols,
+    behave_the_same: impl Fn(&ProtocolSettings, &ProtocolSettings) -> bool,
+) -> Vec<String> {
+    let mut idle = changed_without_effect("", &scenario.run, scenario);
+    idle.extend(changed_without_effect("cluster", &scenario.cluster, scenario));
+    let protocol = protocols.find(&scenario.protocol).expect("the scenario is valid");
+    let explicit = &scenario.node.explicit;
+    if replaces_preset(protocol, explicit) {
+        idle.push(format!("node.{PRESET}"));
+    }
+    for name in explicit.keys() {
+        // A group inherits the keys that it doesn't set.
+        let heirs = scenario.groups.iter().filter(|group| !group.set.contains_key(name));
+        let mut users = heirs.map(|group| &group.node).chain([&scenario.node]);
+        if users.all(|node| is_ignored(protocol, node, name, &behave_the_same)) {
+            idle.push(join("node", name));
+        }
+    }
+    for group in &scenario.groups {
+        for name in group.set.keys() {
+            let key = join("group.node", name);
+            if is_ignored(protocol, &group.node, name, &behave_the_same) && !idle.contains(&key) {
+                idle.push(key);
+            }
+        }
+    }
+    idle.extend(changed_without_effect("network", &scenario.network, scenario));
+    idle.extend(changed_without_effect("workload", &scenario.workload, scenario));
+    idle.extend(changed_without_effect("phases", &scenario.phases, scenario));
+    if !has_use(scenario, "cluster", "connections")
+        && scenario.groups.iter().any(|group| group.connections.is_some())
+    {
+        idle.push("group.connections".to_owned());
+    }
+    idle
+}
+
+/// Whether an explicit node setting differs from its default and from the preset, yet changes nothing.
+fn is_ignored(
+    protocol: &DeclaredProtocol,
+    node: &ProtocolSettings,
+    name: &str,
+    behave_the_same: impl Fn(&ProtocolSettings, &ProtocolSettings) -> bool,
+) -> bool {
+    let Some(setting) = protocol.settings.iter().find(|setting| setting.name == name) else {
+        // In a comparison, the key may belong to another protocol.
+        return protocol.takes(name).is_none();
+    };
+
+    let default = (setting.default)();
+    let value = values::read(&setting.range, &node.explicit[name]);
+    let preset = protocol.presets.iter().find(|preset| Some(preset.name) == node.preset);
+    let is_from_preset =
+        preset.zip(value).is_some_and(|(preset, value)| preset.values.contains(&(setting.name, value)));
+    if value == Some(default) || is_from_preset {
+        return false;
+    }
+
+    // Try every name, because two of them may mean the same.
+    let alternatives = match setting.range {
+        Range::OneOf(names) => names.iter().map(|(name, _)| Value::from(*name)).collect(),
+        _ => vec![values::to_toml_value(default)],
+    };
+    let mut others = Vec::new();
+    for alternative in alternatives {
+        let mut other = node.explicit.clone();
+        other.insert(name.to_owned(), alternative);
+        others.extend(protocol.settings(&other));
+    }
+    !others.is_empty() && others.iter().all(|other| behave_the_same(node, other))
+}
+
+/// Whether `[node]` replaces all values of its preset. A printed scenario has all settings, so another preset does not
+/// change it.
+fn replaces_preset(protocol: &DeclaredProtocol, explicit: &Table) -> bool {
+    let name = explicit.get(PRESET).and_then(Value::as_str);
+    let Some(preset) = protocol.presets.iter().find(|preset| Some(preset.name) == name) else { return false };
+    let mut replaces = false;
+    for setting in protocol.settings {
+        let Some((_, value)) = preset.values.iter().find(|(name, _)| *name == setting.name) else { continue };
+        // Skip a value that equals the default, because it does not show that the preset was applied.
+        if *value == (setting.default)() {
+            continue;
+        }
+        let explicit_value = explicit
+            .get(setting.name)
+            .and_then(|explicit_value| values::read(&setting.range, explicit_value));
+        if explicit_value.is_none_or(|explicit_value| explicit_value == *value) {
+            return false;
+        }
+        replaces = true;
+    }
+    replaces
+}
+
+fn changed_without_effect<S: Declared>(table: &str, settings: &S, scenario: &Scenario) -> Vec<String> {
+    let changed =
+        S::SETTINGS.iter().zip(settings.values()).filter(|(setting, value)| (setting.default)() != *value);
+    let idle = changed.filter(|(setting, _)| !has_use(scenario, table, setting.name));
+    // A named workload describes its state for all protocols. The result says which of them start without one.
+    let idle =
+        idle.filter(|(setting, value)| table != "cluster" || !named::has_cluster_setting(setting, *value));
+    idle.map(|(setting, _)| join(table, setting.name)).collect()
+}
+
+/// Whether the scenario uses the feature that a key belongs to.
+fn has_use(scenario: &Scenario, table: &str, key: &str) -> bool {
+    let workload = &scenario.workload;
+    let traits = &scenario.node.traits;
+    let writes = scenario.has_writes();
+    let has_state = !traits.writes_are_events;
+    let has_values = has_state && scenario.cluster.keys_per_node > 0;
+    // One of both sizes can have set the other.
+    let has_one_size = scenario.cluster.value_bytes == workload.write_bytes;
+    match (table, key) {
+        ("", "price_per_gb") => !scenario.zones.is_empty(),
+        ("", "fidelity") | ("cluster", "cpu_per_packet") => scenario.run.on.has_virtual_time(),
+        ("cluster", "seeds") => {
+            // Programs get a seed node, even if they do not need it.
+            let is_used = !traits.dials_random_members || !scenario.run.on.has_virtual_time();
+            is_used && (has_joins(scenario) || rejoins(scenario) || traits.gossips_with_seeds)
+        }
+        // The preset sets this key for protocols with data.
+        ("cluster", "keys_per_node") if scenario.name == "join" => true,
+        ("cluster", "keys_per_node" | "constant_bytes" | "owners") => has_state,
+        ("cluster", "value_bytes") => has_values || has_one_size && scenario.uses_write_bytes(),
+        ("cluster", "age") => traits.boots_with_history && scenario.cluster.boot == Boot::Warm,
+        ("cluster", "connections") => traits.dials_random_members,
+        // The scenario of a simulation always has a latency.
+        ("network", "latency") => {
+            scenario.network.latency == SIMULATED_LATENCY || !scenario.has_all_latencies()
+        }
+        ("network", "loss_burst") => scenario.network.loss > 0.0,
+        ("network", "real_loss_max") => scenario.run.on.has_hosts(),
+        ("network", "congestion_control") => scenario.run.on.has_host_tcp(),
+        ("workload", "write_bytes") => scenario.uses_write_bytes() || has_one_size && has_values,
+        ("workload", "burst_interval" | "round_robin") => scenario.peak_writes_per_second() > 0.0,
+        ("workload", "delete_fraction" | "hot_keys") => writes,
+        ("workload", "hot_key_fraction") => writes && workload.hot_keys > 0,
+        ("workload", "proposers") => traits.has_consensus && workload.proposals_per_second > 0.0,
+        ("phases", "fault_lead_time") => !scenario.faults.is_empty(),
+        _ => true,
+    }
+}
+
+/// Whether members join again through the seed nodes.
+fn rejoins(scenario: &Scenario) -> bool {
+    scenario.node.value("rejoin_interval").is_some_and(|interval| interval.as_str() != Some("0s"))
+}
+
+/// Whether any node joins through seed nodes.
+fn has_joins(scenario: &Scenario) -> bool {
+    let joins = |fault: &Fault| fault.restarts() || fault.kind == FaultKind::JoinStorm;
+    scenario.cluster.boot == Boot::Join
+        || scenario.workload.joins_per_second > 0.0
+        || scenario.trace.iter().any(|step| step.joins)
+        || scenario.faults.iter().any(joins)
+}
+
+#[cfg(test)]
+mod tests {
+    use rumormill_node::NodeSettings;
+
+    use super::*;
+    use crate::{ScenarioBuilder, testing};
+
+    /// The keys without effect, for a node that uses only its protocol period.
+    fn idle_of(preset: &str, settings: &[&str]) -> Vec<String> {
+        let mut builder = testing::preset(preset);
+        settings.iter().for_each(|setting| builder.set(setting).expect("a valid setting"));
+        idle_in(builder)
+    }
+
+    fn idle_in(builder: ScenarioBuilder) -> Vec<String> {
+        let scenario = builder.finish().expect("a valid scenario");
+        let period = |settings: &ProtocolSettings| settings.read::<NodeSettings>().protocol_period;
+        without_effect(&scenario, &testing::protocols(), |one, other| period(one) == period(other))
+    }
+
+    #[test]
+    fn keys_without_effect_are_found() {
+        let settings = [
+            "node.protocol_period=2s",
+            "node.fanout=5",
+            "network.loss_burst=4",
+            "workload.hot_key_fraction=0.5",
+        ];
+        assert_eq!(
+            idle_of("writes", &settings),
+            ["node.fanout", "network.loss_burst", "workload.hot_key_fraction"]
+        );
+        let settings = [
+            "network.loss=0.1",
+            "network.loss_burst=4",
+            "node.preset=memberlist-lan",
+            "node.gossip_fanout=3",
+        ];
+        assert_eq!(idle_of("idle", &settings), [""; 0]);
+        assert_eq!(
+            idle_of("idle", &["cluster.seeds=2", "price_per_gb=1"]),
+            ["price_per_gb", "cluster.seeds"]
+        );
+        assert_eq!(idle_of("idle", &["cluster.seeds=2", "cluster.boot=join"]), [""; 0]);
+    }
+
+    #[test]
+    fn another_preset_does_not_change_a_printed_scenario() {
+        let warns = |printed: &str, explicit: &str| {
+            let mut builder = testing::builder();
+            builder.set(&format!("node.preset={printed}")).expect("a preset");
+            let text = builder.finish().expect("a valid scenario").to_toml();
+            let mut builder = testing::builder();
+            builder.overlay(&text).expect("printed by to_toml");
+            builder.set(&format!("node.preset={explicit}")).expect("a preset");
+            idle_in(builder).iter().any(|key| key == "node.preset")
+        };
+        assert_eq!([warns("lan", "wan"), warns("wan", "wan")], [true, false]);
+    }
+
+    #[test]
+    fn a_derived_timeout_does_not_count_as_changed() {
+        assert_eq!(idle_of("writes", &["node.protocol_period=300ms"]), [""; 0]);
+    }
+}
