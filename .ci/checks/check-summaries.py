@@ -7,7 +7,7 @@ The expected warnings and numbers are recomputed from each run's result.json. A 
 so its numbers come from the steps in load.json, and its warnings from simulating the steps at the reported
 rate again.
 
-- Every warning code appears once in the terminal, HTML, Markdown and JSON, and marks exactly the affected
+- Every warning appears once in the terminal, HTML, Markdown and JSON, and marks exactly the affected
   rows, also in the CSV files.
 - The main metrics in these outputs agree with the recomputed ones, and every number in the CSV files agrees
   with the JSON.
@@ -193,12 +193,15 @@ def check(arguments):
         }
 
     codes = sorted(set().union(*(row.codes for row in rows)))
-    same("JSON warnings", sorted(warning["code"] for warning in summary["warnings"]), codes)
+    # Different messages can share a code, so a code may be listed more than once.
+    listed = sorted(warning["code"] for warning in summary["warnings"])
+    same("JSON warnings", sorted(set(listed)), codes)
+    same("distinct messages", len({warning["text"] for warning in summary["warnings"]}), len(listed))
     same("exit code", done.returncode, EXIT_CODES[summary["status"]])
     same("overlong lines", [line for line in done.stdout.splitlines() if len(line) > COLUMNS], [])
     for name, view in views.items():
         same(f"{name} status", view.status, summary["status"])
-        same(f"{name} warnings", sorted(code for _, code in view.warnings), codes)
+        same(f"{name} warnings", sorted(code for _, code in view.warnings), listed)
         check_table(name, view, rows)
     return [summary["status"], *codes]
 
