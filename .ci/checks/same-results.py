@@ -83,7 +83,7 @@ def presets(chosen):
     for path in sorted((ROOT / "scenarios").glob("*.toml")):
         if chosen is None or path.stem in chosen.split(","):
             backend = (
-                ["--nodes", "1000"] if "\nspread = " in path.read_text() else ["--on", "sim", "--nodes", "40"]
+                ["--nodes", "1000"] if "\nspread = " in path.read_text() else ["--on", "sim", "--nodes", "60"]
             )
             yield path.stem, (["run", "--preset", path.stem, "--repetitions", "1", *backend], None)
 
